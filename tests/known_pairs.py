@@ -1,6 +1,6 @@
 """Pairs of samples whose true differences are known, and the coverage of the intervals.
 
-bench/coverage.py draws thousands of each, tests/test_coverage.py as many as a test may.
+validation/intervals.py draws thousands of each, tests/test_coverage.py as many as a test may.
 """
 
 from __future__ import annotations

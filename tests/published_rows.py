@@ -1,4 +1,4 @@
-"""Published numbers that the engine must reproduce, for the tests and for bench/published.py.
+"""Published numbers that the engine must reproduce, for the tests and for validation/published.py.
 
 docs/validation.md describes the sections.
 """

@@ -62,7 +62,7 @@ def test_logs_tell_the_history_of_a_cluster(version: str) -> None:
 
 
 def test_the_sample_data_tell_what_was_done() -> None:
-    """bench/sample_data.py has made these pauses. Those above two heartbeats are in the logs."""
+    """validation/sample_data.py made these pauses. Those above two heartbeats are in the logs."""
     draw = random.Random("2 0").lognormvariate
     pauses_ms = [1000 * draw(math.log(0.4), 0.7) for _ in range(40)]
     data = read_cluster((Path(raftfast.__file__).parent / "clusters" / "sample").iterdir())

@@ -1,6 +1,6 @@
 """The coverage and the power of the intervals of a comparison, by simulation.
 
-bench/coverage.py has more cases and repetitions.
+validation/intervals.py has more cases and repetitions.
 """
 
 from __future__ import annotations

@@ -73,12 +73,12 @@ def test_the_json_has_them_only_if_asked_for():
 def test_every_strategy_has_its_price():
     names = {"default", *(entry.name for entry in strategies.entries())}
     for prices_there in strategies.costs().values():
-        assert prices_there.keys() == names, "run this: python bench/strategy_prices.py"
+        assert prices_there.keys() == names, "run this: python validation/strategy_prices.py"
 
 
 def test_the_stored_prices_are_those_of_today(capsys):
     """A few of them: all take minutes."""
-    from bench import strategy_prices
+    from validation import strategy_prices
 
     found = strategy_prices.prices(
         "one data centre", ("timeouts.detector=aten", "protocol.pre_vote=on")

@@ -2,7 +2,7 @@
 
 Allowed deviations in sections 1 and 5 are 4 sqrt(se_simulated^2 + se_published^2); in section 2,
 2.5 % of the mean and 6 % of the 99 % quantile; in section 4, 4 standard errors of the mean and 5 %
-of the packets. test_figure16.py covers section 3. bench/published.py runs more trials.
+of the packets. test_figure16.py covers section 3. validation/published.py runs more trials.
 """
 
 from __future__ import annotations

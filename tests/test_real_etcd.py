@@ -1,4 +1,4 @@
-"""bench/real_etcd.py crashes the leader of a real etcd cluster."""
+"""validation/real_etcd.py crashes the leader of a real etcd cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ TOOLS = ("unshare", "ip", "nft", "strace")
 )
 def test_a_crash_costs_the_leadership(tmp_path: Path):
     found = tmp_path / "found.csv"
-    command = [sys.executable, "bench/real_etcd.py", "--hazards=kill", "--seconds=1"]
+    command = [sys.executable, "validation/real_etcd.py", "--hazards=kill", "--seconds=1"]
     command += ["--clusters=1", f"--csv={found}"]
     subprocess.run(command, cwd=ROOT, env=environment(), check=True, stdout=subprocess.DEVNULL)
     with found.open() as file:

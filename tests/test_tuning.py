@@ -11,7 +11,6 @@ import pytest
 from scipy.stats import poisson
 
 import raftfast
-from bench import needless
 from raftfast import InputError, Scenario
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.scenarios.distributions import Distribution
@@ -22,6 +21,7 @@ from raftfast.tuning.stall_rates import (
     of_cluster,
     of_distribution,
 )
+from validation import needless
 
 from .command import raftfast as command
 
@@ -119,7 +119,7 @@ def test_a_leader_that_cannot_be_replaced_has_no_best_timeout():
     ],
 )
 def test_needless_elections_agree_with_a_long_simulation(system: str, members: int, do: str):
-    """bench/needless.py compares all systems."""
+    """validation/needless.py compares all systems."""
     _, difference, _ = needless.compare(needless.cluster(system, members, do), elections=1500)
     assert abs(difference) < needless.LIMIT
 

@@ -5,7 +5,7 @@ gives a confidence distribution for the quantile of each sample: a value for eve
 score. The interval of the difference is the middle 95 % over all pairs of scores, which are
 correlated as strongly as the samples are (Xie and Singh, Int. Statist. Rev. 81 (2013) 3-39). It
 holds for any distribution of the values, including gaps, ties and censored trials, and needs no
-random numbers. bench/coverage.py measures the coverage.
+random numbers. validation/intervals.py measures the coverage.
 """
 
 from __future__ import annotations

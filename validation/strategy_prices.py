@@ -1,6 +1,6 @@
 """Simulates what each entry of `raftfast strategies` costs, and writes the table that it shows.
 
-    python bench/strategy_prices.py > raftfast/scenarios/strategy_prices.toml
+    python validation/strategy_prices.py > raftfast/scenarios/strategy_prices.toml
 
 All have the same five servers, timeouts and stalls, so that only the strategies differ.
 """
@@ -16,8 +16,8 @@ from raftfast.comparisons.prices import prices_of
 from raftfast.scenarios import strategies
 
 HEAD = """\
-# What strategies cost, by bench/strategy_prices.py: the mean time to a new leader after a crash, in
-# ms, and needless elections a month, with a stall of the leader of 0.2 to 5 s once a day."""
+# What strategies cost, by validation/strategy_prices.py: the mean time to a new leader after a
+# crash, in ms, and needless elections a month, if the leader stalls for 0.2 to 5 s once a day."""
 COMMON = {"cluster.nodes": 5, "timeouts.heartbeat_ms": 100}
 TIMEOUTS = {"timeouts.election_ms": [1000, 2000]}
 SITUATIONS = {

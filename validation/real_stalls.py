@@ -1,6 +1,6 @@
 """Stalls the leaders of real etcd clusters at random, and checks what `raftfast tune` says of them.
 
-    pip install -e '.[real]' && python bench/real_stalls.py
+    pip install -e '.[real]' && python validation/real_stalls.py
 
 starts a cluster of three etcd servers for each election timeout. For 15 minutes, it stops
 the process of the current leader at random, and continues it later. Then it prints two tables:
@@ -9,7 +9,7 @@ the process of the current leader at random, and continues it later. Then it pri
   interval for this number of minutes;
 - what `raftfast tune` reads from the logs and metrics of these clusters, beside what was done.
 
-It needs what bench/real_etcd.py needs.
+It needs what validation/real_etcd.py needs.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Prints published numbers next to simulated ones: python bench/published.py [SECTION ...]
+"""Prints published numbers next to simulated ones: python validation/published.py [SECTION ...]
 
 The numbers, sources and allowed deviations are those of the tests (tests/published_rows.py). A
 number in brackets is not printed in its source but follows from a formula there.

@@ -1,4 +1,4 @@
-"""Measures how good the advice of `raftfast tune` is: python bench/stall_tails.py [--logs 150]
+"""Measures how good the advice of `raftfast tune` is: python validation/stall_tails.py [--logs 150]
 
 The right election timeout depends on stalls that are longer than most or all in the logs. This
 program knows the true distribution of their lengths. It draws random logs of a cluster, lets

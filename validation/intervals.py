@@ -1,4 +1,4 @@
-"""Tests the statistics of `raftfast compare`: python bench/coverage.py [PART ...]
+"""Tests the statistics of `raftfast compare`: python validation/intervals.py [PART ...]
 
 coverage: coverage of the intervals, for samples with known differences (tests/known_pairs.py)
 alarms: how often p < 0.05 if a scenario is compared with itself

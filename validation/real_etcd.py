@@ -1,6 +1,6 @@
 """Applies hazards to the leaders of real etcd clusters, and compares with the simulation.
 
-    pip install -e '.[real]' && python bench/real_etcd.py
+    pip install -e '.[real]' && python validation/real_etcd.py
 
 starts clusters of three etcd servers on loopback, to which clients write. Again and again, one of
 these happens to a leader, for a random time:

@@ -1,6 +1,6 @@
 """Compares the needless elections that `raftfast tune` expects with plain long simulations.
 
-    python bench/needless.py [--elections 1000] [PRESET...]
+    python validation/needless.py [--elections 1000] [PRESET...]
 
 `raftfast tune` leaves out stalls that are too short to matter, and simulates until it has counted
 enough elections. This program simulates the same clusters for months, with all stalls, and counts:

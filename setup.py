@@ -30,7 +30,7 @@ MODULES = {
     "queue": "clear next_at overflowed pop push term",
     "distributions": "normal_quantile sample",
     "trace_buffer": "clear enable enabled overflowed rows size",
-    "clock": "exact set_ticks",
+    "clock": "exact",
     "dynatune": (
         "add_measurement enabled heartbeats_per_timeout interval overflowed reset_follower "
         "timeout tune"

@@ -93,7 +93,7 @@ def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raft
 def test_votes_of_learners_are_no_majority(broken_raftfast):
     """A candidate that also asks learners and counts their votes violates safety."""
     path = broken_raftfast(
-        "if to != sender and self.raft.voter[to]:", "if to != sender:", "network"
+        "if to == sender or not self.raft.voter[to]:", "if to == sender:", "network"
     )
     (path / "contested.toml").write_text(CONTESTED)
     learners = ["-p", "cluster.nodes=7", "-p", "cluster.learners=[0,1,2,3]"]

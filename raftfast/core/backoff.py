@@ -7,11 +7,10 @@ campaign: witnesses and learners. `Ensemble.on_timeout` asks `Backoff.should_cam
 from __future__ import annotations
 
 from .arrays import integers
-from .config import EngineConfig
+from .config import BackoffConfig
 from .constants import *
 from .functions import *
 from .raft import RaftServers
-from .rng import Rng
 from .timeouts import Timeouts
 
 
@@ -31,29 +30,12 @@ class Backoff:
     (`lower_target_priority`).
     """
 
-    def __init__(self, rng: Rng, timeouts: Timeouts, raft: RaftServers, nodes: int) -> None:
-        self.rng = rng
+    def __init__(self, timeouts: Timeouts, raft: RaftServers, settings: BackoffConfig) -> None:
+        nodes = raft.nodes
         self.timeouts = timeouts
+        self.rng = self.timeouts.rng
         self.raft = raft
         self.nodes = nodes
-        self.enabled = 0
-        self.kind = 0
-        self.decay = 0
-        self.factor = 1.0
-        self.step = 0
-        self.step_ns = 0
-        self.wait_max_ns = 0
-        self.top_priority = 0
-        self.lost_elections = integers(nodes)
-        self.backing_off = integers(nodes)  # 1 during a wait of `start_backoff`
-        self.backoff_count = integers(nodes)  # such waits in this trial
-        self.target_priority = integers(nodes)  # needed to campaign
-        self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
-        self.passive = integers(nodes)  # 1 for witnesses and learners
-
-    def configure(self, config: EngineConfig) -> None:
-        """Apply the backoff and the priorities of a scenario."""
-        settings = config.backoff
         self.kind = settings.kind
         self.decay = settings.decay
         self.factor = settings.factor
@@ -61,10 +43,13 @@ class Backoff:
         self.step_ns = settings.step_ns
         self.wait_max_ns = settings.wait_max_ns
         self.top_priority = settings.top_priority
-        self.passive = integers(settings.passive)
+        self.lost_elections = integers(nodes)
+        self.backing_off = integers(nodes)  # 1 during a wait of `start_backoff`
+        self.backoff_count = integers(nodes)  # such waits in this trial
+        self.target_priority = integers(nodes)  # needed to campaign
+        self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
+        self.passive = integers(settings.passive)  # 1 for witnesses and learners
         self.enabled = int(self.kind > 0 or self.decay > 0 or max(settings.passive) > 0)
-        if self.kind:
-            self.timeouts.allow_backoff(settings.timeout_max)
 
     def clear(self) -> None:
         """Begin a trial: no server has lost an election."""

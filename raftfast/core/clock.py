@@ -9,6 +9,7 @@ from __future__ import annotations
 from math import sqrt
 
 from .arrays import floats, integers
+from .config import EngineConfig
 from .constants import *
 from .functions import *
 from .rng import Rng
@@ -40,35 +41,19 @@ class Clock:
         self.next_poll_at = integers(nodes)
         self.poll_count = integers(nodes)
 
-    def set_ticks(self, tick_ns: int, aligned: int) -> None:
-        """Measure timeouts in ticks of `tick_ns`; 0 turns this off.
+    def configure(self, config: EngineConfig) -> None:
+        """Apply the settings of a scenario, without which all clocks are exact.
 
-        With `aligned`, the ticks of all servers coincide but for drift, and so do their polls.
+        With `aligned`, the ticks of all servers coincide but for drift, and so do their polls. Each
+        clock is fast or slow by up to `drift`, at random. Servers look at their timers only at
+        intervals in [poll_low, poll_high); 0, 0: always. A trial ends at `end_ns` at the latest.
         """
-        self.tick_ns = tick_ns
-        self.aligned = aligned
-        self.update_exact()
-
-    def set_drift(self, ppm: float) -> None:
-        """Let each clock be fast or slow by up to `ppm` parts per million, at random."""
-        self.drift = ppm * 1e-6
-        self.update_exact()
-
-    def set_polling(self, low_ns: int, high_ns: int, end_ns: int) -> None:
-        """Let servers look at their timers only at intervals in [low_ns, high_ns); 0, 0: always.
-
-        A trial ends at `end_ns` at the latest.
-        """
-        self.poll_low = low_ns
-        self.poll_high = high_ns
-        self.end_ns = end_ns
-        self.update_exact()
-
-    def update_exact(self) -> None:
-        """Set `exact` after a change of the settings."""
-        self.exact = 1
-        if self.tick_ns > 0 or self.drift > 0.0 or self.poll_high > 0:
-            self.exact = 0
+        self.tick_ns = config.tick_ns
+        self.aligned = config.tick_aligned
+        self.drift = config.drift_ppm * 1e-6
+        self.poll_low, self.poll_high = config.poll_range
+        self.end_ns = config.limit_ns
+        self.exact = int(not (self.tick_ns > 0 or self.drift > 0.0 or self.poll_high > 0))
 
     def start(self, broadcast_ns: int) -> None:
         """Begin a trial: draw the drift, the tick phase and the first poll of every server.

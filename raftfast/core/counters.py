@@ -26,24 +26,11 @@ class Counters:
     def __init__(self, nodes: int, terms: int) -> None:
         self.nodes = nodes
         self.terms = terms
-        self.overflowed = 0
-        self.first_term = 1
         self.highest_term = 0
         self.had_campaign = array("b", bytes(terms))
-        self.campaigns = 0
-        self.pre_campaigns = 0
-        self.needless_campaigns = 0
-        self.first_term_candidates = 0
-        self.distinct_terms = 0
-        self.led_terms = 0
-        self.detect_ns = -1
-        self.leaders_elected = 0
-        self.leaders = 0
-        self.leaderless_since_ns = 0
-        self.unavailable_ns = 0
-        self.longest_outage_ns = 0
         self.loses_state = 0
         self.counted_candidate = array("b", bytes(nodes))
+        self.clear(1)
 
     def expect_lost_state(self) -> None:
         """Start a trial in which servers can lose their term, and so campaign twice in one term."""

@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 from .arrays import integers
-from .clock import Clock
 from .config import EngineConfig
 from .constants import *
-from .distributions import Distributions
 from .functions import *
 from .leases import Leases
 from .network import Network
-from .queue import Queue
-from .raft import RaftServers
-from .rng import Rng
 from .server_queue import ServerQueue
 from .timeouts import Timeouts
 
@@ -35,25 +30,20 @@ class Disks:
 
     def __init__(
         self,
-        rng: Rng,
-        distributions: Distributions,
-        queue: Queue,
         network: Network,
-        clock: Clock,
-        raft: RaftServers,
         leases: Leases,
         timeouts: Timeouts,
         server_queue: ServerQueue,
         config: EngineConfig,
     ) -> None:
-        self.rng = rng
-        self.distributions = distributions
-        self.queue = queue
         self.network = network
-        self.raft = raft
-        self.leases = leases
         self.timeouts = timeouts
-        self.clock = clock
+        self.rng = self.network.rng
+        self.distributions = self.network.distributions
+        self.queue = self.network.queue
+        self.raft = self.network.raft
+        self.leases = leases
+        self.clock = self.timeouts.clock
         self.server_queue = server_queue
         self.nodes = config.nodes
         self.interval = config.writes.interval

@@ -7,22 +7,13 @@ from .config import EngineConfig
 from .constants import *
 from .counters import Counters
 from .disks import Disks
-from .distributions import Distributions
 from .functions import *
-from .leases import Leases
-from .network import Network
-from .queue import Queue
-from .raft import RaftServers
-from .rng import Rng
 from .safety import Safety
-from .server_queue import ServerQueue
 from .stop import Stop
-from .timeouts import Timeouts
-from .trace_buffer import TraceBuffer
 
 
 class Faults:
-    """The faults of a scenario in rows, and which servers run (`alive`).
+    """The faults of a scenario in rows.
 
     The columns of a row are:
 
@@ -42,32 +33,18 @@ class Faults:
     """
 
     def __init__(
-        self,
-        rng: Rng,
-        distributions: Distributions,
-        queue: Queue,
-        trace_buffer: TraceBuffer,
-        raft: RaftServers,
-        leases: Leases,
-        timeouts: Timeouts,
-        network: Network,
-        server_queue: ServerQueue,
-        disks: Disks,
-        safety: Safety,
-        counters: Counters,
-        stop: Stop,
-        config: EngineConfig,
+        self, disks: Disks, safety: Safety, counters: Counters, stop: Stop, config: EngineConfig
     ) -> None:
-        self.rng = rng
-        self.distributions = distributions
-        self.queue = queue
-        self.trace_buffer = trace_buffer
-        self.raft = raft
-        self.leases = leases
-        self.timeouts = timeouts
-        self.network = network
-        self.server_queue = server_queue
         self.disks = disks
+        self.rng = self.disks.rng
+        self.distributions = self.disks.distributions
+        self.queue = self.disks.queue
+        self.trace_buffer = self.disks.network.trace_buffer
+        self.raft = self.disks.raft
+        self.leases = self.disks.leases
+        self.timeouts = self.disks.timeouts
+        self.network = self.disks.network
+        self.server_queue = self.disks.server_queue
         self.safety = safety
         self.counters = counters
         self.stop = stop
@@ -92,20 +69,16 @@ class Faults:
         self.has_one_end = integers([len(ends[row[0]]) == 1 for row in rows])
         self.fire_count = integers(self.rows)
         self.cancelled = integers(2 * self.rows)  # also their ends
-        self.up = integers(config.up)
         self.eligible = integers(config.eligible)
-        self.alive = integers(config.up)
         self.paused_at = integers(self.nodes)
         self.loses_state = config.loses_state
 
     def start(self, crashed: int) -> None:
-        """Start a trial: schedule every row. All servers that are `up` run, except `crashed`."""
+        """Start a trial: schedule every row. `crashed` is the leader before it, or NONE."""
         self.raft.clear_transfers()
         for i in range(self.nodes):
-            self.alive[i] = self.up[i]
             self.timeouts.forget_suspended(i)
         if crashed != NONE:
-            self.alive[crashed] = 0
             # If servers lose their term, term 1 can get a second leader, which must be reported.
             self.safety.record_leader(crashed, 1)
         for row in range(self.rows):
@@ -185,7 +158,7 @@ class Faults:
             return 0
         if do in (BLOCK, SLOW):
             return to != NONE and to != server
-        if do in (CRASH, PAUSE) and not self.alive[server]:
+        if do in (CRASH, PAUSE) and not self.network.alive[server]:
             return 0
         if do == PAUSE and self.server_queue.paused[server]:
             return 0
@@ -218,18 +191,21 @@ class Faults:
         """Return whether a fault can affect `server` now.
 
         RESTART requires a server that is down, RESUME a paused one, and all others a running one.
+        That of TRANSFER must be able to lead.
         """
         if do == RESTART:
-            return 1 if self.up[server] > self.alive[server] else 0
+            return 1 if self.network.up[server] > self.network.alive[server] else 0
+        if do == TRANSFER and not self.eligible[server]:
+            return 0
         if do == RESUME and not self.server_queue.paused[server]:
             return 0
-        return 1 if self.alive[server] else 0
+        return 1 if self.network.alive[server] else 0
 
     def find_leader(self) -> int:
         """Return the running leader with the highest term, or NONE."""
         leader = NONE
         for i in range(self.nodes):
-            if not self.alive[i] or self.raft.role[i] != LEADER:
+            if not self.network.alive[i] or self.raft.role[i] != LEADER:
                 continue
             if leader == NONE or self.raft.term[i] > self.raft.term[leader]:
                 leader = i
@@ -302,9 +278,7 @@ class Faults:
 
     def transfer(self, row: int, leader: int, now: int) -> None:
         """Make `leader` transfer its leadership, unless it is paused or no server can take over."""
-        transferee = self.to[row]
-        if transferee == RANDOM_SERVER:
-            transferee = self.choose_transferee(row, leader)
+        transferee = self.target(row, self.to[row], leader)
         if transferee in (NONE, leader) or self.server_queue.paused[leader]:
             return
         if self.disks.interval != NONE:
@@ -315,25 +289,6 @@ class Faults:
         # (etcd, `abortLeaderTransfer`; hashicorp/raft, `leadershipTransfer`).
         until = self.timeouts.clock.expires_at(leader, self.timeouts.election_low[leader], 0, now)
         self.queue.schedule(until, make_packet(FAULT, 0, leader, row + self.rows), 0)
-
-    def is_transferee(self, server: int, leader: int) -> int:
-        """Return whether `server` could take over from `leader` now."""
-        return server != leader and self.alive[server] and self.eligible[server]
-
-    def choose_transferee(self, row: int, leader: int) -> int:
-        """Return a random server that could take over from `leader`, or NONE."""
-        transferees = 0
-        for i in range(self.nodes):
-            transferees += self.is_transferee(i, leader)
-        left = self.rng.below(
-            random_key(DRAW_FAULT_TARGET, self.fault[row]), self.fire_count[row], transferees
-        )
-        for i in range(self.nodes):
-            if self.is_transferee(i, leader):
-                if left == 0:
-                    return i
-                left -= 1
-        return NONE
 
     def partition(self, row: int, server: int, group: int, by: int) -> None:
         """Block (`by` is 1) or unblock (-1) all links between servers of different groups.
@@ -350,13 +305,9 @@ class Faults:
 
     def crash(self, server: int, now: int) -> None:
         """Stop a server. Its term, vote and log survive; everything else is lost."""
-        if not self.alive[server]:
+        if not self.network.alive[server]:
             return
-        if self.trace_buffer.enabled:
-            self.trace_buffer.record(
-                now, TRACE_CRASH, server, NONE, 0, self.raft.term[server], 0, 0
-            )
-        self.alive[server] = 0
+        self.trace(TRACE_CRASH, server, now)
         self.network.set_alive(server, 0)
         if self.raft.role[server] == LEADER:
             self.remove_leader(server, now)
@@ -382,16 +333,12 @@ class Faults:
 
         If the scenario persists nothing (`loses_state`), it starts in term 0 and has not voted.
         """
-        if self.alive[server] or not self.up[server]:
+        if self.network.alive[server] or not self.network.up[server]:
             return
         if self.loses_state:
             self.raft.lose_state(server)
             self.safety.check_change(server, 0, NONE)
-        if self.trace_buffer.enabled:
-            self.trace_buffer.record(
-                now, TRACE_RESTART, server, NONE, 0, self.raft.term[server], 0, 0
-            )
-        self.alive[server] = 1
+        self.trace(TRACE_RESTART, server, now)
         self.network.set_alive(server, 1)
         term = self.raft.term[server]
         self.raft.become_follower(server, term, self.raft.voted_for[server], NONE, now)
@@ -401,11 +348,9 @@ class Faults:
 
     def pause(self, server: int, paused: int, now: int) -> None:
         """Pause a server (`paused` is 1) so that it handles nothing, or resume it (0)."""
-        if not self.alive[server] or self.server_queue.paused[server] == paused:
+        if not self.network.alive[server] or self.server_queue.paused[server] == paused:
             return
-        if self.trace_buffer.enabled:
-            event = TRACE_PAUSE if paused else TRACE_RESUME
-            self.trace_buffer.record(now, event, server, NONE, 0, self.raft.term[server], 0, 0)
+        self.trace(TRACE_PAUSE if paused else TRACE_RESUME, server, now)
         self.server_queue.paused[server] = paused
         if paused:
             self.paused_at[server] = now
@@ -417,3 +362,8 @@ class Faults:
             self.timeouts.skip_stall(server, since)
             if self.leases.enabled:
                 self.leases.skip_stall(server, since)
+
+    def trace(self, event: int, server: int, now: int) -> None:
+        """Trace what happens to a server, if the trial is traced."""
+        if self.trace_buffer.enabled:
+            self.trace_buffer.record(now, event, server, NONE, 0, self.raft.term[server], 0, 0)

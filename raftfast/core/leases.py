@@ -22,18 +22,13 @@ class Leases:
     itself.
     """
 
-    def __init__(self, clock: Clock, dynatune: Dynatune, raft: RaftServers, nodes: int) -> None:
+    def __init__(self, clock: Clock, dynatune: Dynatune, raft: RaftServers) -> None:
         self.clock = clock
         self.dynatune = dynatune
-        self.sticky_factor = 0
         self.raft = raft
-        self.nodes = nodes
-        self.enabled = 0
-        self.lease_timeout = integers(nodes)
-        self.sticky_timeout = integers(nodes)
 
     def configure(self, config: EngineConfig) -> None:
-        """Apply the lease settings of a scenario."""
+        """Apply the lease settings of a scenario. Nothing else can be called before."""
         varies = config.tick_ns > 0 or config.drift_ppm > 0.0 or self.dynatune.enabled > 0
         self.enabled = int(varies and (config.pre_vote > 0 or config.voting.sticky > 0))
         self.sticky_factor = config.voting.sticky_factor

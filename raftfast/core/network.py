@@ -5,6 +5,7 @@ from __future__ import annotations
 from array import array
 
 from .arrays import floats, integers
+from .config import EngineConfig
 from .connections import Connections
 from .constants import *
 from .distributions import Distributions
@@ -12,14 +13,13 @@ from .dynatune import Dynatune
 from .functions import *
 from .queue import Queue
 from .raft import RaftServers
-from .rng import Rng
 from .trace_buffer import TraceBuffer
 
 
 class Network:
     """Sends messages over the links between `nodes` servers.
 
-    All links have the same latency, loss and duplication, or each has its own (`set_links`).
+    All links have the same latency, loss and duplication, or each has its own (`per_link`).
     Latencies are rows of `distributions`. Arrays with an entry for each link are indexed by sender
     * nodes + receiver. A message is lost with the probability of its link. If it is not, it arrives
     twice with the probability of duplication, and the copy has its own latency. If `ordered`, no
@@ -35,87 +35,70 @@ class Network:
 
     def __init__(
         self,
-        rng: Rng,
         queue: Queue,
         distributions: Distributions,
         raft: RaftServers,
         trace_buffer: TraceBuffer,
         dynatune: Dynatune,
-        nodes: int,
-        latency: int,
-        probabilities: list[float],
-        ordered: int,
-        tcp: int,
-        has_entries: int,
-        idle_timeout_ns: int,
+        config: EngineConfig,
     ) -> None:
-        self.rng = rng
-        self.queue = queue
+        nodes = config.nodes
         self.distributions = distributions
+        self.rng = self.distributions.rng
+        self.queue = queue
         self.raft = raft
         self.trace_buffer = trace_buffer
         self.dynatune = dynatune
         self.nodes = nodes
-        self.ordered = ordered
-        self.tcp = tcp
-        self.connections = Connections(nodes * nodes if tcp else 0, has_entries)
-        self.idle_timeout_ns = idle_timeout_ns  # 0: none
-        self.heard_at = integers(nodes * nodes if idle_timeout_ns else 1)
-        self.per_link = 0
-        self.dynamic = 0
-        self.repoll_denied = 0
+        self.ordered = config.ordered
+        self.tcp = config.tcp
+        has_entries = int(config.writes.interval != NONE)
+        self.connections = Connections(nodes * nodes if self.tcp else 0, has_entries)
+        self.idle_timeout_ns = config.idle_timeout_ns  # 0: none
+        self.heard_at = integers(nodes * nodes if self.idle_timeout_ns else 1)
+        self.per_link = int(config.link_latencies is not None)
+        self.dynamic = int(len(config.faults) > 0)  # servers can crash, and links can change
+        self.repoll_denied = config.repoll_denied
         self.sent = 0
         self.lost = 0
         self.overflowed = 0
         self.simple = 0
-        self.set_latency(latency, probabilities)
+        self.set_latency(config.latency, config.probabilities)
         self.alive = [0] * SERVERS_SIZE
         # The number of messages of each kind that each server has sent, which is the ordinal of
         # their random numbers. Counts below `send_counts_base` are left from earlier trials and
         # mean 0, so that `clear` need not touch them.
         self.send_counts = [0] * (16 * SERVERS_SIZE)
         self.send_counts_base = 0
-        self.last_arrival = integers(nodes * nodes if ordered else 1)
-        self.up = integers(nodes)
-        self.blocked = integers(1)
-        self.extra_delay = integers(1)
+        self.last_arrival = integers(nodes * nodes if self.ordered else 1)
+        self.up = integers(config.up)
+        self.blocked = integers(nodes * nodes if self.dynamic else 1)
+        self.extra_delay = integers(nodes * nodes if self.dynamic else 1)
         self.link_latency = integers(1)
         self.link_loss = floats(1)
         self.link_duplicate = floats(1)
+        if config.link_latencies and config.link_losses and config.link_duplicates:
+            self.link_latency = config.link_latencies
+            self.link_loss = config.link_losses
+            self.link_duplicate = config.link_duplicates
+        self.set_all_alive(self.up)
 
     def set_latency(self, latency: int, probabilities: list[float]) -> None:
         """Set the latency (a row), and the probabilities of loss and duplication, of all links."""
         self.latency = latency
         self.loss = probabilities[0]
         self.duplicate = probabilities[1]
-        self.lossy = int(self.loss > 0.0 or self.duplicate > 0.0)
+        self.lossy = int(self.per_link or self.loss > 0.0 or self.duplicate > 0.0)
         # `send` computes the most common latencies itself, without a call of `sample`.
         self.uniform_latency = int(
             self.distributions.is_uniform(latency)
             and self.distributions.span_of(latency) < SHORT_SPAN
         )
-        if self.dynatune.enabled:
+        if self.per_link or self.dynatune.enabled:
             self.uniform_latency = 0
         self.low = self.distributions.low_of(latency)
         self.shortest_latency = self.low if self.uniform_latency else 0
         self.span = self.distributions.span_of(latency)
-
-    def set_links(self, latency: array[int], loss: array[float], duplicate: array[float]) -> None:
-        """Give each link its own latency (a row), loss and duplication."""
-        self.per_link = 1
-        self.uniform_latency = 0
-        self.shortest_latency = 0
-        self.lossy = 1
-        self.link_latency = latency
-        self.link_loss = loss
-        self.link_duplicate = duplicate
-
-    def allow_changes(self, up: array[int]) -> None:
-        """Prepare for faults: the servers that are `up` can crash, and links can change."""
-        self.dynamic = 1
-        self.up = integers(up)
-        self.blocked = integers(self.nodes * self.nodes)
-        self.extra_delay = integers(self.nodes * self.nodes)
 
     def clear(self) -> None:
         """Start a trial: reset the counts, and undo all faults of the last trial."""
@@ -178,9 +161,7 @@ class Network:
             return 0
         if self.dynamic and self.blocked[sender * self.nodes + to] > 0:
             return 0
-        if self.per_link:
-            return self.link_loss[sender * self.nodes + to] < 1.0
-        return self.loss < 1.0
+        return self.loss_of(sender, to) < 1.0
 
     def send_outbox(self, at: int) -> None:
         """Send the message in the outbox of the state machine, at `at` (ns)."""
@@ -190,12 +171,8 @@ class Network:
         if unlikely(to < 0):
             if to == ALL_PEERS:
                 self.broadcast(packet, self.raft.out_term, at, ordinal)
-            elif to == ALL_VOTERS:
-                self.send_to_voters(packet, self.raft.out_term, at, ordinal)
-            elif to == HEARTBEAT_DUE:
-                self.send_due_heartbeats(packet, self.raft.out_term, at, ordinal)
             else:
-                self.repoll(packet, self.raft.out_term, at, ordinal)
+                self.send_to_group(to, packet, self.raft.out_term, at, ordinal)
         else:
             self.sent += 1
             self.send(to, with_receiver(packet, to), self.raft.out_term, at, ordinal)
@@ -303,35 +280,26 @@ class Network:
             to = i + 1 if i >= sender else i
             self.send(to, with_receiver(packet, to), term, at, ordinal)
 
-    def send_to_voters(self, packet: int, term: int, at: int, ordinal: int) -> None:
-        """Send a message to all other voters, in the order of their ids."""
-        sender = sender_of(packet)
+    def send_to_group(self, group: int, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Send a message to the servers of a group, in the order of their ids."""
         for to in range(self.nodes):
-            if to != sender and self.raft.voter[to]:
+            if self.is_in_group(group, sender_of(packet), to):
                 self.sent += 1
                 self.send(to, with_receiver(packet, to), term, at, ordinal)
 
-    def send_due_heartbeats(self, packet: int, term: int, at: int, ordinal: int) -> None:
-        """Send a heartbeat to the followers that are due for one (Dynatune)."""
-        sender = sender_of(packet)
-        for to in range(self.nodes):
-            if self.dynatune.is_due[sender * self.nodes + to]:
-                self.sent += 1
-                self.send(to, with_receiver(packet, to), term, at, ordinal)
+    def is_in_group(self, group: int, sender: int, to: int) -> int:
+        """Return whether `to` is one of a group of receivers.
 
-    def repoll(self, packet: int, term: int, at: int, ordinal: int) -> None:
-        """Send a vote request again to the voters that have not answered.
-
-        With `repoll_denied`, those that refused get it, too.
+        HEARTBEAT_DUE are the followers that are due for a heartbeat (Dynatune), and ALL_VOTERS the
+        other voters. UNANSWERED are those of them that have not answered a vote request; with
+        `repoll_denied`, those that refused it, too.
         """
-        sender = sender_of(packet)
-        for to in range(self.nodes):
-            answer = self.raft.answer_of(sender, to)
-            if to == sender or not self.raft.voter[to]:
-                continue
-            if answer == SILENT or (answer == REFUSED and self.repoll_denied):
-                self.sent += 1
-                self.send(to, with_receiver(packet, to), term, at, ordinal)
+        if group == HEARTBEAT_DUE:
+            return self.dynatune.is_due[sender * self.nodes + to]
+        if to == sender or not self.raft.voter[to]:
+            return 0
+        answer = self.raft.answer_of(sender, to)
+        return group == ALL_VOTERS or answer == SILENT or (answer == REFUSED and self.repoll_denied)
 
     @inline
     def send(self, to: int, packet: int, term: int, at: int, ordinal: int) -> None:
@@ -474,9 +442,7 @@ class Network:
         key = random_key(DRAW_BROADCAST, make_packet(APPEND_REQUEST, sender, to, 0))
         if self.uniform_latency:
             return self.low + self.rng.below_short(key, 0, self.span)
-        latency = self.latency
-        if self.per_link:
-            latency = self.link_latency[sender * self.nodes + to]
+        latency = self.link_latency[sender * self.nodes + to] if self.per_link else self.latency
         return self.distributions.sample(latency, key, 0)
 
     def past_round_trip(self, leader: int, to: int, ago: int, process: int) -> int:
@@ -492,7 +458,7 @@ class Network:
             receiver = leader if is_response else to
             pair = sender * self.nodes + receiver
             latency = self.link_latency[pair] if self.per_link else self.latency
-            loss = self.link_loss[pair] if self.per_link else self.loss
+            loss = self.loss_of(sender, receiver)
             link = make_packet(
                 APPEND_RESPONSE if is_response else APPEND_REQUEST, sender, receiver, 0
             )

@@ -49,9 +49,7 @@ class Parts:
         self.distributions = Distributions(self.rng, config.distributions, config.pool)
         self.trace_buffer = TraceBuffer(trace_capacity, nodes)
         self.clock = Clock(self.rng, nodes)
-        self.clock.set_ticks(config.tick_ns, config.tick_aligned)
-        self.clock.set_drift(config.drift_ppm)
-        self.clock.set_polling(config.poll_range[0], config.poll_range[1], config.limit_ns)
+        self.clock.configure(config)
         self.timeouts = Timeouts(
             self.rng,
             self.clock,
@@ -69,31 +67,13 @@ class Parts:
         self.raft.configure(config)
         if self.uses_dynatune:
             self.raft.set_heartbeat_targets(HEARTBEAT_DUE)
-        self.leases = Leases(self.clock, self.dynatune, self.raft, nodes)
+        self.leases = Leases(self.clock, self.dynatune, self.raft)
         self.leases.configure(config)
         self.uses_leases = self.leases.enabled
-        self.backoff = Backoff(self.rng, self.timeouts, self.raft, nodes)
-        self.backoff.configure(config)
+        self.backoff = Backoff(self.timeouts, self.raft, config.backoff)
         self.network = Network(
-            self.rng,
-            self.queue,
-            self.distributions,
-            self.raft,
-            self.trace_buffer,
-            self.dynatune,
-            nodes,
-            config.latency,
-            config.probabilities,
-            config.ordered,
-            config.tcp,
-            int(config.writes.interval != NONE),
-            config.idle_timeout_ns,
+            self.queue, self.distributions, self.raft, self.trace_buffer, self.dynatune, config
         )
-        if config.link_latencies and config.link_losses and config.link_duplicates:
-            self.network.set_links(
-                config.link_latencies, config.link_losses, config.link_duplicates
-            )
-        self.network.repoll_denied = config.repoll_denied
         self.repoll_ns = config.repoll_ns
         self.recheck = config.recheck
         self.catch_up_ns = config.catch_up_ns
@@ -102,27 +82,8 @@ class Parts:
         self.has_candidacy_rules = int(
             self.repoll_ns > 0 or self.backoff.enabled > 0 or self.recheck != NONE
         )
-        self.server_queue = ServerQueue(
-            self.distributions,
-            self.queue,
-            nodes,
-            config.node_distributions,
-            queue_capacity,
-            config.can_be_busy,
-            config.writes.blocks,
-        )
-        self.disks = Disks(
-            self.rng,
-            self.distributions,
-            self.queue,
-            self.network,
-            self.clock,
-            self.raft,
-            self.leases,
-            self.timeouts,
-            self.server_queue,
-            config,
-        )
+        self.server_queue = ServerQueue(self.distributions, self.queue, config)
+        self.disks = Disks(self.network, self.leases, self.timeouts, self.server_queue, config)
         self.clients_write = int(config.writes.interval != NONE)
         self.safety = Safety(nodes, term_capacity)
         self.safety.configure(config.voting.voters, config.loses_state)
@@ -130,31 +91,11 @@ class Parts:
         self.can_be_busy = self.server_queue.can_be_busy
         self.has_writes = self.server_queue.has_writes
         self.configure_start(config)
-        self.stop = Stop(
-            self.network,
-            nodes,
-            config.stop_on,
-            [config.stable_ns, config.duration_ns, config.limit_ns],
-        )
+        self.stop = Stop(self.network, config)
         self.configure_faults(config)
-        self.quiet_time = QuietTime(
-            self.clock,
-            self.queue,
-            self.raft,
-            self.timeouts,
-            self.network,
-            self.server_queue,
-            self.disks,
-            self.stop,
-        )
+        self.quiet_time = QuietTime(self.disks, self.stop)
         self.undisturbed = Undisturbed(
-            self.queue,
-            self.raft,
-            self.timeouts,
-            self.network,
-            self.safety,
-            self.counters,
-            self.stop,
+            self.timeouts, self.network, self.safety, self.counters, self.stop
         )
         self.configure_shortcuts(config)
         self.columns = integers(1)
@@ -209,29 +150,11 @@ class Parts:
         # With Dynatune, append requests carry its measurements instead.
         if config.stop_on == STOP_ON_DURATION and not self.uses_dynatune:
             self.raft.let_logs_grow(config.duration_ns)
-        self.network.set_all_alive(self.up)
 
     def configure_faults(self, config: EngineConfig) -> None:
         """Set up the faults of the scenario, and find out whether it needs extra checks."""
         self.loses_state = config.loses_state
-        if self.loses_state:
-            self.stop.expect_lost_state()
-        self.faults = Faults(
-            self.rng,
-            self.distributions,
-            self.queue,
-            self.trace_buffer,
-            self.raft,
-            self.leases,
-            self.timeouts,
-            self.network,
-            self.server_queue,
-            self.disks,
-            self.safety,
-            self.counters,
-            self.stop,
-            config,
-        )
+        self.faults = Faults(self.disks, self.safety, self.counters, self.stop, config)
         self.has_faults = int(self.faults.rows > 0)
         self.lease_holder = LeaseHolder(self.rng, config)
         self.availability = Availability(
@@ -242,8 +165,6 @@ class Parts:
             self.lease_holder,
             int(self.has_faults or self.steady or self.lease_holder.enabled),
         )
-        if self.has_faults:
-            self.network.allow_changes(self.up)
         self.has_optional_features = 0
         if (
             self.can_be_busy

@@ -24,13 +24,9 @@ class Queue:
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
-        self.next_at = NEVER
+        self.clear()
         self.term = 0
-        self.window_size = 0
         self.first = 0
-        self.size = 0
-        self.sequence = 0
-        self.overflowed = 0
         self.window_at = [0] * WINDOW
         self.window_packet = [0] * WINDOW
         self.window_tag = [0] * WINDOW

@@ -20,44 +20,28 @@ In any other case, and where this file does not know a feature, the event loop d
 
 from __future__ import annotations
 
-from .clock import Clock
 from .config import EngineConfig
 from .constants import *
 from .disks import Disks
 from .functions import *
 from .lost_heartbeats import LostHeartbeats
-from .network import Network
-from .queue import Queue
-from .raft import RaftServers
-from .server_queue import ServerQueue
 from .stop import Stop
-from .timeouts import Timeouts
 
 
 class QuietTime:
     """Skips the heartbeats of one ensemble. `enabled` is 0 if that is never possible."""
 
-    def __init__(
-        self,
-        clock: Clock,
-        queue: Queue,
-        raft: RaftServers,
-        timeouts: Timeouts,
-        network: Network,
-        server_queue: ServerQueue,
-        disks: Disks,
-        stop: Stop,
-    ) -> None:
-        self.clock = clock
-        self.queue = queue
-        self.raft = raft
-        self.timeouts = timeouts
-        self.network = network
-        self.server_queue = server_queue
+    def __init__(self, disks: Disks, stop: Stop) -> None:
         self.disks = disks
+        self.clock = self.disks.clock
+        self.queue = self.disks.queue
+        self.raft = self.disks.raft
+        self.timeouts = self.disks.timeouts
+        self.network = self.disks.network
+        self.server_queue = self.disks.server_queue
         self.stop = stop
-        self.lost = LostHeartbeats(self.network.rng, network, raft.nodes)
-        self.nodes = raft.nodes
+        self.lost = LostHeartbeats(self.network.rng, self.network, self.raft.nodes)
+        self.nodes = self.disks.nodes
         self.enabled = 0
         self.events = 0  # skipped in this trial
         # Of the quiet time that `is_quiet` has just found:

@@ -7,6 +7,7 @@ time before the handler runs. Writing takes time after it, and before its messag
 from __future__ import annotations
 
 from .arrays import integers
+from .config import EngineConfig
 from .constants import *
 from .distributions import Distributions
 from .functions import *
@@ -26,29 +27,22 @@ class ServerQueue:
     server i begins or ends, so that a REPOLL packet of an earlier candidacy can be recognised.
     """
 
-    def __init__(
-        self,
-        distributions: Distributions,
-        queue: Queue,
-        nodes: int,
-        rows: list[int],
-        capacity: int,
-        can_be_busy: int,
-        writes_block: int,
-    ) -> None:
-        self.distributions = distributions
+    def __init__(self, distributions: Distributions, queue: Queue, config: EngineConfig) -> None:
+        nodes = config.nodes
+        rows = config.node_distributions
         self.queue = queue
+        self.distributions = distributions
         self.nodes = nodes
-        self.capacity = capacity
+        self.capacity = self.queue.capacity
         self.process = rows[0]
         self.write = rows[1]
         self.candidate = rows[2]
         self.term = rows[3]
         self.vote = rows[4]
         self.lead = rows[5]
-        self.writes_block = writes_block  # see disks.py
+        self.writes_block = config.writes.blocks  # see disks.py
         self.has_writes = int(max(rows[1:6]) >= 0)
-        self.can_be_busy = can_be_busy
+        self.can_be_busy = config.can_be_busy
         self.overflowed = 0
         self.slots_used = 0
         self.free_slot = NONE
@@ -61,7 +55,7 @@ class ServerQueue:
         self.write_count = integers(nodes)
         self.paused = integers(nodes)
         self.candidacy_numbers = integers(nodes)
-        slots = capacity if self.can_be_busy else 1
+        slots = self.capacity if self.can_be_busy else 1
         self.packets = integers(slots)
         self.terms = integers(slots)
         self.next_slot = integers(slots)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .config import EngineConfig
 from .constants import *
 from .functions import *
 from .network import Network
@@ -24,35 +25,20 @@ class Stop:
     leader steps down.
     """
 
-    def __init__(self, network: Network, nodes: int, rule: int, times: list[int]) -> None:
+    def __init__(self, network: Network, config: EngineConfig) -> None:
         self.network = network
-        self.nodes = nodes
-        self.rule = rule
-        self.loses_state = 0
-        self.set_times(times)
-        self.ended = 0
-        self.at_ns = 0
-        self.until = 0
-        self.leader = NONE
-        self.leader_term = NO_TERM
-        self.followers_awaited = 0
-        self.winner = NONE
-        self.election_ns = -1
-        self.followed_ns = -1
-        self.censored = 0
-        self.is_awaited = [0] * SERVERS_SIZE
-
-    def set_times(self, times: list[int]) -> None:
-        """Set stable_ns, duration_ns and limit_ns, in this order."""
-        self.stable_ns = times[0]
-        self.duration_ns = times[1]
-        self.limit_ns = times[2]
+        self.nodes = config.nodes
+        self.rule = config.stop_on
+        self.loses_state = config.loses_state
+        self.stable_ns = config.stable_ns
+        self.duration_ns = config.duration_ns
+        self.limit_ns = config.limit_ns
         if self.rule == STOP_ON_DURATION and self.duration_ns < self.limit_ns:
             self.limit_ns = self.duration_ns
-
-    def expect_lost_state(self) -> None:
-        """Prepare for servers that lose their term, so that a later leader can have a lower one."""
-        self.loses_state = 1
+        self.at_ns = 0
+        self.followers_awaited = 0
+        self.is_awaited = [0] * SERVERS_SIZE
+        self.clear()
 
     def clear(self) -> None:
         """Start a trial without a leader."""

@@ -302,7 +302,7 @@ class Timeouts(TimerSettings):
     def is_overdue(self, server: int, now: int) -> int:
         """Return whether a follower's free-running timer, which expired, starts a campaign.
 
-        If the last contact is too recent (see `use_free_running`), the timer starts again instead.
+        If the last contact is too recent (see `free_running`), the timer starts again instead.
         """
         age_min = self.election_low[server] if self.free_running == 1 else self.timeout[server]
         if now < self.slow_until[server]:
@@ -502,17 +502,11 @@ class Timeouts(TimerSettings):
         self.first = first
         self.first_at = earliest
 
-    def take_pending_draw(self, server: int) -> int:
-        """Return whether `due[server]` is final. If it is not, draw the pending timeout."""
-        if not self.draw_pending[server]:
-            return 1
-        self.due[server] = self.started_at[server] + self.draw(server)
-        self.first = NONE
-        return 0
-
     def deadline(self, server: int) -> int:
         """Return when the timer of `server` expires, in ns, or NEVER. Draws a pending timeout."""
-        self.take_pending_draw(server)
+        if self.draw_pending[server]:
+            self.due[server] = self.started_at[server] + self.draw(server)
+            self.first = NONE
         return self.due[server]
 
     def expected_expiry(self, server: int) -> int:

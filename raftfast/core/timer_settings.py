@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from .arrays import floats, integers
 from .clock import Clock
 from .config import EngineConfig
@@ -18,7 +16,21 @@ class TimerSettings:
 
     `ranges` has four numbers per server: the range [low, high) of its timeouts as a follower, then
     as a candidate. low == high is a fixed timeout. Timeouts are in ns, or in ticks if the clock
-    ticks.
+    ticks. These options are off until `configure`:
+
+    - `free_running`: followers' timers run on when they hear from a leader (hashicorp/raft, Ratis).
+      An expired timer counts only if the last contact is old enough: the minimum timeout ago (1),
+      or the timeout that expired (2).
+    - `each_tick`: draw anew at each tick after the minimum timeout (etcd 2.3, `isElectionTimeout`).
+      At d ticks past the minimum, of m in the range, the timer expires with a probability of d/m.
+    - `strategy`: all timeouts come from this function, which raftfast/callbacks.py describes.
+    - `first_low`, `first_high`: the range of the first timeout after a server boots.
+    - `fast_forward`: that timeout is shorter by so much, in ns or ticks (etcd).
+    - `start_factor`: a follower's free-running timeouts are so many times as long after the server
+      boots. That ends when the server campaigns, or after one such timeout, when it looks at its
+      last contact at once (Vault, `SetupCluster`).
+    - `rank_delay`: added to every timeout for each server with a longer log (Redis Cluster).
+    - `has_backoff`: `set_backoff` lengthens candidates' timeouts, up to `timeout_max`.
     """
 
     def __init__(
@@ -40,11 +52,11 @@ class TimerSettings:
         self.heartbeat_ns = heartbeat_ns
         self.up = integers(up)
 
-        # The policy and its options: see the methods that set them.
+        # The policy and its options.
         self.set_policy(0, 0)
         self.single_draw = 0
         self.jitter_window = 0
-        self.free_running = 0  # 1, or 2 with `by_own_draw`
+        self.free_running = 0
         self.each_tick = 0
         self.own_candidate_range = 1
         self.fast_restart = 1  # timers restart without `restart_by_clock`
@@ -53,7 +65,6 @@ class TimerSettings:
         self.has_first_ranges = 0
         self.fast_forward = 0
         self.start_factor = 1.0
-        self.special_boot = 0  # a server that boots has another first timeout
         self.rank_delay = 0
         self.has_backoff = 0
         self.has_strategy = 0
@@ -83,7 +94,7 @@ class TimerSettings:
         self.suspended_due = integers([NEVER] * nodes)  # `due` of timers that expired in a pause
         self.drawn_at = integers(nodes)
         self.last_contact = integers(nodes)  # for free-running timers
-        self.slow_until = integers(nodes)  # see `set_start_factor`; 0: not slow
+        self.slow_until = integers(nodes)  # see `start_factor`; 0: not slow
         self.rank = integers(nodes)
         self.scale = floats(nodes)
         self.extra = integers(nodes)
@@ -107,19 +118,21 @@ class TimerSettings:
             self.use_single_draw(config.own_candidate_range)
         if config.jitter_window:
             self.use_jitter_window()
-        if config.free_running:
-            self.use_free_running(config.free_running == 2)
-        if config.each_tick:
-            self.use_draw_each_tick()
+        self.free_running = config.free_running
+        self.each_tick = config.each_tick
+        self.fast_forward = config.fast_forward
+        self.start_factor = config.start_factor
+        self.rank_delay = config.rank_delay
         if config.first_ranges is not None:
-            self.set_first_ranges(config.first_ranges)
-        if config.fast_forward > 0:
-            self.set_fast_forward(config.fast_forward)
-        if config.start_factor > 1.0:
-            self.set_start_factor(config.start_factor)
+            self.has_first_ranges = 1
+            self.first_low = integers(config.first_ranges[0::2])
+            self.first_high = integers(config.first_ranges[1::2])
         if config.strategy is not None:
-            self.set_strategy(config.strategy)
-        self.set_rank_delay(config.rank_delay)
+            self.has_strategy = 1
+            self.strategy = strategy_function(config.strategy)
+        if config.backoff.kind:
+            self.has_backoff = 1
+            self.timeout_max = config.backoff.timeout_max
         self.choose_fast_paths()
 
     def set_policy(self, redraw_on: int, restart_on: int) -> None:
@@ -147,60 +160,6 @@ class TimerSettings:
         self.jitter_window = 1
         self.restart_draws_on = 0
 
-    def use_free_running(self, by_own_draw: int) -> None:
-        """Let followers' timers run on when they hear from a leader (hashicorp/raft, Ratis).
-
-        An expired timer counts only if the last contact is old enough: the minimum timeout ago or,
-        with `by_own_draw`, the timeout that expired.
-        """
-        self.free_running = 2 if by_own_draw else 1
-
-    def use_draw_each_tick(self) -> None:
-        """Draw anew at each tick after the minimum timeout (etcd 2.3, `isElectionTimeout`).
-
-        At d ticks past the minimum, of m in the range, the timer expires with a probability of d/m.
-        """
-        self.each_tick = 1
-
-    def set_strategy(self, strategy: Callable[..., int]) -> None:
-        """Get all timeouts from `strategy`, a function that raftfast/callbacks.py describes."""
-        self.strategy = strategy_function(strategy)
-        self.has_strategy = 1
-
-    def set_first_ranges(self, ranges: list[int]) -> None:
-        """Draw the first timeout after a server boots from [low, high), two numbers per server."""
-        self.has_first_ranges = 1
-        self.special_boot = 1
-        for i in range(self.nodes):
-            self.first_low[i] = ranges[2 * i]
-            self.first_high[i] = ranges[2 * i + 1]
-
-    def set_fast_forward(self, elapsed: int) -> None:
-        """Shorten the first timeout after a server boots by `elapsed`, in ns or ticks (etcd)."""
-        self.fast_forward = elapsed
-        self.special_boot = 1
-
-    def set_start_factor(self, factor: float) -> None:
-        """Make a follower's free-running timeouts `factor` times as long after the server boots.
-
-        That ends when the server campaigns, or after one such timeout, when it looks at its last
-        contact at once (Vault, `SetupCluster`).
-        """
-        self.start_factor = factor
-        self.special_boot = 1
-
-    def set_rank_delay(self, delay: int) -> None:
-        """Lengthen every timeout by `delay` for each server with a longer log (Redis Cluster)."""
-        self.rank_delay = delay
-
-    def allow_backoff(self, timeout_max: int) -> None:
-        """Allow `set_backoff`, which lengthens candidates' timeouts up to `timeout_max`."""
-        self.has_backoff = 1
-        self.special_draw = 1
-        self.fast_start = 0
-        self.starts_by_clock = 0
-        self.timeout_max = timeout_max
-
     def set_backoff(self, server: int, scale: float, extra: int) -> None:
         """Multiply the timeouts of `server` as a candidate by `scale`, then add `extra`."""
         self.scale[server] = scale
@@ -211,27 +170,12 @@ class TimerSettings:
         self.rank[server] = rank
 
     def choose_fast_paths(self) -> None:
-        """Find out which fast paths the settings permit. Call this after the methods above.
-
-        `allow_backoff` may be called later: it switches off the fast paths that it rules out.
-        """
-        self.fast_restart = 1
-        if not self.clock.exact or self.jitter_window or self.each_tick or self.rank_delay > 0:
-            self.fast_restart = 0
-        if self.has_strategy or self.detector.kind > 0:
-            self.fast_restart = 0
+        """Find out which fast paths the settings permit. Call this after the methods above."""
+        varies = self.each_tick or self.rank_delay or self.has_strategy or self.detector.kind
+        self.fast_restart = 1 if self.clock.exact and not (varies or self.jitter_window) else 0
         self.tracks_contact = 1 if self.free_running or self.detector.kind > 0 else 0
-        self.special_draw = 0
-        if (
-            self.single_draw
-            or self.each_tick
-            or self.has_backoff
-            or self.has_strategy
-            or self.rank_delay > 0
-        ):
-            self.special_draw = 1
-        if self.detector.kind > 0:
-            self.special_draw = 1
-        is_plain = not (self.special_draw or self.tracks_contact or self.special_boot)
+        self.special_draw = 1 if varies or self.single_draw or self.has_backoff else 0
+        special_boot = self.has_first_ranges or self.fast_forward or self.start_factor > 1.0
+        is_plain = not (self.special_draw or self.tracks_contact or special_boot)
         self.fast_start = 1 if self.fast_restart and is_plain else 0
         self.starts_by_clock = 1 if is_plain and not self.jitter_window else 0

@@ -26,8 +26,6 @@ from .constants import *
 from .counters import Counters
 from .functions import *
 from .network import Network
-from .queue import Queue
-from .raft import RaftServers
 from .safety import Safety
 from .stop import Stop
 from .timeouts import Timeouts
@@ -37,23 +35,16 @@ class Undisturbed:
     """Settles the campaigns of one ensemble. `enabled` is 0 if that is never possible."""
 
     def __init__(
-        self,
-        queue: Queue,
-        raft: RaftServers,
-        timeouts: Timeouts,
-        network: Network,
-        safety: Safety,
-        counters: Counters,
-        stop: Stop,
+        self, timeouts: Timeouts, network: Network, safety: Safety, counters: Counters, stop: Stop
     ) -> None:
-        self.queue = queue
-        self.raft = raft
-        self.timeouts = timeouts
         self.network = network
+        self.queue = self.network.queue
+        self.raft = self.network.raft
+        self.timeouts = timeouts
         self.safety = safety
         self.counters = counters
         self.stop = stop
-        self.nodes = raft.nodes
+        self.nodes = self.network.nodes
         self.enabled = 0
         self.ends_trial = 0  # the first leader does
         self.longest_ns = 0  # of a campaign during which no timer can start and expire

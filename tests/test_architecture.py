@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import tomllib
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -35,6 +36,7 @@ ENTRY_POINTS = ("__init__.py", "__main__.py")
 """They import all layers, but only when they are used."""
 
 
+@cache
 def modules(path: Path, *, with_types: bool = True) -> set[str]:
     """The modules of raftfast that a module imports, such as "core.raft", also inside functions.
 
@@ -114,3 +116,9 @@ def test_no_module_imports_itself_through_others() -> None:
 def test_no_module_imports_the_package() -> None:
     """It imports every layer, and so would whoever uses it."""
     assert [path.name for path in ROOT.glob("*/*.py") if "" in modules(path)] == []
+
+
+def test_no_module_is_long() -> None:
+    """But for the state machine, which is read as a whole."""
+    long = [path.name for path in ROOT.glob("**/*.py") if path.read_bytes().count(b"\n") > 600]
+    assert long == ["raft.py"]

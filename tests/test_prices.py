@@ -9,6 +9,7 @@ import pytest
 import raftfast
 from raftfast import InputError
 from raftfast.scenarios import strategies
+from raftfast.tuning import expectation
 from raftfast.tuning.decision import MONTH_DAYS
 
 from .command import raftfast as run_command
@@ -50,11 +51,13 @@ def test_scenarios_have_stalls_of_their_own():
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
-def test_a_function_draws_the_timeouts_of_its_run_here_too():
+def test_a_function_draws_the_timeouts_of_its_run_here_too(monkeypatch):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
     def patient(server, campaigning, lost, now, low, high, u):
         return 10 * low + int(u * 10 * (high - low))
 
+    # Python is called at every heartbeat, and no election ends the simulation early.
+    monkeypatch.setattr(expectation, "_STALLS_MAX", 200)
     run = raftfast.run(FAST, trials=50, strategy=patient)
     found = prices(
         run, raftfast.run(FAST, trials=50), stalls=(2, (900, 901)), names=["own", "fast"]
@@ -81,9 +84,10 @@ def test_the_stored_prices_are_those_of_today(capsys):
     from validation import strategy_prices
 
     found = strategy_prices.prices(
-        "one data centre", ("timeouts.detector=aten", "protocol.pre_vote=on")
+        "one data centre", ("timeouts.timer=keep", "protocol.pre_vote=on")
     )
     stored = strategies.costs()["one data centre"]
+    assert len(found) == 2
     for name, cost in found.items():
         assert cost == pytest.approx(stored[name], rel=0.05)
 

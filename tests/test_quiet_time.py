@@ -35,7 +35,8 @@ def assert_skipping_changes_nothing(
 def built_in(name: str, nodes: int) -> list[Scenario]:
     """The built-in scenarios that suit a preset."""
     scenarios = []
-    for other in builtin.names():
+    # A day of all heartbeats takes seconds; `long_running` has the faults of member-down, too.
+    for other in sorted({*builtin.names()} - {"member-down"}):
         # Some presets list their servers, and some have no disks.
         with suppress(InputError):
             scenarios.append(Scenario.preset(name, [f"cluster.nodes={nodes}"]).under(other))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -18,6 +19,12 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Each process would start as many threads as there are cores, for matrices of some ten numbers.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+# The collector would walk through the objects of all libraries and tests again and again.
+gc.set_threshold(50_000)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()
 
 
 @pytest.hookimpl(optionalhook=True)

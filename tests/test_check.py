@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -16,13 +17,17 @@ from raftfast import Scenario, run
 from raftfast.checks.baseline import Baseline
 
 from .checks import LAN, Folder
-from .command import COMMAND, ROOT, environment, raftfast
+from .command import ROOT, environment, raftfast
 from .time_limits import is_within
 
 CONSTANT = ("self.votes_granted[server] = 1", "self.votes_granted[server] = 0")
 """A candidate's own vote, and without it: a majority takes one vote more."""
 
 UNSAFE = LAN + "cluster.nodes = 4\ncluster.quorum = 2\n"
+EAGER = """import runpy, raftfast.cli.progress as progress
+progress.LINE_EVERY_S = 0.1
+runpy.run_module("raftfast", run_name="__main__")"""
+"""The command, which says at once that it has begun."""
 PURE = {"RAFTFAST_PURE": "1"}
 
 
@@ -350,10 +355,11 @@ def test_ctrl_c_ends_a_check_within_a_second_and_leaves_the_baseline(tmp_path: P
 
     def interrupted() -> float:
         process = subprocess.Popen(
-            [*COMMAND, "check", "--save", "b.json", "--progress", "plain"], cwd=tmp_path,
+            [sys.executable, "-c", EAGER, "check", "--save", "b.json", "--progress", "plain"],
+            cwd=tmp_path,
             env=environment(), stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
-        time.sleep(3)  # On a busy machine, Python takes over a second to start.
+        assert "trials" in process.stderr.readline()
         process.send_signal(signal.SIGINT)
         began = time.monotonic()
         out, err = process.communicate(timeout=30)

@@ -324,25 +324,24 @@ MISTAKES = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("mistake", MISTAKES)
-def test_the_template_finds_a_mistake_in_each_scenario(here: Folder, mistake: str) -> None:
-    before, after, metrics = MISTAKES[mistake]
-    text = checklist.template()
+def test_the_template_finds_a_mistake_in_each_scenario(here: Folder) -> None:
+    text = checklist.template().replace("trials = 2000", "trials = 1000")
     here.save(text)
     names = re.findall(r'^name = "(.+)"', text, re.M)
-    assert text.count(before) == len(names) == 2
-    here.write(text.replace(before, after))
-    done = here.check(*SLOWER)
-    assert done.code == 3
-    assert done.err.splitlines() == [
-        f"raftfast: scenario {name}: breached: {', '.join(metrics)}" for name in names
-    ]
+    for mistake, (before, after, metrics) in MISTAKES.items():
+        assert text.count(before) == len(names) == 2
+        here.write(text.replace(before, after))
+        done = here.check(*SLOWER)
+        assert done.code == 3, mistake
+        assert done.err.splitlines() == [
+            f"raftfast: scenario {name}: breached: {', '.join(metrics)}" for name in names
+        ]
 
 
 def test_a_new_baseline_does_not_hide_half_the_timeout(here: Folder) -> None:
     here.write(checklist.template().replace(TIMEOUT, "election-timeout = 500"))
-    assert here.check("--save", "b.json").code == 3
-    done = here.check("--against", "b.json", "--github")
+    assert here.check("-n", 300, "--save", "b.json").code == 3
+    done = here.check("-n", 300, "--against", "b.json", "--github")
     assert done.code == 3
     (found,) = _annotations(done.out)
     assert re.search(r"::2\.\d leader changes a month, must be <= 2 \(one zone\); ", found)

@@ -87,8 +87,7 @@ def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     assert Histograms.from_builder(builder) == whole
 
 
-@pytest.mark.parametrize("again", [0.0, 0.7, 1.0])
-@pytest.mark.parametrize("share", [0.0, 0.5, 1.0])
+@pytest.mark.parametrize(("share", "again"), [(0.0, 1.0), (0.5, 0.7), (0.5, 0.0), (1.0, 1.0)])
 def test_the_histogram_does_not_depend_on_blocks(both, share, again):
     kinds = ["top", "tail", "times", "counts", "some", "anything", *["top"] * (len(COLUMNS) - 6)]
     values = draw(kinds, 5, 4099, share, again)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import math
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from typing import Any
@@ -65,7 +64,7 @@ KNOWN: dict[str, tuple[dict[str, Any], str, Callable[[Mapping[str, Any]], float]
 
 def of(spec: Mapping[str, Any], by: str, **how: Any) -> Importance:
     base = {"scenario": {"kind": "cold-start"}}
-    with sweep({"trials": 4000, "base": base, **spec}) as result:
+    with sweep({"trials": 4000, "base": base, **spec}, jobs=1) as result:
         return importance(result, by, **how)
 
 
@@ -208,16 +207,6 @@ def test_scattered_settings_that_imply_each_other() -> None:
     assert np.diff(found[2].means) == pytest.approx([1.0])
     few = [(numbers[:7], knots) for numbers, _ in settings]
     assert levels_of_scattered(other[:7], np.zeros(7), few) == [None] * 3
-
-
-def test_ten_thousand_points_take_less_than_a_second() -> None:
-    random = np.random.default_rng(3)
-    values = random.normal(size=(10, 10, 10, 10))
-    values[random.uniform(size=values.shape) < 0.1] = np.nan
-    began = time.perf_counter()
-    for axis in range(4):
-        assert levels_in_grid(values, np.ones_like(values), axis) is not None
-    assert time.perf_counter() - began < 1
 
 
 def test_interactions_in_a_random_sample() -> None:

@@ -137,20 +137,15 @@ def test_months_of_a_cluster(prometheus: str) -> None:
     assert_history(read_cluster(prometheus=f"{prometheus}/?job=prod"))
 
 
-def test_the_address_of_a_page(prometheus: str) -> None:
-    with pytest.raises(InputError, match="several clusters"):
-        read_cluster(prometheus=f"{prometheus}/graph?g0.expr=up&g0.tab=1")
-
-
 def test_since(prometheus: str) -> None:
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(2, rel=0.02)
     assert len(data.stalls) == pytest.approx(2 * STALLS / DAYS, abs=3)
 
 
-def test_two_clusters_need_a_choice(prometheus: str) -> None:
+def test_two_clusters_need_a_choice_also_by_the_address_of_a_page(prometheus: str) -> None:
     with pytest.raises(InputError, match=r"choose one with \?job=prod or \?job=test"):
-        read_cluster(prometheus=prometheus)
+        read_cluster(prometheus=f"{prometheus}/graph?g0.expr=up&g0.tab=1")
 
 
 def test_the_settings_tell_how_long_stalls_were(prometheus: str) -> None:
@@ -232,7 +227,7 @@ def server(answer: Answer) -> Iterator[str]:
             pass
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as started:
-        threading.Thread(target=started.serve_forever, daemon=True).start()
+        threading.Thread(target=started.serve_forever, args=(0.01,), daemon=True).start()
         yield f"127.0.0.1:{started.server_port}"
         started.shutdown()
 

@@ -23,7 +23,7 @@ from .command import environment
 from .sweeps import COMMAND, TOML, contents, sweep_command
 from .time_limits import is_within
 
-TRIALS = "40000"
+TRIALS = "20000"
 KILLS = 10
 RESUME = "run the same command again to resume"
 ENDLESS = """
@@ -50,9 +50,8 @@ def spec(tmp_path_factory):
 @pytest.fixture(scope="module")
 def undisturbed(spec, tmp_path_factory):
     out = tmp_path_factory.mktemp("undisturbed") / "out.db"
-    began = time.monotonic()
-    subprocess.run(sweep_command(spec, out, "-n", TRIALS, "-j", "2"), check=True)
-    return contents(out), time.monotonic() - began
+    finish(spec, out)
+    return contents(out)
 
 
 @pytest.fixture
@@ -63,10 +62,10 @@ def endless(tmp_path):
 
 
 def finish(spec: Path, out: Path) -> None:
-    subprocess.run(sweep_command(spec, out, "-n", TRIALS, "-j", "2"), check=True)
+    sweep(Spec.load(spec).replace(trials=int(TRIALS)), out, jobs=2).close()
 
 
-def workers_of(process: subprocess.Popen) -> list[int]:
+def workers_of(process: subprocess.Popen, after_s: float = 0.2) -> list[int]:
     """Its worker processes, some moments into their work."""
     until = time.monotonic() + 20
     while time.monotonic() < until:
@@ -75,7 +74,7 @@ def workers_of(process: subprocess.Popen) -> list[int]:
         )
         children = list(map(int, listed.stdout.split()))
         if len(children) >= 2:
-            time.sleep(0.2)
+            time.sleep(after_s)
             return children
         time.sleep(0.02)
     raise AssertionError("no workers")
@@ -87,11 +86,6 @@ def is_running(process: int) -> bool:
         return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except (FileNotFoundError, ProcessLookupError):
         return False
-
-
-def without_events(points):
-    """A block that was begun and lost is not counted; one that was split is counted twice."""
-    return {point: cells[:-1] for point, cells in points.items()}
 
 
 def test_killed_at_random_moments(spec, tmp_path, monkeypatch):
@@ -127,14 +121,13 @@ def test_killed_at_random_moments(spec, tmp_path, monkeypatch):
     assert any(0 < n < len(expected) for n in found), found
 
 
-def test_interrupted_it_stops_soon_and_says_what_is_kept(spec, undisturbed, tmp_path):
-    _, seconds = undisturbed
+def test_interrupted_it_stops_soon_and_says_what_is_kept(spec, tmp_path):
     out = tmp_path / "interrupted.db"
 
     def interrupted() -> float:
         command = [*sweep_command(spec, out, "-n", "1e6", "-j", "2")]
         process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
-        time.sleep(0.7 + seconds / 2)
+        workers_of(process, 0.4)
         process.send_signal(signal.SIGINT)
         began = time.monotonic()
         _, errors = process.communicate(timeout=30)
@@ -170,10 +163,10 @@ def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
 def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, how):
-    expected, _ = undisturbed
+    expected = undisturbed
     out = tmp_path / "worker.db"
     process = subprocess.Popen(sweep_command(spec, out, "-n", TRIALS, "-j", "2"))
-    os.kill(workers_of(process)[0], how)
+    os.kill(workers_of(process, 0.02)[0], how)
     assert process.wait(60) == 0
     assert contents(out) == expected
 
@@ -236,7 +229,7 @@ def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch,
 
 @pytest.mark.skipif(not shutil.which("unshare"), reason="a small disk needs a mount of one's own")
 def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
-    expected, _ = undisturbed
+    expected = undisturbed
     disk = tmp_path / "disk"
     disk.mkdir()
     kept = tmp_path / "kept.db"

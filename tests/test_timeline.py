@@ -8,13 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.collections import LineCollection
 from matplotlib.figure import Figure
 from matplotlib.text import Text
 
 from raftfast import Scenario
-from raftfast.plots import style
 from raftfast.plots.timeline import TimeAxis, draw_timeline, time_axis
 from raftfast.runs.timeline import Message, RunningTimer, Stretch, timeline
 from raftfast.runs.trace import trace
@@ -80,9 +78,7 @@ def test_the_axis_folds_waits_but_no_marks() -> None:
 def assert_legible(figure: Figure) -> None:
     """Everything fits, and no text is on another one."""
     assert_fits(figure)
-    canvas = FigureCanvasAgg(figure)
-    with style.style():
-        canvas.draw()
+    canvas = figure.canvas
     texts = [text for text in figure.findobj(Text) if text.get_text() and text.get_visible()]  # type: ignore[attr-defined]
     boxes = [(text.get_text(), text.get_window_extent(canvas.get_renderer())) for text in texts]
     for (one, box), (other, other_box) in itertools.combinations(boxes, 2):

@@ -56,7 +56,7 @@ def entries(table: str) -> dict[str, Entry]:
         if (limits := _LIMITS.fullmatch(shape.expected)) and limits[2] != _USUAL:
             low = "Up" if name.endswith("_ms") else f"From {limits[1]}"
             words.append(f"{low} to {limits[2]}.")
-        if key in NEEDS:
+        if key in NEEDS and table != "clients":  # All of these need its first key.
             other, (first, *more) = NEEDS[key]
             ways = [f"{other} = {inline(first)}", *map(inline, more)]
             words.append(f"Only with {join_or([f'`{way}`' for way in ways])}.")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import re
 from pathlib import Path
 
 import numpy as np
@@ -11,6 +12,7 @@ import pytest
 from scipy.stats import binom
 
 import raftfast
+from raftfast.scenarios.clients import LEASES
 
 from .command import raftfast as run_command
 
@@ -71,7 +73,138 @@ def test_patroni_returns_when_the_cluster_does():
     assert lost == pytest.approx(share, abs=4 * np.sqrt(share / 20_000))
 
 
-STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000"]
+def test_a_deadline_from_the_last_success_is_shorter_by_the_interval():
+    clients = {"lease": "kubernetes", "deadline_from": "success"}
+    samples = raftfast.run({**CRASH, "clients": clients}, trials=20_000).samples
+    share = np.clip((samples["election_ms"] / 1000 - 8) / 2, 0, 1).mean()
+    assert samples["lost_leases"].mean() == pytest.approx(share, abs=0.01)
+    with pytest.raises(raftfast.InputError, match=r"must be above renew_ms \(2000\)"):
+        raftfast.run({**CRASH, "clients": {**clients, "deadline_ms": 2000}})
+
+
+def test_without_time_for_a_second_request_any_renewal_in_a_failover_costs_the_lease():
+    tables = {"preset": "etcd-3.5", "clients": {"lease": "kubernetes", "request_ms": 10_000}}
+    samples = raftfast.run(tables, trials=20_000).samples
+    share = np.minimum(samples["election_ms"] / 2000, 1).mean()
+    assert samples["lost_leases"].mean() == pytest.approx(share, abs=0.015)
+
+
+def running(preset, lease, *events, **keys):
+    """Three servers for 200 s. Events are of the leader after 10 s, unless they say otherwise."""
+    events = [{"who": "leader", "at_ms": 10_000, **event} for event in events]
+    return raftfast.Scenario.preset(preset).replace(**{
+        "cluster.nodes": 3, "clients.lease": lease, "scenario.kind": "steady",
+        "scenario.event": events, "stop.duration_ms": 200_000, **keys,
+    })  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("preset", "lease", "event", "share", "away_s"),
+    [
+        # etcd replaces a leader whose disk hangs; one of hashicorp/raft goes on sending heartbeats.
+        ("etcd-3.5", "kubernetes", {"do": "disk-stall", "for_ms": 20_000}, 0, None),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000}, 1, (8, 13.2)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 11_000}, 0.5, (3, 6.2)),
+        # Only as the leader is one of three servers needed.
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": 0}, 1 / 3, (8, 13.2)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": [0, 1]}, 1, (7, 14)),
+        # A leader that was replaced gives the lease back when it resumes.
+        ("etcd-3.5", "pd", {"do": "pause", "for_ms": 500}, 0, None),
+        ("etcd-3.5", "pd", {"do": "pause", "for_ms": 6000}, 1, (6, 6.5)),
+        ("etcd-3.5", "pd", {"do": "transfer"}, 0, None),
+        # A restarted one has forgotten it.
+        ("etcd-3.5", "pd", {"do": "crash", "for_ms": 3000}, 1, (6.8, 11)),
+        # The lease has 3 to 6 s left, whoever leads meanwhile.
+        ("cockroachdb", "cockroachdb", {"do": "pause", "for_ms": 2900}, 0, None),
+        ("cockroachdb", "cockroachdb", {"do": "pause", "for_ms": 4000}, 1 / 3, (3.9, 9)),
+        ("cockroachdb", "cockroachdb", {"do": "isolate", "for_ms": 60_000}, 1, (3.5, 11)),
+    ],
+)
+def test_what_a_fault_costs(preset, lease, event, share, away_s):
+    scenario = running(preset, lease, event, **{"scenario.writes_per_s": 50})
+    samples = raftfast.run(scenario, trials=400).samples
+    lost = samples["lost_leases"]
+    assert lost.mean() == pytest.approx(share, abs=4 * np.sqrt(share * (1 - share) / 400))
+    assert all(away_s[0] <= ms / 1000 <= away_s[1] for ms in samples["leaseless_ms"][lost > 0])
+
+
+def test_a_lease_that_nobody_holds_is_not_lost_again():
+    crashes = [{"do": "crash", "at_ms": at_ms, "for_ms": 1000} for at_ms in (10_000, 16_000)]
+    samples = raftfast.run(running("etcd-3.5", "pd", *crashes), trials=100).samples
+    assert (samples["lost_leases"] == 1).all()
+    # The second new leader extends it again.
+    assert (samples["leaseless_ms"] > 12_000).all()
+
+
+@pytest.mark.parametrize(("timeout_ms", "lease_ms"), [(3000, 5000), (5000, 8000)])
+def test_etcd_extends_the_lease_of_a_crashed_pd(timeout_ms, lease_ms):
+    tables = {**CRASH, "settings": {"election-timeout": timeout_ms}, "clients": {"lease": "pd"}}
+    samples = raftfast.run(tables, trials=1000).samples
+    wait_ms = samples["leaseless_ms"] - samples["election_ms"] - lease_ms - timeout_ms
+    assert (wait_ms.min(), wait_ms.max()) == pytest.approx((0, 500), abs=5)
+
+
+@pytest.mark.parametrize(
+    ("preset", "lease", "metric", "low_s", "high_s"),
+    [
+        ("cockroachdb", "cockroachdb", "leaseless_ms", 7, 10),  # cockroach#128642, #91947
+        ("cockroachdb-leader-leases", "none", "election_ms", 2.0, 6.7),  # pkg/base/config.go
+    ],
+)
+def test_the_longest_of_nine_crashes_of_cockroachdb(preset, lease, metric, low_s, high_s):
+    tables = {"preset": preset, "cluster": {"nodes": 3}, "clients": {"lease": lease}}
+    longest_s = raftfast.run(tables, trials=9000).samples[metric].reshape(-1, 9).max(axis=1) / 1000
+    assert ((low_s <= longest_s) & (longest_s <= high_s)).mean() > 0.95
+
+
+@pytest.mark.parametrize("lease", LEASES)
+def test_backends_and_shortcuts_agree_and_a_lease_changes_no_digest(both, lease, monkeypatch):
+    faults = [
+        {"do": do, "at_ms": [0, 200_000], "for_ms": {"uniform": [0, 30_000]}}
+        for do in ("crash", "pause", "disk-stall", "isolate")
+    ]
+    keys = {"heartbeat-interval": 1000, "election-timeout": 9000, "scenario.writes_per_s": 1}
+    crash = raftfast.Scenario.from_dict({**CRASH, "clients": {"lease": lease}})
+    for scenario, trials in ((running("etcd-3.5", lease, *faults, **keys), 8), (crash, 60)):
+        results = [raftfast.run(scenario, trials, jobs=1, engine=engine) for engine in both]
+        with monkeypatch.context() as patch:
+            patch.setenv("RAFTFAST_EVERY_EVENT", "1")
+            results.append(raftfast.run(scenario, trials))
+        for name in ("lost_leases", "leaseless_ms"):
+            (values,) = {tuple(result.samples[name]) for result in results}
+            assert any(values)
+        without = raftfast.run(scenario.replace(**{"clients.lease": "none"}), trials)
+        assert without.digest == results[0].digest
+
+
+def tuned(tmp_path, preset, lease, stall, *options):
+    """What `raftfast tune` prints for a file with one stall a day."""
+    path = tmp_path / "cluster.toml"
+    path.write_text(f"""preset = "{preset}"
+clients.lease = "{lease}"
+scenario.kind = "steady"
+scenario.writes_per_s = 10
+scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
+""")
+    return " ".join(run_command("tune", str(path), *options).stdout.split())
+
+
+def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
+    stall = 'do = "disk-stall", for_ms = 15_000'
+    text = tuned(tmp_path, "nomad", "kubernetes", stall, "--lost-leases", "1/year")
+    assert "No election timeout keeps to 1 lost lease a year. The election timeout hardly" in text
+    lost = [int(number) for number in re.findall(r"(\d+) a year", text)]
+    assert lost and all(300 < number < 430 for number in lost)
+
+
+def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tmp_path):
+    options = ["--needless", "2/day", "--lost-leases", "2/month"]
+    text = tuned(tmp_path, "etcd-3.5", "pd", 'do = "pause", for_ms = 1200', *options)
+    found = re.match(r"(\d+) ms is about the shortest election timeout with at most 24 lost", text)
+    assert 1000 <= int(found[1]) <= 1500
+
+
+STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-interval=250"]
 
 
 def test_tune_keeps_lost_leases_rare():
@@ -87,7 +220,7 @@ def test_tune_keeps_lost_leases_rare():
 
 
 def test_tune_says_nothing_of_leases_unless_asked():
-    found = run_command("tune", "--preset", "etcd-3.5", *STALLS)
+    found = run_command("tune", "--preset", "etcd-3.5", "-p", "election-timeout=2500", *STALLS)
     assert "lease" not in found.stdout
 
 

@@ -45,6 +45,7 @@ NEWER = ("lost_leases", "leaseless_ms")
 # It can take longer than the holder of a lease waits.
 LONG_CRASH = {**CRASH, "timeouts.election_ms": [8000, 16_000]}
 LONG = {**LONG_CRASH, "clients.lease": "kubernetes"}
+PD = {**LONG_CRASH, "clients.lease": "pd"}
 LINK = (0, [1, 2, 3, 4])
 GROUPS = [[0, 1], [2, 3]]
 BRIEFLY = [100, {"exponential": 400}]
@@ -134,7 +135,14 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "timeouts.server.candidate_ms": [
         ({**LOSSY, "timeouts.server": [OWN_AGAIN]}, [50, [50, 200], [100, 150]]),
     ],
-    "clients.lease": [(LONG_CRASH, ["kubernetes", "patroni"])],
+    "clients.lease": [(LONG_CRASH, ["kubernetes", "patroni", "pd", "cockroachdb"])],
+    "clients.holder": [(LONG, ["leader", "replica"]), (PD, ["client"])],
+    "clients.deadline_from": [
+        (LONG, ["success"]),
+        ({**PD, "clients.holder": "client"}, ["renewal"]),
+    ],
+    "clients.request_ms": [(LONG, [10_000])],
+    "clients.new_leader": [(LONG, ["renews", "extends"]), (PD, ["nothing"])],
     "clients.renew_ms": [(LONG, [0, 4000])],
     "clients.deadline_ms": [(LONG, [8000])],
     "clients.expires_ms": [(LONG, [0, 30_000])],

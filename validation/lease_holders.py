@@ -1,10 +1,14 @@
-"""Kills the leaders of a real etcd cluster while two Kubernetes controllers hold a lease there.
+"""Kills the leaders of a real etcd cluster while somebody holds a lease there.
 
-    python validation/lease_holders.py --election-timeout 7500 --crashes 40 --restarts 5
+    python validation/lease_holders.py --election-timeout 7500 --crashes 40 --restarts 10
+    python validation/lease_holders.py --lease pd --heartbeat-interval 500 --election-timeout 3000
 
-The two run the leader election of client-go with its usual times: a lease of 15 s, renewed every
-2 s, and given up when a renewal takes 10 s. The program needs Linux, etcd, the programs `unshare`
-and `ip`, and root. It prints what happened beside what is simulated.
+With --lease kubernetes, two controllers elect their leader as client-go does: a lease of 15 s is
+renewed every 2 s, and given up when a renewal takes 10 s. With --lease pd, a lease of etcd is last
+renewed shortly before the crash, as if its holder had crashed with the leader.
+
+The program needs Linux, etcd, the programs `unshare` and `ip`, and root. It prints what happened
+beside what is simulated.
 """
 
 from __future__ import annotations
@@ -13,6 +17,7 @@ import argparse
 import base64
 import csv
 import json
+import math
 import os
 import random
 import shutil
@@ -22,6 +27,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Sequence
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
@@ -30,16 +36,21 @@ if __package__ in (None, ""):
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from validation.members import LOOPBACK, MEMBERS, Etcd, wait
 
-LEASE_S, DEADLINE_S, RETRY_S, REQUEST_S = 15.0, 10.0, 2.0, 5.0
+LEASE_S, RETRY_S, REQUEST_S = 15.0, 2.0, 5.0
+PD_LEASE_S = 5
+PROBE_S = 0.1
+SERIES = 1000
+"""So often, all that was measured is simulated."""
 KEY = base64.b64encode(b"lease").decode()
 
 
 class Controller(threading.Thread):
     """Holds the lease whenever it can, as client-go's LeaderElector does."""
 
-    def __init__(self, name: str, log: list[tuple[float, str, str]]) -> None:
+    def __init__(self, name: str, log: list[tuple[float, str, str]], deadline_s: float) -> None:
         super().__init__(daemon=True)
         self.name = name
+        self.deadline_s = deadline_s
         self.log = log
         """When a lease was taken or lost, which of both, and whose."""
         self.record = ""
@@ -56,10 +67,10 @@ class Controller(threading.Thread):
             self.log.append((time.time(), "lost", self.name))
 
     def hold(self) -> bool:
-        """Renew the lease once, trying for DEADLINE_S."""
+        """Renew the lease once, trying until the deadline."""
         begin = time.monotonic()
-        while (now := time.monotonic()) < begin + DEADLINE_S:
-            if self.renew(begin + DEADLINE_S):
+        while (now := time.monotonic()) < begin + self.deadline_s:
+            if self.renew(begin + self.deadline_s):
                 return True
             time.sleep(max(0.0, RETRY_S - (time.monotonic() - now)))
         return False
@@ -68,7 +79,7 @@ class Controller(threading.Thread):
         """Write the lease, if it is ours or has run out."""
         if self.record.startswith(self.name) and self.write(until):
             return True
-        found = call("range", {"key": KEY}, until)
+        found = call("kv/range", {"key": KEY}, until)
         if found is None:
             return False
         (pair,) = found.get("kvs", [{}])
@@ -85,7 +96,7 @@ class Controller(threading.Thread):
         value = base64.b64encode(record.encode()).decode()
         compare = {"key": KEY, "target": "MOD", "mod_revision": self.revision}
         put = {"request_put": {"key": KEY, "value": value}}
-        answer = call("txn", {"compare": [compare], "success": [put]}, until)
+        answer = call("kv/txn", {"compare": [compare], "success": [put]}, until)
         if not answer or not answer.get("succeeded"):
             return False
         self.record, self.seen_s = record, time.monotonic()
@@ -93,30 +104,38 @@ class Controller(threading.Thread):
         return True
 
 
-class Probe(threading.Thread):
-    """Writes all the time, and keeps the longest time without an answer."""
+class Probe:
+    """Writes to each member all the time, and keeps the longest time in which none answered.
+
+    It hardly waits for an answer: it would measure its own timeout, not the cluster.
+    """
 
     def __init__(self) -> None:
-        super().__init__(daemon=True)
         self.longest_s = 0.0
+        self.pause_s = PROBE_S
+        self.answered = time.monotonic()
+        for i in MEMBERS:
+            threading.Thread(target=self.write, args=(i,), daemon=True).start()
 
-    def run(self) -> None:
-        answered = time.monotonic()
+    def write(self, i: int) -> None:
+        """Write to one member for ever."""
         body = {"key": base64.b64encode(b"probe").decode(), "value": KEY}
         while True:
-            if call("put", body, time.monotonic() + REQUEST_S):
-                self.longest_s = max(self.longest_s, time.monotonic() - answered)
-                answered = time.monotonic()
-            time.sleep(0.02)
+            if call("kv/put", body, time.monotonic() + PROBE_S, [i]):
+                before, self.answered = self.answered, time.monotonic()
+                self.longest_s = max(self.longest_s, self.answered - before)
+            time.sleep(random.uniform(0, self.pause_s))
 
 
-def call(what: str, body: object, until: float) -> dict[str, Any] | None:
+def call(
+    what: str, body: object, until: float = math.inf, members: Sequence[int] = MEMBERS
+) -> dict[str, Any] | None:
     """Ask any member that listens, as the client of an API server does; None without an answer."""
     until = min(until, time.monotonic() + REQUEST_S)
-    for i in random.sample(MEMBERS, len(MEMBERS)):
+    for i in random.sample(members, len(members)):
         link = HTTPConnection(LOOPBACK, Etcd.port(i), timeout=max(0.01, until - time.monotonic()))
         try:
-            link.request("POST", f"/v3/kv/{what}", json.dumps(body))
+            link.request("POST", f"/v3/{what}", json.dumps(body))
             answer = link.getresponse()
             text = answer.read()
             if answer.status == 200:
@@ -131,14 +150,35 @@ def call(what: str, body: object, until: float) -> dict[str, Any] | None:
     return None
 
 
-def restart_all(cluster: Etcd) -> None:
-    """Restart the members one after the other, the leader last, as an upgrade does."""
+def restart_all(cluster: Etcd) -> float:
+    """Restart the members one after the other, the leader last, as an upgrade does.
+
+    Returns the ms from when the leader began to hand over until there was the next one.
+    """
+    since = time.time()
     leader = cluster.elected()[-1][1]
     for i in sorted(MEMBERS, key=lambda i: i == leader):
         cluster.processes[i].terminate()
         cluster.processes[i].wait()
         cluster.start(i)
         wait(lambda i=i: is_healthy(i), 120, "healthy member")
+        time.sleep(1)
+    began, _ = next(cluster.lines(leader, since, "starts to transfer leadership"))
+    return cluster.next_leader(leader, began)
+
+
+def crash_with_lease(cluster: Etcd) -> tuple[float, float]:
+    """Kill the leader soon after a renewal of PD's lease.
+
+    Returns the ms until there was another leader, and the s until the lease was free.
+    """
+    lease = wait(lambda: call("lease/grant", {"TTL": PD_LEASE_S}), 20, "lease")["ID"]
+    wait(lambda: call("kv/put", {"key": KEY, "value": KEY, "lease": lease}), 20, "key")
+    time.sleep(random.uniform(0, PD_LEASE_S / 3))
+    since = time.time()
+    failover_ms = cluster.crash()
+    wait(lambda: "kvs" not in (call("kv/range", {"key": KEY}) or ["kvs"]), 120, "end of the lease")
+    return failover_ms, time.time() - since
 
 
 def is_healthy(i: int) -> bool:
@@ -162,28 +202,47 @@ def outcome(log: list[tuple[float, str, str]], since: float) -> tuple[int, float
 def measure(folder: Path, options: argparse.Namespace) -> None:
     """Run the cluster, and write a line for each crash and each restart of all members."""
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    cluster = Etcd(folder, {"election-timeout": options.election_timeout})
+    cluster = Etcd(folder, tables(options)["settings"])
     cluster.run()
     log: list[tuple[float, str, str]] = []
-    for name in ("a", "b"):
-        Controller(name, log).start()
+    if options.lease == "kubernetes":
+        for name in ("a", "b"):
+            Controller(name, log, options.deadline / 1000).start()
+        wait(lambda: log, 120, "holder of the lease")
     probe = Probe()
-    probe.start()
     kinds = ["crash"] * options.crashes + ["restart"] * options.restarts
     with (folder / "measured.csv").open("w", buffering=1) as file:
         print("what,new_leader_ms,longest_gap_s,lost_leases,away_s", file=file)
-        for kind in kinds:
-            wait(lambda: log and log[-1][1] == "taken", 120, "holder of the lease")
+        for number, kind in enumerate(kinds, 1):
+            print(f"{number} of {len(kinds)}: {kind}", file=sys.stderr)
+            # To hand over takes milliseconds.
+            probe.pause_s = PROBE_S if kind == "crash" else PROBE_S / 20
             time.sleep(random.uniform(3, 7))
             since = time.time()
             probe.longest_s = 0.0
-            failover_ms = cluster.crash() if kind == "crash" else restart_all(cluster)
-            # Whether the lease is lost is known when the next renewal has succeeded.
-            time.sleep(2 * RETRY_S + 0.5)
-            wait(lambda: log[-1][1] == "taken", 120, "holder of the lease")
-            lost, away_s = outcome(log, since)
-            times = f"{failover_ms or 0:.0f},{probe.longest_s:.2f}"
-            print(f"{kind},{times},{lost},{away_s:.2f}", file=file)
+            if options.lease == "pd":
+                lost, (failover_ms, away_s) = 1, crash_with_lease(cluster)
+            else:
+                failover_ms = cluster.crash() if kind == "crash" else restart_all(cluster)
+                # Whether the lease is lost is known when the next renewal has ended.
+                time.sleep(RETRY_S + REQUEST_S)
+                wait(lambda: log[-1][1] == "taken", 120, "holder of the lease")
+                lost, away_s = outcome(log, since)
+            print(f"{kind},{failover_ms:.0f},{probe.longest_s:.3f},{lost},{away_s:.2f}", file=file)
+
+
+def tables(options: argparse.Namespace) -> dict[str, Any]:
+    """The scenario of the cluster that is measured."""
+    times = {"deadline_ms": options.deadline, "request_ms": 1000 * REQUEST_S}
+    return {
+        "preset": "etcd-3.5",
+        "cluster": {"nodes": 3},
+        "settings": {
+            "heartbeat-interval": options.heartbeat_interval,
+            "election-timeout": options.election_timeout,
+        },
+        "clients": {"lease": options.lease, **(times if options.lease == "kubernetes" else {})},
+    }
 
 
 def main() -> None:
@@ -192,12 +251,19 @@ def main() -> None:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
+    add("--lease", choices=("kubernetes", "pd"), default="kubernetes", help="%(default)s")
+    add("--deadline", type=int, default=10_000, metavar="MS", help="of controllers (%(default)s)")
+    add("--heartbeat-interval", type=int, default=100, metavar="MS", help="%(default)s")
     add("--election-timeout", type=int, default=1000, metavar="MS", help="%(default)s")
     add("--crashes", type=int, default=40, metavar="N", help="of the leader (%(default)s)")
-    add("--restarts", type=int, default=5, metavar="N", help="of all members (%(default)s)")
+    add("--restarts", type=int, metavar="N", help="of all members (5; none with pd)")
     add("--csv", type=Path, metavar="FILE", help="keep what was measured")
     add("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
+    if options.lease == "pd" and options.restarts:
+        parser.error("--restarts needs --lease kubernetes")
+    if options.restarts is None:
+        options.restarts = 0 if options.lease == "pd" else 5
     if options.inside:
         measure(options.inside, options)
         os._exit(0)  # The controllers never end.
@@ -215,29 +281,34 @@ def main() -> None:
         text = (Path(name) / "measured.csv").read_text()
     if options.csv:
         options.csv.write_text(text)
-    rows = [*csv.DictReader(text.splitlines())]
-    print(report([row for row in rows if row["what"] == "crash"], options.election_timeout))
-    gaps = [float(row["longest_gap_s"]) for row in rows if row["what"] == "restart"]
-    if gaps:
-        print(f"{len(gaps)} restarts of all members: no answer for at most {max(gaps):.1f} s")
+    print(f"{'':38} measured  99 % of simulations")
+    for what, (measured, low, high) in compare(text, tables(options)).items():
+        print(f"{what:38} {measured:8.4g}  {low:.4g} to {high:.4g}")
 
 
-def report(crashes: list[dict[str, str]], timeout_ms: int) -> str:
-    """How many crashes cost the lease, beside the 99 % interval of what is simulated."""
-    from scipy.stats import binom
+def compare(text: str, scenario: dict[str, Any]) -> dict[str, tuple[float, float, float]]:
+    """What was measured, by the `text` of --csv, and the 99 % interval of as many simulations."""
+    import numpy as np
 
     import raftfast
 
-    tables = {
-        "preset": "etcd-3.5",
-        "cluster": {"nodes": 3},
-        "settings": {"election-timeout": timeout_ms},
-        "clients": {"lease": "kubernetes"},
-    }
-    share = float(raftfast.run(tables, trials=100_000).samples["lost_leases"].mean())
-    low, high = binom.interval(0.99, len(crashes), share)
-    lost = sum(row["lost_leases"] != "0" for row in crashes)
-    return f"{len(crashes)} crashes cost the lease {lost} times; simulated {low:.0f} to {high:.0f}"
+    found = {}
+    for kind, builtin in (("crash", "leader-crash"), ("restart", "rolling-upgrade")):
+        rows = [row for row in csv.DictReader(text.splitlines()) if row["what"] == kind]
+        if not rows:
+            continue
+        cluster = raftfast.Scenario.from_dict(scenario).under(builtin)
+        samples = raftfast.run(cluster, trials=SERIES * len(rows)).samples
+        for what, summary, column, metric, factor in (
+            ("lost leases", np.sum, "lost_leases", "lost_leases", 1),
+            ("without a holder, mean (s)", np.mean, "away_s", "leaseless_ms", 1e-3),
+            ("longest without a leader (ms)", np.max, "new_leader_ms", "longest_outage_ms", 1),
+            ("longest without a write (s)", np.max, "longest_gap_s", "longest_outage_ms", 1e-3),
+        ):
+            series = factor * summary(samples[metric].reshape(SERIES, -1), axis=1)
+            measured = summary([float(row[column]) for row in rows])
+            found[f"{kind}: {what}"] = (measured, *np.quantile(series, [0.005, 0.995]))
+    return found
 
 
 if __name__ == "__main__":

@@ -344,3 +344,9 @@ def accept_quiet(command: click.Command) -> click.Command:
 def examples(*commands: str) -> str:
     """The end of a help text: commands to copy."""
     return "\n  ".join(["\b\nExamples:", *commands])
+
+
+clients_option = option(
+    "--clients kubernetes|patroni|pd|cockroachdb",
+    "Also count how often outages cost such a client of the cluster its lease.",
+)

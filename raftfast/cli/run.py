@@ -16,6 +16,7 @@ from .options import (
     Settings,
     Source,
     advise,
+    clients_option,
     examples,
     option,
     run_options,
@@ -47,10 +48,7 @@ _NOT_RANDOM = ("fixed", "poll", "poll-own-draw")
     "--samples FILE", "Also write the measurements of every trial to a .csv, .npz or .parquet "
     "file.", FILE,
 )  # fmt: skip
-@option(
-    "--clients kubernetes|patroni", "Also count how often outages cost a client of the cluster its "
-    "lease."
-)  # fmt: skip
+@clients_option
 @picture_options
 def command(source: Source, settings: Settings, samples: str | None, clients: str | None) -> None:
     """Simulate the elections of a scenario file, a preset, or the defaults.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -15,6 +16,7 @@ from ..reports.tuning_words import DAYS
 from .options import (
     FILE,
     as_argument,
+    clients_option,
     examples,
     format_option,
     keys_option,
@@ -50,12 +52,9 @@ PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "op
     "without a leader.", default="failover",
 )  # fmt: skip
 @option("--crashes RATE", "How often the leader crashes.", rate, "1/month")
+@clients_option
 @option(
-    "--clients kubernetes|patroni", "Show how often outages cost such a client of the cluster its "
-    "lease.",
-)  # fmt: skip
-@option(
-    "--lost-leases RATE", "How often it may lose it, such as 1/year; implies --clients kubernetes.",
+    "--lost-leases RATE", "How often it may lose it, such as 1/year; by default of kubernetes.",
     rate,
 )  # fmt: skip
 @preset_option("The system, instead of that of the files; without files, needs --stalls.")
@@ -120,10 +119,14 @@ def command(
     month = DAYS["month"]
     accepted = math.inf if lost_leases is None else lost_leases * month
     objective = Objective(goal, needless * month, crashes * month, accepted)
-    if clients or lost_leases is not None:
-        overrides = (f"clients.lease={clients or 'kubernetes'}", *overrides)
+    if clients:
+        overrides = (f"clients.lease={clients}", *overrides)
     given = None if stalls is None or stall_ms is None else (stalls, stall_ms)
     cluster = clusters.read(files, preset, overrides, given, prometheus, since / 86_400)
+    if lost_leases is not None and cluster.scenario.clients.lease == "none":
+        cluster = replace(
+            cluster, scenario=cluster.scenario.overridden(["clients.lease=kubernetes"])
+        )
     if place not in (None, "flags") and places.ETCD not in cluster.scenario.settings:
         raise click.UsageError(
             f"--for {place} needs a cluster of etcd, not {cluster.scenario.system}"

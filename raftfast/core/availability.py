@@ -6,8 +6,6 @@ from .constants import *
 from .functions import *
 from .lease_holder import LeaseHolder
 from .network import Network
-from .queue import Queue
-from .raft import RaftServers
 from .server_queue import ServerQueue
 
 
@@ -27,25 +25,14 @@ class Availability:
     """
 
     def __init__(
-        self,
-        network: Network,
-        server_queue: ServerQueue,
-        queue: Queue,
-        raft: RaftServers,
-        lease_holder: LeaseHolder,
-        enabled: int,
+        self, network: Network, server_queue: ServerQueue, lease_holder: LeaseHolder, enabled: int
     ) -> None:
         self.network = network
         self.server_queue = server_queue
-        self.queue = queue
-        self.raft = raft
+        self.queue = self.network.queue
+        self.raft = self.network.raft
         self.lease_holder = lease_holder
         self.enabled = enabled
-        self.available = 0
-        self.available_since_ns = 0
-        self.unavailable_since_ns = 0
-        self.unavailable_ns = 0
-        self.longest_outage_ns = 0
 
     def start(self) -> None:
         """Start a trial at t = 0."""
@@ -55,12 +42,13 @@ class Availability:
         self.unavailable_ns = 0
         self.longest_outage_ns = 0
         if self.lease_holder.enabled:
-            self.lease_holder.start()
+            leader = self.find_leader()
+            self.lease_holder.start(leader, NO_TERM if leader == NONE else self.raft.term[leader])
         self.update(0)
 
     def update(self, now: int) -> None:
         """Check whether the cluster is available from `now` (ns) on."""
-        available = self.is_available()
+        available = 1 if self.find_leader() != NONE else 0
         if available and not self.available:
             self.available_since_ns = now
         elif self.available and not available and now > self.available_since_ns:
@@ -68,42 +56,84 @@ class Availability:
             self.record_outage()
             self.unavailable_since_ns = now
         self.available = available
+        if self.lease_holder.enabled:
+            self.update_lease(now)
+
+    def update_lease(self, now: int) -> None:
+        """Tell the holder of a lease how the cluster is from `now` (ns) on.
+
+        It also waits for disks, so this must be called when a slow write begins, too.
+        """
+        leader = self.find_leader()
+        if leader == NONE:
+            self.lease_holder.update(NONE, NO_TERM, NEVER, now)
+        else:
+            self.lease_holder.update(
+                leader, self.raft.term[leader], self.ready_at(leader, now), now
+            )
+        former = self.lease_holder.former
+        if former == NONE or self.lease_holder.back_at < now:
+            return
+        self.lease_holder.back_at = self.ready_at(former, now)
+        self.lease_holder.hands_over = self.is_running(former) and self.is_transferring(former)
+        if not self.network.alive[former]:
+            self.lease_holder.former = NONE
 
     def record_outage(self) -> None:
         """Count the time from `unavailable_since_ns` to `available_since_ns`."""
         outage_ns = self.available_since_ns - self.unavailable_since_ns
         self.unavailable_ns += outage_ns
         self.longest_outage_ns = max(self.longest_outage_ns, outage_ns)
-        if self.lease_holder.enabled:
-            self.lease_holder.on_outage(outage_ns)
 
     def finish(self, at: int) -> None:
         """End the trial at `at` (ns)."""
         if not self.available:
             self.available_since_ns = at
         self.record_outage()
+        if self.lease_holder.enabled:
+            self.lease_holder.finish(at)
 
-    def is_available(self) -> int:
-        """Return whether any leader can commit entries."""
+    def find_leader(self) -> int:
+        """Return the leader with the highest term that can commit entries, or NONE."""
+        leader = NONE
         for i in range(self.raft.nodes):
-            if self.raft.role[i] == LEADER and self.can_commit(i):
-                return 1
-        return 0
+            is_newer = leader == NONE or self.raft.term[i] > self.raft.term[leader]
+            if self.raft.role[i] == LEADER and is_newer and self.can_commit(i):
+                leader = i
+        return leader
 
     def can_commit(self, leader: int) -> int:
         """Return whether `leader` is running, accepts entries, and can reach a quorum.
 
         It does not accept them before it has persisted its vote, and during a transfer.
         """
-        if not self.is_running(leader) or self.queue.is_leader_pending(leader):
+        if self.queue.is_leader_pending(leader) or self.is_transferring(leader):
             return 0
-        if self.raft.transferring_in[leader] == self.raft.term[leader]:
+        return self.has_quorum(leader, NEVER)
+
+    def has_quorum(self, server: int, at: int) -> int:
+        """Return whether `server` runs and reaches a quorum whose writes are done at `at` (ns)."""
+        if not self.is_running(server) or self.server_queue.writing_until[server] > at:
             return 0
         count = 1
         for i in range(self.raft.nodes):
-            if i != leader and self.raft.voter[i] and self.is_running(i):
-                count += self.network.can_reach(leader, i) and self.network.can_reach(i, leader)
+            is_ready = self.is_running(i) and self.server_queue.writing_until[i] <= at
+            if i != server and self.raft.voter[i] and is_ready:
+                count += self.network.can_reach(server, i) and self.network.can_reach(i, server)
         return count >= self.raft.quorum
+
+    def ready_at(self, server: int, now: int) -> int:
+        """Return the first time from `now` on at which `server` has such a quorum, or NEVER."""
+        first = NEVER
+        for i in range(self.raft.nodes):
+            at = max(now, self.server_queue.writing_until[i])
+            if at < first and self.has_quorum(server, at):
+                first = at
+        return first
+
+    def is_transferring(self, server: int) -> int:
+        """Return whether `server` is handing over its leadership."""
+        return self.raft.transferring_in[server] == self.raft.term[server]
 
     def is_running(self, server: int) -> int:
         """Return whether `server` is neither down nor paused."""

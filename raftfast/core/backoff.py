@@ -23,7 +23,7 @@ class Backoff:
       timeout becomes `factor` times as long
     - BACKOFF_FAILURES: any candidacy that timed out, with the same result
     - BACKOFF_LOST_ELECTIONS: the same, but `step` is added to the timeout (ns or ticks)
-    - BACKOFF_KAFKA: the same, or too many refusals to win; the server waits before its next
+    - BACKOFF_KAFKA_2024: the same, or too many refusals to win; the server waits before its next
       candidacy, in steps of `step_ns` and at most `wait_max_ns`
 
     `decay` is 0, or a PRIORITY_DECAY constant: how the priority needed falls
@@ -82,7 +82,7 @@ class Backoff:
                 or self.raft.votes_refused[server] >= self.raft.quorum - 1
             ):
                 self.count_loss(server)
-            if self.kind == BACKOFF_KAFKA:
+            if self.kind == BACKOFF_KAFKA_2024:
                 self.start_backoff(server, now)
                 return 0
 
@@ -118,7 +118,7 @@ class Backoff:
                 self.skipped[server] = 0
         elif (
             timer_events & ELECTION_LOST
-            and self.kind == BACKOFF_KAFKA
+            and self.kind == BACKOFF_KAFKA_2024
             and self.raft.role[server] == CANDIDATE
         ):
             self.count_loss(server)
@@ -127,7 +127,7 @@ class Backoff:
     def count_loss(self, server: int) -> None:
         """Count a lost election and lengthen the server's timeouts as a candidate.
 
-        BACKOFF_KAFKA has a wait of its own instead: see `start_backoff`.
+        BACKOFF_KAFKA_2024 has a wait of its own instead: see `start_backoff`.
         """
         self.lost_elections[server] += 1
         if self.kind == BACKOFF_LOST_ELECTIONS:

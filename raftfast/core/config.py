@@ -79,6 +79,25 @@ class BackoffConfig(Struct, frozen=True):
     wait_max_ns: int
 
 
+class LeaseConfig(Struct, frozen=True):
+    """The lease of [clients], for `core.lease_holder.LeaseHolder`; zeros if there is none.
+
+    `holder` is one of the HOLDER_ constants. `deadline_ns` counts from the beginning of a renewal;
+    `retries` is 1 if a request without an answer is repeated before. A new leader lets the lease
+    last `renewed_ns`, unless that is 0. An election that begins only when it has expired takes as
+    long as the simulated one, but at most `election_ns`: that one may have waited for a quorum.
+    """
+
+    holder: int = 0
+    renew_ns: int = 0
+    deadline_ns: int = 0
+    retries: int = 0
+    expires_ns: int = 0
+    renewed_ns: int = 0
+    election_ns: int = 0
+    retry_ns: int = 0
+
+
 class EngineConfig(Struct, frozen=True):
     """All that `core.ensemble.Ensemble` needs to know about a scenario. It can be pickled.
 
@@ -88,8 +107,7 @@ class EngineConfig(Struct, frozen=True):
     (process, persist, and the four writes of [node.persist]) and `link_latencies` are rows of
     `distributions`, -1 for none. `loses_state` is 1 if a server that restarts has lost its term and
     vote. `strategy` draws the timeouts if it is set (see `raftfast.callbacks`); errors call it
-    `strategy_name`. `clients` are the times of `core.lease_holder.LeaseHolder`, or zeros.
-    `every_event` is 1 to take no shortcut (core/quiet_time.py).
+    `strategy_name`. `every_event` is 1 to take no shortcut (core/quiet_time.py).
     """
 
     nodes: int
@@ -145,7 +163,7 @@ class EngineConfig(Struct, frozen=True):
     stable_ns: int
     duration_ns: int
     limit_ns: int
-    clients: tuple[int, ...] = (0, 0, 0, 0)
+    lease: LeaseConfig
     strategy: Any = None
     strategy_name: str = ""
     link_latencies: array[int] | None = None

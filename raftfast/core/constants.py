@@ -186,12 +186,17 @@ WRITES_BLOCK_EVERYTHING = 0
 WRITES_BLOCK_SENDING = 1
 WRITES_BLOCK_NOTHING = 2
 
+# Who holds a lease (lease_holder.py).
+HOLDER_CLIENT = 0
+HOLDER_LEADER = 1
+HOLDER_REPLICA = 2
+
 # Which lost elections make a candidate wait longer (BACKOFF), and how a follower detects that its
 # leader has failed (DETECTOR), from up to GAPS_MAX intervals between heartbeats.
 BACKOFF_REJECTIONS = 1
 BACKOFF_FAILURES = 2
 BACKOFF_LOST_ELECTIONS = 3
-BACKOFF_KAFKA = 4
+BACKOFF_KAFKA_2024 = 4
 DETECTOR_EWMA = 1
 DETECTOR_PHI = 2
 DETECTOR_ATEN = 3

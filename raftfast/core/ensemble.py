@@ -199,6 +199,8 @@ class Ensemble(TrialStart):
                     self.replicate(server)
                 self.disks.write(server, self.now)
                 self.trace_write(server)
+                if self.lease_holder.enabled:
+                    self.availability.update_lease(self.now)
         elif kind == CLIENT_APPEND:
             self.replicate(self.faults.find_leader())
         elif kind == REPOLL:

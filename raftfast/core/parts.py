@@ -156,14 +156,10 @@ class Parts:
         self.loses_state = config.loses_state
         self.faults = Faults(self.disks, self.safety, self.counters, self.stop, config)
         self.has_faults = int(self.faults.rows > 0)
-        self.lease_holder = LeaseHolder(self.rng, config)
+        self.lease_holder = LeaseHolder(self.rng, config.lease)
+        can_fail = int(self.has_faults or self.steady or self.lease_holder.enabled)
         self.availability = Availability(
-            self.network,
-            self.server_queue,
-            self.queue,
-            self.raft,
-            self.lease_holder,
-            int(self.has_faults or self.steady or self.lease_holder.enabled),
+            self.network, self.server_queue, self.lease_holder, can_fail
         )
         self.has_optional_features = 0
         if (

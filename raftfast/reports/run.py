@@ -7,6 +7,7 @@ from itertools import chain
 from typing import Any
 
 from ..runs.result import Result
+from ..scenarios.clients import LEASES
 from ..statistics.summary import histogram, rate
 from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
 from .words import WIDTH, amount, between, decimals, describe, duration, numbers, percent
@@ -177,23 +178,29 @@ class RunReport(Report):
                 f"The longest time without a leader: {usual} (median), at most {most} in "
                 f"{self.result.trials:,} trials."
             )
+        if any(event.do == "disk-stall" for event in self.result.scenario.scenario.event):
+            texts.append("A leader that waits for its disk counts as available; writes wait, too.")
         lease = self.result.scenario.clients.lease
         if lease == "none" or not lost["count"]:
             return texts
-        whose, start = lease.capitalize(), self.result.scenario.scenario
+        whose, start = LEASES[lease].system, self.result.scenario.scenario
         if not lost["mean"]:
             return [*texts, f"No outage was long enough to cost a client of {whose} its lease."]
         away = duration(self.metrics["leaseless_ms"]["mean"] / lost["mean"] / 1000)
         if any(event.every_ms for event in start.event):
             lasting_ms = self.result.scenario.stop.duration_ms
             often = f"once in {duration(lasting_ms / 1000 / lost['mean'])}"
+            longest = ""
         else:
             # An upgrade, for instance, happens once in a trial: its rate would mean nothing.
-            lost_in = int((self.result.samples["lost_leases"] > 0).sum())
+            samples = self.result.samples
+            away_ms = samples["leaseless_ms"][samples["lost_leases"] > 0]
+            longest = f" In the worst trial, that took {duration(away_ms.max() / 1000)}."
             each = "crashes" if start.kind == "leader-crash" else "trials"
-            often = f"in {percent(rate(lost_in, self.result.trials))[0]} of {each}"
+            often = f"in {percent(rate(away_ms.size, self.result.trials))[0]} of {each}"
         texts.append(
             f"{whose}: a lease is lost {often}, and then nobody holds it for {away} on average."
+            + longest
         )
         return texts
 

@@ -30,8 +30,7 @@ class TuningReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         found, place = self.found, self.place if width else None
-        header, rows = _rows(found, place)
-        table = Table(header, rows, (-1,), 2 if len(found.varied) == 1 else 1)
+        table = _table(found, place, width)
         texts = next(iter(found.text.values())) if place is None else found.text[place]
         lines, headline = texts.splitlines(), Strong(finding(found))
         if width is None:
@@ -83,8 +82,8 @@ class TuningReport(Report):
         return {"Scenario": self.found.cluster.scenario.to_short_toml()}
 
 
-def _rows(found: Recommendation, place: str | None = None) -> tuple[list[str], list[list[str]]]:
-    """The heads of a table of the options, and its rows, from short to long timeouts."""
+def _table(found: Recommendation, place: str | None, width: int | None) -> Table:
+    """The options, from short to long timeouts."""
     # Most of the time without a leader is the stalls themselves, whatever the timeout.
     shows_outage = found.objective.goal == "availability"
     # Long names leave no place for more.
@@ -113,7 +112,13 @@ def _rows(found: Recommendation, place: str | None = None) -> tuple[list[str], l
             cells.append(yearly(what.lost_leases_per_month))
         same = (mark for mark, settings in marks.items() if settings == option.settings)
         rows.append([*cells, ", ".join(same)])
-    return header, rows
+    gap = 2 if len(found.varied) == 1 else 1
+    columns = zip(header, *rows, strict=True)
+    if width and sum(gap + max(map(len, column)) for column in columns) > width + gap:
+        # The marks would get a table of their own. The lines above name the setting.
+        header[header.index(needless)] = "needless"
+        header[0] = "value" if len(header[0]) >= _LONG else header[0]
+    return Table(header, rows, (-1,), gap)
 
 
 def _entry(option: Option) -> dict[str, Any]:

@@ -48,6 +48,12 @@ def finding(found: Recommendation) -> str:
     value = _named(found, found.best)
     keep = f"{'Keep' if found.present else 'Start with'} {value}."
     none = f"no election timeout up to {time(found.longest_ms)}"
+    if found.reason in ("leases", "longer for leases"):
+        end = "longest" if found.reason == "leases" else "shortest"
+        lost = yearly(found.objective.lost_leases_per_month, "lost lease")
+        return (
+            f"{value} is about the {end} election timeout with at most {lost}: expect {expected}."
+        )
     if found.objective.goal == "availability":
         crashes = often(found.objective.crashes_per_month)
         return f"{value} gives the least time without a leader (crashes: {crashes})."
@@ -69,10 +75,6 @@ def finding(found: Recommendation) -> str:
         "shorter": (
             f"You can shorten the election timeout: {value} still keeps to {accepted}, and a "
             f"crashed leader is replaced in {_failovers(found)}."
-        ),
-        "leases": (
-            f"{value} is about the longest election timeout with at most "
-            f"{yearly(found.objective.lost_leases_per_month, 'lost lease')}: expect {expected}."
         ),
         "keep": (
             f"{keep} {_so_far(found)}"
@@ -246,20 +248,30 @@ def _lease(found: Recommendation) -> str:
 
 def _lost_leases(found: Recommendation) -> str:
     """How much the timeout matters to a client that holds a lease."""
-    if found.best.expectation.lost_leases_per_month is None:
+    best = found.best.expectation
+    if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
         return ""
     lost = [one.expectation.lost_leases_per_month or 0.0 for one in found.options]
     accepted = found.objective.lost_leases_per_month
-    if max(lost) < _RARE:
-        return "No outage is long enough to cost a client its lease, whatever the timeout."
-    if min(lost) > max(lost) / _SURE:
-        return (
+    if not max(lost):
+        return "No outage was long enough to cost a client its lease, with any of these timeouts."
+    texts = []
+    if best.lost_leases_per_month > accepted:
+        texts.append(f"No election timeout keeps to {yearly(accepted, 'lost lease')}.")
+    crashes = 0.0
+    if found.cluster.scenario.clients.in_force.holder != "client":
+        crashes = found.objective.crashes_per_month
+        texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(crashes)}).")
+    if min(lost) > max(lost) / _SURE and min(lost) > _SURE * crashes and len(lost) > 1:
+        texts.append(
             "The election timeout hardly matters to clients with a lease: they lose it when "
             "leaders stall, often on a slow disk."
         )
-    if found.best.expectation.lost_leases_per_month > accepted:
-        return f"No election timeout keeps to {yearly(accepted, 'lost lease')}."
-    return ""
+    if 12 * best.lost_leases_per_month >= _RARE:
+        away = time(best.leaseless_ms_per_month / best.lost_leases_per_month)
+        value = _named(found, found.best)
+        texts.append(f"With {value}, a lost lease stops its service for {away} on average.")
+    return " ".join(texts)
 
 
 def _price(found: Recommendation) -> str:

@@ -15,11 +15,12 @@ from typing import Any, TypeVar
 
 from .. import engine
 from ..core import constants
-from ..core.config import BackoffConfig, EngineConfig, VotingConfig, WritesConfig
+from ..core.config import BackoffConfig, EngineConfig, LeaseConfig, VotingConfig, WritesConfig
 from ..scenarios import fault_events
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Simulated
 from ..scenarios.schema import (
+    Clients,
     Cluster,
     Event,
     Network,
@@ -44,20 +45,6 @@ _PRE_VOTES = {
     "log": constants.PRE_VOTE_BY_LOG,
     "dry-run": constants.PRE_VOTE_BY_LOG,
     "heartbeat-dead": constants.PRE_VOTE_HEARTBEAT_DEAD,
-}
-_BACKOFFS = {
-    "none": 0,
-    "rejections": constants.BACKOFF_REJECTIONS,
-    "failures": constants.BACKOFF_FAILURES,
-    "lost-elections": constants.BACKOFF_LOST_ELECTIONS,
-    "kafka-2024": constants.BACKOFF_KAFKA,
-}
-_DETECTORS = {
-    "none": 0,
-    "ewma": constants.DETECTOR_EWMA,
-    "phi": constants.DETECTOR_PHI,
-    "aten": constants.DETECTOR_ATEN,
-    "dynatune": constants.DETECTOR_DYNATUNE,
 }
 _QUORUM_CHECKS = {
     False: 0,
@@ -92,8 +79,33 @@ def engine_config(scenario: Simulated) -> EngineConfig:
             scenario.protocol.recheck_ms,
         ),
         every_event=int(engine.simulates_every_event()),
-        clients=tuple(map(ns, scenario.clients.times_ms)),
+        lease=_lease(scenario.clients, timeouts),
     )
+
+
+def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
+    if clients.lease == "none":
+        return LeaseConfig()
+    lease, (low_ms, high_ms) = clients.in_force, timeouts.election_ms
+    # etcd grants no lease below 1.5 election timeouts, in whole seconds (etcdserver/server.go).
+    granted_ms = max(lease.expires_ms, 1000 * math.ceil(1.5 * low_ms / 1000))
+    renewed_ms = {"nothing": 0.0, "renews": lease.expires_ms, "extends": granted_ms + low_ms}
+    return LeaseConfig(
+        holder=_constant("HOLDER", lease.holder),
+        renew_ns=ns(lease.renew_ms),
+        deadline_ns=ns(lease.patience_ms),
+        retries=int(lease.request_ms < lease.patience_ms),
+        expires_ns=ns(lease.expires_ms),
+        renewed_ns=ns(renewed_ms[lease.new_leader]),
+        election_ns=ns(high_ms),
+        retry_ns=ns(lease.retry_ms),
+    )
+
+
+def _constant(prefix: str, choice: str) -> int:
+    """The constant of the simulator that is named as the value of a key; 0 for "none"."""
+    name = f"{prefix}_{choice.upper().replace('-', '_')}"
+    return 0 if choice == "none" else int(getattr(constants, name))
 
 
 # Many points of a sweep share some tables with the one before. What follows from the network can
@@ -136,7 +148,7 @@ def _other_fields(
         "overlapped_writes": int(node.candidacy == "overlapped"),
         # Without events no server restarts.
         "loses_state": int(node.persistence == "none" and len(faults) > 0),
-        "stop_on": getattr(constants, f"STOP_ON_{stop.on.upper()}"),
+        "stop_on": _constant("STOP_ON", stop.on),
         "stable_ns": ns(stop.stable_ms),
         "duration_ns": ns(stop.duration_ms),
         "limit_ns": ns(stop.limit_ms),
@@ -174,7 +186,7 @@ def _server_fields(
         "own_candidate_range": int(timeouts.candidate_ms is not None),
         "jitter_window": int(timeouts.timer == "jitter"),
         "free_running": {"poll": 1, "poll-own-draw": 2}.get(timeouts.timer, 0),
-        "detector": _DETECTORS[timeouts.detector],
+        "detector": _constant("DETECTOR", timeouts.detector),
         "each_tick": int(timeouts.timer == "redraw-each-tick"),
         "first_ranges": _first_ranges(timeouts, protocol, nodes),
         "fast_forward": _in_timer_units(timeouts.fast_forward_ms, timeouts),
@@ -277,7 +289,7 @@ def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> Backof
     priorities = _priorities(protocol, cluster.nodes)
     passive = {*cluster.witnesses, *cluster.learners}
     return BackoffConfig(
-        kind=_BACKOFFS[timeouts.backoff],
+        kind=_constant("BACKOFF", timeouts.backoff),
         passive=[int(i in passive) for i in range(cluster.nodes)],
         top_priority=max(priorities[voter] for voter in cluster.voters),
         decay=_DECAYS.get(protocol.priority, 0),
@@ -390,7 +402,7 @@ def _writes(
             slow_write = table.add(node.persist_ms, slow_ms)
     # A server that sends nothing misses its ticks. Without ticks it stands still instead.
     waits = "everything" if node.writes_block == "sending" and not has_ticks else node.writes_block
-    blocks = getattr(constants, f"WRITES_BLOCK_{waits.upper()}")
+    blocks = _constant("WRITES_BLOCK", waits)
     return WritesConfig(interval, slow_interval, slow_write, blocks)
 
 

@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 from ..errors import InputError
+from .clients import LEASES, Clients
 from .fault_events import check_events
 from .layers import Given
 from .messages import show
@@ -34,10 +35,7 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
         "timeouts.backoff",
         ("rejections", "failures", "lost-elections", "kafka-2024"),
     ),
-    **dict.fromkeys(
-        ("clients.renew_ms", "clients.deadline_ms", "clients.expires_ms", "clients.retry_ms"),
-        ("clients.lease", ("kubernetes", "patroni")),
-    ),
+    **{f"clients.{name}": ("clients.lease", (*LEASES,)) for name in Clients.__struct_fields__[1:]},
 }
 """Keys that have an effect only with some values of another key."""
 
@@ -295,6 +293,18 @@ def _check_persistence(given: Given, structs: Mapping[str, Any]) -> None:
         raise given.error(problem, "node.candidacy", key)
 
 
+def _check_lease(given: Given, structs: Mapping[str, Any]) -> None:
+    """A holder must not give up before it has tried to renew its lease."""
+    clients: Clients = structs["clients"]
+    if clients.lease == "none":
+        return
+    lease = clients.in_force
+    if lease.deadline_from == "success" and lease.patience_ms <= 0:
+        name = "expires_ms" if lease.deadline_ms is None else "deadline_ms"
+        problem = f"{name} must be above renew_ms ({lease.renew_ms:g}), or no renewal is in time"
+        raise given.error(problem, f"clients.{name}", "clients.renew_ms", "clients.deadline_from")
+
+
 def _number(value: float) -> str:
     return show(int(value) if value == int(value) else float(value))
 
@@ -315,5 +325,6 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
     _check_heartbeat: ("timeouts", "scenario.kind", "node.drift_ppm"),
     _check_limit: ("stop", "scenario.kind"),
     _check_persistence: ("node", "node.persist"),
+    _check_lease: ("clients",),
 }  # fmt: skip
 """The checks in their order, each with the tables and keys that decide its result."""

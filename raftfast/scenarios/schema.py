@@ -16,6 +16,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ..limits import INT64_MAX
+from .clients import Clients as Clients
 from .distributions import Distribution
 from .messages import join_or as join_or
 from .messages import mismatch as mismatch
@@ -478,42 +479,6 @@ class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
     def horizon_ms(self) -> float:
         """The time at which a trial ends at the latest."""
         return min(self.limit_ms, self.lasting_ms or self.limit_ms)
-
-
-_LEASES = {
-    "none": (0.0, 0.0, 0.0, 0.0),
-    # client-go, tools/leaderelection: others look every 2 to 4.4 s.
-    "kubernetes": (2000.0, 10_000.0, 15_000.0, 3200.0),
-    # loop_wait and retry_timeout. The old primary still has the lock in etcd and takes it back.
-    "patroni": (10_000.0, 10_000.0, 0.0, 10_000.0),
-}
-
-
-class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[clients]: a client that holds a lease in the cluster, and can lose it in an outage.
-
-    lease: Whose lease it is, which decides the times below. `"none"`: nobody has one.
-        `"kubernetes"`: a controller or scheduler has it, renews it every 2 s, and stops when that
-        takes 10 s; others can have it after 15 s. `"patroni"`: the primary of PostgreSQL has it,
-        renews it every 10 s, and is demoted when that takes 10 s.
-    renew_ms: The holder renews its lease this long after the last success.
-    deadline_ms: It gives up when a renewal takes longer than this.
-    expires_ms: Others can take the lease when it is so old, and the cluster is available.
-    retry_ms: They look at such intervals whether they can.
-    """
-
-    lease: Literal["none", "kubernetes", "patroni"] = "none"
-    renew_ms: MsOrZero | None = None
-    deadline_ms: MsOrZero | None = None
-    expires_ms: MsOrZero | None = None
-    retry_ms: MsOrZero | None = None
-
-    @property
-    def times_ms(self) -> tuple[float, ...]:
-        """The four times; all are 0 without a lease."""
-        own = (self.renew_ms, self.deadline_ms, self.expires_ms, self.retry_ms)
-        usual = _LEASES[self.lease]
-        return tuple(b if a is None else a for a, b in zip(own, usual, strict=True))
 
 
 DEFAULT_SPECS: Mapping[str, object] = {

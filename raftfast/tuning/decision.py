@@ -17,15 +17,16 @@ from typing import Literal
 MONTH_DAYS = 365.25 / 12
 
 Reason = Literal[
-    "chosen", "longer", "shorter", "keep", "few days", "stalls", "unexplained", "leases"
-]
+    "chosen", "longer", "shorter", "keep", "few days", "stalls", "unexplained", "leases",
+    "longer for leases",
+]  # fmt: skip
 """Why a timeout is recommended.
 
 "chosen": the present one is unknown. "longer", "shorter": than the present one. The others keep the
 present one, or the default if that is unknown: "keep" because it is about right; "few days" because
 the logs are too short to recommend a shorter one; "stalls" because there are too many elections,
 but no timeout has much fewer; "unexplained" because nothing shows that a longer one avoids them.
-"leases": longer ones cost a client its lease too often.
+"leases": longer ones cost a client its lease too often; "longer for leases": shorter ones do.
 """
 
 VOUCHING_DAYS = 14.0

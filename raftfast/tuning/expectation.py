@@ -32,7 +32,7 @@ ROUGH, EXACT = 300, 1500
 _CLEAR = 0.15
 """A rough rate that differs by a larger share is clearly different."""
 
-_CRASHES = 1000
+_CRASHES, _LEASE_CRASHES = 1000, 10_000
 _LIMIT = 100.0
 """In maximum election timeouts: an election is over by then."""
 _QUIET = 40.0
@@ -62,12 +62,15 @@ class Expectation:
     """Time without a leader that works, of stalls and crashes."""
     lost_leases_per_month: float | None = None
     """How often stalls and crashes cost a client its lease; None if no client has one."""
+    leaseless_ms_per_month: float | None = None
+    """For how long its service is away after that."""
 
 
 class Stalling:
     """A running cluster whose leaders stall, simulated for as long as an answer needs.
 
     configure: what is simulated of a scenario, for example with timeouts from a function.
+    lease_ms: to count lost leases instead of elections, a time after which one has surely expired.
     """
 
     def __init__(
@@ -75,12 +78,15 @@ class Stalling:
         scenario: Scenario,
         stalls: Sequence[StallRate],
         configure: Configure = engine_config,
+        lease_ms: float = 0.0,
     ) -> None:
-        _, high_ms = scenario.timeouts.election_ms
+        self.stalls = stalls
+        high_ms = max(scenario.timeouts.election_ms[1], lease_ms)
+        self._counted = "lost_leases" if lease_ms else "leader_changes"
         self._short_ms = per_day = 0.0
         events = []
         for stall in stalls:
-            harmless_ms, unavailable = _harmless(scenario, stall.do, configure)
+            harmless_ms, unavailable = _harmless(scenario, stall.do, self._counted, configure)
             self._short_ms += unavailable * MONTH_DAYS * stall.total_below(harmless_ms)
             if stall.per_day(harmless_ms):
                 events.append(stall.event(harmless_ms, _LONGEST * high_ms))
@@ -116,7 +122,7 @@ class Stalling:
             needed = round(1.2 * done * elections / self._changes) if self._changes else most
             trials = max(self._trials, min(4 * done, needed, most))
             self._columns = _run(self._config, self._seed, trials, self._columns)
-            self._changes = self._columns.total("leader_changes")
+            self._changes = self._columns.total(self._counted)
         return self._changes / self._columns.trials / self._months if self._changes else 0.0
 
     def is_at_most(self, needless_per_month: float) -> bool:
@@ -131,17 +137,14 @@ class Stalling:
 
     @property
     def outage_ms_per_month(self) -> float:
-        """For how long there is no leader that works."""
-        if not self.needless_per_month and not self._columns.trials:
-            return self._short_ms
-        return self._short_ms + float(self._columns["unavailable_ms"].mean()) / self._months
+        """For how long there is no leader that works, in the months simulated so far."""
+        return self._short_ms + self.per_month("unavailable_ms")
 
-    @property
-    def lost_leases_per_month(self) -> float:
-        """How often a client loses its lease, because nothing replaces a stalled leader in time."""
-        if not self.needless_per_month and not self._columns.trials:
+    def per_month(self, column: str) -> float:
+        """Return the sum of a measurement in a month, on average of those simulated so far."""
+        if not self.rough_per_month and not self._columns.trials:
             return 0.0
-        return float(self._columns["lost_leases"].mean()) / self._months
+        return float(self._columns[column].mean()) / self._months
 
 
 def expect(
@@ -159,18 +162,26 @@ def expect(
     }
     config = configure(scenario.replace(**crash))
     crashes = _run(config, scenario.seed, _CRASHES)
-    times, lost = crashes["election_ms"], float(crashes["lost_leases"].mean())
+    times = crashes["election_ms"]
+    needless = stalling.needless_per_month  # First: it simulates the months that outages are of.
+    lost = away_ms = None
+    if lease_ms := sum(scenario.clients.times_ms):
+        # Stalls matter to a lease that are too short for an election, or much longer than one; and
+        # one crash in thousands.
+        leases = Stalling(scenario, stalling.stalls, configure, lease_ms)
+        crashes = _run(config, scenario.seed, _LEASE_CRASHES)
+        lost, away_ms = (
+            leases.per_month(name) + crashes_per_month * float(crashes[name].mean())
+            for name in ("lost_leases", "leaseless_ms")
+        )
     failover_ms = float(np.nanmean(times))
     return Expectation(
         failover_ms=failover_ms,
         failover_p99_ms=float(np.nanquantile(times, 0.99)),
-        needless_per_month=stalling.needless_per_month,
+        needless_per_month=needless,
         outage_ms_per_month=stalling.outage_ms_per_month + crashes_per_month * failover_ms,
-        lost_leases_per_month=(
-            None
-            if scenario.clients.lease == "none"
-            else stalling.lost_leases_per_month + crashes_per_month * lost
-        ),
+        lost_leases_per_month=lost,
+        leaseless_ms_per_month=away_ms,
     )
 
 
@@ -196,7 +207,9 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
     return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})
 
 
-def _harmless(scenario: Scenario, do: str, configure: Configure) -> tuple[float, float]:
+def _harmless(
+    scenario: Scenario, do: str, counted: str, configure: Configure
+) -> tuple[float, float]:
     """Return a length of stalls that nobody notices, in ms, or 0 if there is none; and for what
     share of such a stall the cluster has no working leader."""
     low_ms, high_ms = scenario.timeouts.election_ms
@@ -215,6 +228,6 @@ def _harmless(scenario: Scenario, do: str, configure: Configure) -> tuple[float,
         ]
         tried = steady(scenario, events, _TRIED_EACH * spacing_ms + heartbeat_ms)
         found = _run(configure(tried), scenario.seed, _TRIED // _TRIED_EACH)
-        if not found.total("leader_changes") and not found.total("needless_campaigns"):
+        if not any(map(found.total, ("leader_changes", "needless_campaigns", counted))):
             return length_ms, float(found["unavailable_ms"].sum()) / _TRIED / length_ms
     return 0.0, 0.0

@@ -30,7 +30,7 @@ value is shown, to see that it has too many needless elections. Otherwise, half 
 _SAME = 0.2
 """Options that differ by a smaller share from the present one are not shown beside it."""
 _STEP = 0.15
-"""Shares by which a timeout is shortened until clients keep their leases."""
+"""Shares by which a timeout is changed until clients keep their leases."""
 _STEPS = 8
 """Settings between the shortest and the longest timeout that are tried for "availability"."""
 
@@ -47,7 +47,7 @@ class Objective:
     needless_per_month: float = 1.0
     crashes_per_month: float = 1.0
     lost_leases_per_month: float = math.inf
-    """Timeouts that cost a client its lease more often are too long, if a shorter one does not."""
+    """Timeouts that cost a client its lease more often are ruled out, unless all do."""
 
     def __post_init__(self) -> None:
         if self.goal not in GOALS:
@@ -133,10 +133,13 @@ class Recommendation(Displayed):
 
     def rows(self) -> list[dict[str, Any]]:
         """A flat dict for each option, as for a data frame."""
-        return [
-            {**one.settings, **vars(one.expectation), "recommended": one == self.best}
-            for one in self.options
-        ]
+        rows = []
+        for one in self.options:
+            row = {**one.settings, **vars(one.expectation), "recommended": one == self.best}
+            # Newer columns come last, for programs that count those of the CSV.
+            row["leaseless_ms_per_month"] = row.pop("leaseless_ms_per_month")
+            rows.append(row)
+        return rows
 
     @property
     def text(self) -> dict[str, str]:
@@ -210,7 +213,8 @@ def recommend(
 
     if objective.lost_leases_per_month < math.inf:
         kept = _with_leases(value, values, option_of, objective.lost_leases_per_month)
-        value, reason = (value, reason) if kept == value else (kept, "leases")
+        if kept != value:
+            value, reason = kept, "leases" if kept < value else "longer for leases"
 
     is_one_of_few = len(values) <= _FEW
     near = (value - values.step, value + values.step) if is_one_of_few else (value / 2,)
@@ -244,12 +248,15 @@ def recommend(
 def _with_leases(
     value: int, values: range, option_of: Callable[[int], Option], accepted: float
 ) -> int:
-    """Return the longest timeout, up to `value`, that costs a client its lease as rarely as is
-    accepted, about; `value` itself if none does."""
-    shorter = value
-    while shorter >= values[0]:
-        lost = option_of(shorter).expectation.lost_leases_per_month
-        if lost is not None and lost <= accepted:
-            return shorter
-        shorter -= max(values.step, round(_STEP * shorter / values.step) * values.step)
+    """Return about the nearest timeout to `value` that costs a client its lease as rarely as is
+    accepted, a shorter one if possible; `value` itself if none does."""
+    for direction, end in ((-1, values[0]), (1, values[-1])):
+        other = value
+        while (option_of(other).expectation.lost_leases_per_month or 0.0) > accepted:
+            left = direction * (end - other)
+            if left <= 0:
+                break
+            other += direction * min(left, max(1, round(_STEP * other / values.step)) * values.step)
+        else:
+            return other
     return value

@@ -1,0 +1,83 @@
+"""The table [clients] of the schema, and the leases of some systems."""
+
+from typing import Any, Literal
+
+from msgspec import Struct, structs
+
+from .values import Ms, MsOrZero
+
+
+class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
+    """[clients]: somebody who holds a lease in the cluster, and can lose it in an outage.
+
+    lease: Whose lease it is, which [decides the keys below](above-the-cluster.md#the-leases).
+    holder: `"client"`: outside the cluster. `"leader"`: its leader, which loses the lease with its
+        office. `"replica"`: the leader's server, which renews it elsewhere; the others begin an
+        election only when it has expired.
+    renew_ms: The holder renews its lease this long after the last success.
+    deadline_ms: It gives up after this time.
+    deadline_from: That counts from the beginning of a `"renewal"`, or from the last `"success"`.
+    request_ms: It asks again after this time; what went to an old leader gets no answer. Unset: in
+        time before the deadline.
+    expires_ms: Others can take the lease when it is so old, and the cluster is available.
+    new_leader: What a new leader does with leases: `"nothing"`; it `"renews"` them (Consul); or it
+        also `"extends"` them by an election timeout (etcd).
+    retry_ms: Others look at such intervals whether they can take the lease.
+    """
+
+    lease: Literal["none", "kubernetes", "patroni", "pd", "cockroachdb"] = "none"
+    renew_ms: MsOrZero | None = None
+    deadline_ms: MsOrZero | None = None
+    expires_ms: MsOrZero | None = None
+    retry_ms: MsOrZero | None = None
+    holder: Literal["client", "leader", "replica"] | None = None
+    deadline_from: Literal["renewal", "success"] | None = None
+    request_ms: Ms | None = None
+    new_leader: Literal["nothing", "renews", "extends"] | None = None
+
+    @property
+    def in_force(self) -> "Lease":
+        """The lease of the system, with the keys that are set. `lease` must not be "none"."""
+        own: dict[str, Any] = {k: v for k, v in structs.asdict(self).items() if v is not None}
+        return structs.replace(LEASES[own.pop("lease")], **own)
+
+    @property
+    def times_ms(self) -> tuple[float, ...]:
+        """The times to renew, to give up, to expire and to retry; all are 0 without a lease."""
+        if self.lease == "none":
+            return (0.0,) * 4
+        lease = self.in_force
+        return lease.renew_ms, lease.patience_ms, lease.expires_ms, lease.retry_ms
+
+
+class Lease(Struct, frozen=True):
+    """The name of a system, and its values for the keys of `Clients`."""
+
+    system: str
+    renew_ms: float
+    deadline_ms: float | None
+    """None: `expires_ms`."""
+    expires_ms: float
+    retry_ms: float
+    holder: str = "client"
+    deadline_from: str = "renewal"
+    new_leader: str = "nothing"
+    request_ms: float = 0.0
+
+    @property
+    def patience_ms(self) -> float:
+        """How long a renewal may take."""
+        deadline_ms = self.expires_ms if self.deadline_ms is None else self.deadline_ms
+        return deadline_ms - (self.renew_ms if self.deadline_from == "success" else 0.0)
+
+
+LEASES = {
+    # client-go, tools/leaderelection: others look every 2 to 4.4 s.
+    "kubernetes": Lease("Kubernetes", 2000, 10_000, 15_000, 3200),
+    # loop_wait and retry_timeout. Nobody waits for the ttl: the old primary takes its lock back.
+    "patroni": Lease("Patroni", 10_000, 10_000, 0, 10_000),
+    # pkg/election/lease.go, server/server.go. etcd looks for expired leases every 500 ms.
+    "pd": Lease("PD", 5000 / 3, None, 5000, 500, "leader", "success", "extends"),
+    # Epoch leases, pkg/base/config.go: node liveness, and the longest wait between two requests.
+    "cockroachdb": Lease("CockroachDB", 3000, None, 6000, 1000, "replica", "success"),
+}

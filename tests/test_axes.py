@@ -10,12 +10,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftfast.errors import InputError
+from raftfast.scenarios.messages import Origin
 from raftfast.specs.axes import POINTS_MAX, canonical, expand, parse_list, parse_range, read_axes
 
 
 def values(key: str, written: Any) -> list[Any]:
     """Return the values of a list or a range."""
-    return expand(key, written, key, "wan.toml")
+    return expand(key, written, Origin(key, "wan.toml"))
 
 
 def refusal(call: Any, *args: Any) -> str:

@@ -13,12 +13,13 @@ from hypothesis import strategies as st
 from raftfast.errors import InputError
 from raftfast.runs.distribution_table import share_above
 from raftfast.scenarios.distributions import Distribution, parse
+from raftfast.scenarios.messages import Origin
 
 KEY = "network.latency_ms"
 
 
 def parsed(spec: object, folder: Path = Path()) -> Distribution:
-    return parse(spec, key=KEY, folder=folder, source="wan.toml")
+    return parse(spec, Origin(KEY, "wan.toml"), folder)
 
 
 def put(folder: Path, text: str | bytes, name: str = "data") -> str:

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from raftfast.errors import InputError
 from raftfast.scenarios.distributions import Distribution, parse
+from raftfast.scenarios.messages import Origin
 from raftfast.scenarios.pings import is_ping
 from raftfast.scenarios.readers import read_latencies
 
@@ -80,7 +81,7 @@ Approximate round trip times in milli-seconds:
 
 
 def parsed(spec: object, folder: Path = Path()) -> Distribution:
-    return parse(spec, key=KEY, folder=folder, source="wan.toml")
+    return parse(spec, Origin(KEY, "wan.toml"), folder)
 
 
 def put(folder: Path, text: str | bytes, name: str = "data") -> str:
@@ -98,7 +99,7 @@ def refusal(spec: object, folder: Path = Path()) -> InputError:
 
 def matrix(folder: Path, text: str, *, round_trip: bool = False) -> tuple[tuple[float, ...], ...]:
     put(folder, text)
-    read = read_latencies("data", key="m", folder=folder, source="a.toml", round_trip=round_trip)
+    read = read_latencies("data", Origin("m", "a.toml"), folder, round_trip=round_trip)
     return read.matrix
 
 
@@ -362,7 +363,7 @@ def test_matrices_as_people_have_them(tmp_path: Path, text: str) -> None:
     wanted = ((0.0, 10.0, 20.5), (11.0, 0.0, 30.0), (21.0, 31.0, 0.0))
     assert matrix(tmp_path, text) == wanted
     (tmp_path / "data").write_bytes(text.encode("cp1252"))
-    read = read_latencies("data", key="m", folder=tmp_path, source=None, round_trip=False)
+    read = read_latencies("data", Origin("m", None), tmp_path, round_trip=False)
     assert read.matrix == wanted
 
 
@@ -455,4 +456,4 @@ def test_invalid_matrices(tmp_path: Path, text: str, says: str) -> None:
 def test_a_matrix_needs_a_file_name() -> None:
     with pytest.raises(InputError, match=r"network.matrix_ms: value 7: must be the name of a file"):
         wrong: Any = 7
-        read_latencies(wrong, key="network.matrix_ms", folder=Path(), source=None, round_trip=False)
+        read_latencies(wrong, Origin("network.matrix_ms", None), Path(), round_trip=False)

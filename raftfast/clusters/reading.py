@@ -15,6 +15,8 @@ from types import MappingProxyType
 from ..errors import InputError
 from ..printable import in_line
 from ..scenarios import pings
+from ..scenarios.messages import Origin
+from ..scenarios.tables import TextFile
 from .cluster_data import ClusterData
 from .etcd_log import EtcdLog
 from .etcd_metrics import Page, pages_of, read_pages, series_in
@@ -129,7 +131,8 @@ class _Files:
         elif _METRICS.search(start):
             self.add_pages(path, read_pages(blocks))
         elif pings.is_ping(start.decode(errors="replace")):
-            one_way_ms, _ = pings.ping_times(path, b"".join(blocks).decode(errors="replace"))
+            lines = b"".join(blocks).decode(errors="replace").splitlines()
+            one_way_ms, _ = pings.read_ping(TextFile(path, Origin("", None), tuple(lines)))
             self.pings_ms.append(2 * median(one_way_ms))
         else:
             self._add_log(source, start, blocks)

@@ -6,7 +6,6 @@ import math
 import numbers
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import PurePath
 
 from msgspec import Struct
@@ -14,9 +13,7 @@ from msgspec.structs import replace
 
 from ..errors import InputError
 from ..units import MS_MAX
-from .messages import mismatch, show, suggestions, unknown_key
-
-__all__ = ["Distribution", "is_valid", "parse"]
+from .messages import Origin, mismatch, suggestions, unknown_key
 
 _PAIRS = {
     "uniform": ("low", "high"),
@@ -25,7 +22,9 @@ _PAIRS = {
     "pareto": ("scale", "shape"),
 }
 _SINGLES = ("constant", "exponential")
-_NAMES = (*_SINGLES, *_PAIRS, "mixture", "samples", "ping")
+FILES = ("samples", "ping")
+"""The distributions that name a file."""
+_NAMES = (*_SINGLES, *_PAIRS, "mixture", *FILES)
 _OPTIONS = ("plus", "below")
 _PERCENTILE = re.compile(r"p\d+(\.\d+)?", re.ASCII)
 _EXPECTED = "a number of milliseconds or a table such as { uniform = [1, 5] }"
@@ -70,21 +69,28 @@ class Distribution(Struct, frozen=True, rename={"kind": "law"}):
         return self.kind == "constant" and self.parameters[0] == 0.0 and self.plus_ms == 0.0
 
 
-def parse(spec: object, *, key: str, folder: PurePath, source: str | None) -> Distribution:
+def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distribution:
     """Return the distribution that `spec`, a value from TOML, describes.
 
     spec: a number (a constant), or a table with exactly one of constant, uniform, normal,
         exponential, lognormal, pareto, mixture, samples, ping, or with two percentiles, such as
         p50 and p99.9, of a lognormal. `plus` can be added to each of them, `below` to normal only.
-    key: the dotted path of `spec` in errors; nested parts extend it ("...mixture[1].normal").
+    at: where `spec` was given, for errors; nested parts extend its key ("...mixture[1].normal").
     folder: the folder that the paths of `samples` and `ping` are relative to; "~" is expanded.
-    source: the name of the file or option that contains `spec`, for errors.
+    depth: in how many mixtures it is.
 
     Raises InputError, one line, for anything else: wrong types, numbers that are negative, not
     finite or over 1e9, ranges with low > high, percentiles that decrease, weights that do not sum
     to 1, unreadable files.
     """
-    return _Parser(folder, source).distribution(spec, key, 0)
+    if isinstance(spec, Mapping):
+        return _table(spec, at, folder, depth)
+    if isinstance(spec, numbers.Real) and not isinstance(spec, bool):
+        return Distribution("constant", (_number(spec, at),))
+    hint = ""
+    if isinstance(spec, str):
+        hint = '; for a file, use { samples = "one_way.csv" } or { ping = "ping.txt" }'
+    raise at.error(mismatch(spec, _EXPECTED) + hint)
 
 
 def is_valid(distribution: Distribution) -> bool:
@@ -94,12 +100,8 @@ def is_valid(distribution: Distribution) -> bool:
     """
     kind, parts = distribution.kind, distribution.components
     if kind == "samples":
-        plain = Distribution(
-            "samples", (), distribution.plus_ms, values_ms=distribution.values_ms,
-            answered=distribution.answered,
-        )  # fmt: skip
         return (
-            distribution == plain
+            (distribution.parameters, distribution.below, parts) == ((), "redraw", ())
             and min(distribution.values_ms, default=-1.0) >= 0.0
             and distribution.plus_ms >= 0.0
             and _longest_ms(distribution) <= MS_MAX
@@ -117,174 +119,157 @@ def is_valid(distribution: Distribution) -> bool:
     if kind == "normal":
         table["below"] = distribution.below
     try:
-        parsed = parse(table, key="", folder=PurePath(), source=None)
+        parsed = parse(table, Origin("", None), PurePath())
     except InputError:
         return False
     return parsed == distribution and all(map(is_valid, parts))
 
 
-@dataclass(frozen=True)
-class _Parser:
-    folder: PurePath
-    source: str | None
+def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: int) -> Distribution:
+    spec = _with_whole_percentiles(spec)
+    kind = _kind_of(spec, at)
+    if _PERCENTILE.fullmatch(kind):
+        parsed = _from_percentiles(spec, at)
+    else:
+        parsed = _parse_kind(kind, spec[kind], at.part(kind), folder, depth)
+    if "below" in spec:
+        if kind != "normal":
+            raise at.part("below").error(f"only a normal can have below, not {kind}")
+        if spec["below"] not in ("redraw", "clamp"):
+            raise at.part("below").mismatch(spec["below"], '"redraw" or "clamp"')
+        parsed = replace(parsed, below=str(spec["below"]))
+    if "plus" in spec:
+        parsed = replace(parsed, plus_ms=_number(spec["plus"], at.part("plus")))
+    if kind == "normal" and parsed.below == "redraw":
+        _check_redraw(parsed.parameters, at.part("normal"))
+    if (longest_ms := _longest_ms(parsed)) > MS_MAX:
+        raise at.error(f"adds up to {longest_ms:.12g} ms; must be at most 1e9 ms")
+    return parsed
 
-    def error(self, problem: str, key: str) -> InputError:
-        return InputError(problem, key=key, source=self.source)
 
-    def distribution(self, spec: object, key: str, depth: int) -> Distribution:
-        if isinstance(spec, Mapping):
-            return self.table(spec, key, depth)
-        if isinstance(spec, numbers.Real) and not isinstance(spec, bool):
-            return Distribution("constant", (self.number(spec, key),))
-        hint = ""
-        if isinstance(spec, str):
-            hint = '; for a file, use { samples = "one_way.csv" } or { ping = "ping.txt" }'
-        raise self.error(mismatch(spec, _EXPECTED) + hint, key)
+def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
+    """Return the only distribution that the table names, after checking all its keys; for
+    percentiles, the first of them."""
+    percentiles = _percentiles(spec)
+    known = (*_NAMES, *_OPTIONS, *percentiles)
+    for name in spec:
+        if name not in known:
+            near = suggestions(str(name), known)
+            problem = f"unknown key; did you mean {near[0]}?" if near else ""
+            raise at.part(name).error(problem or unknown_key(name, known, "it"))
+    kinds = [*(kind for kind in _NAMES if kind in spec), *percentiles[:1]]
+    if not kinds:
+        problem = f"has no distribution; must have one of {', '.join(_NAMES)}, or two "
+        raise at.error(f"{problem}percentiles such as p50 and p99")
+    if len(kinds) > 1:
+        raise at.error(f"has {' and '.join(kinds)}; must have only one of them")
+    return kinds[0]
 
-    def table(self, spec: Mapping[object, object], key: str, depth: int) -> Distribution:
-        spec = _with_whole_percentiles(spec)
-        kind = self.kind_of(spec, key)
-        if _PERCENTILE.fullmatch(kind):
-            parsed = self.from_percentiles(spec, key)
-        else:
-            parsed = self.parse_kind(kind, spec[kind], f"{key}.{kind}", depth)
-        if "below" in spec:
-            if kind != "normal":
-                raise self.error(f"only a normal can have below, not {kind}", f"{key}.below")
-            if spec["below"] not in ("redraw", "clamp"):
-                raise self.error(mismatch(spec["below"], '"redraw" or "clamp"'), f"{key}.below")
-            parsed = replace(parsed, below=str(spec["below"]))
-        if "plus" in spec:
-            parsed = replace(parsed, plus_ms=self.number(spec["plus"], f"{key}.plus"))
-        if kind == "normal" and parsed.below == "redraw":
-            self.check_redraw(parsed.parameters, f"{key}.normal")
-        if (longest_ms := _longest_ms(parsed)) > MS_MAX:
-            raise self.error(f"adds up to {longest_ms:.12g} ms; must be at most 1e9 ms", key)
-        return parsed
 
-    def kind_of(self, spec: Mapping[object, object], key: str) -> str:
-        """Return the only distribution that the table names, after checking all its keys; for
-        percentiles, the first of them."""
-        percentiles = _percentiles(spec)
-        known = (*_NAMES, *_OPTIONS, *percentiles)
-        for name in spec:
-            if name not in known:
-                near = suggestions(str(name), known)
-                problem = f"unknown key; did you mean {near[0]}?" if near else ""
-                raise self.error(problem or unknown_key(name, known, "it"), f"{key}.{name}")
-        kinds = [*(kind for kind in _NAMES if kind in spec), *percentiles[:1]]
-        if not kinds:
-            problem = f"has no distribution; must have one of {', '.join(_NAMES)}, or two "
-            raise self.error(f"{problem}percentiles such as p50 and p99", key)
-        if len(kinds) > 1:
-            raise self.error(f"has {' and '.join(kinds)}; must have only one of them", key)
-        return kinds[0]
+def _parse_kind(kind: str, value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
+    if kind == "mixture":
+        return _mixture(value, at, folder, depth)
+    if kind == "samples":
+        from .readers import read_samples
 
-    def parse_kind(self, kind: str, value: object, key: str, depth: int) -> Distribution:
-        if kind == "mixture":
-            return self.mixture(value, key, depth)
-        if kind == "samples":
-            from .readers import read_samples
+        values_ms = read_samples(value, key=at.key, folder=folder, source=at.source)
+        return Distribution("samples", (), values_ms=values_ms)
+    if kind == "ping":
+        from .pings import read_ping
+        from .tables import load
 
-            values_ms = read_samples(value, key=key, folder=self.folder, source=self.source)
-            return Distribution("samples", (), values_ms=values_ms)
-        if kind == "ping":
-            from .pings import read_ping
+        one_way_ms, share = read_ping(load(value, at, folder))
+        return Distribution("samples", (), values_ms=one_way_ms, answered=share)
+    if kind in _SINGLES:
+        return Distribution(kind, (_number(value, at),))
+    return Distribution(kind, _pair(kind, value, at))
 
-            one_way_ms, share = read_ping(value, key=key, folder=self.folder, source=self.source)
-            return Distribution("samples", (), values_ms=one_way_ms, answered=share)
-        if kind in _SINGLES:
-            return Distribution(kind, (self.number(value, key),))
-        return Distribution(kind, self.pair(kind, value, key))
 
-    def from_percentiles(self, spec: Mapping[object, object], key: str) -> Distribution:
-        """Return the lognormal with the two percentiles in a table."""
-        from statistics import NormalDist
+def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution:
+    """Return the lognormal with the two percentiles in a table."""
+    from statistics import NormalDist
 
-        names = _percentiles(spec)
-        values_ms: dict[float, float] = {}  # by the quantile of the standard normal
-        for name in names:
-            share = float(name[1:]) / 100.0
-            if not 0.0 < share < 1.0:
-                problem = "must be above p0 and below p100, such as p99.9"
-                raise self.error(problem, f"{key}.{name}")
-            values_ms[NormalDist().inv_cdf(share)] = self.number(spec[name], f"{key}.{name}")
-        if len(names) != 2 or len(values_ms) != 2:
-            problem = f"has {', '.join(names)}; must have two percentiles, such as "
-            raise self.error(f"{problem}{{ p50 = 2, p99 = 20 }}", key)
-        (low, low_ms), (high, high_ms) = sorted(values_ms.items())
-        if not 0.0 < low_ms <= high_ms:
-            problem = "the lower percentile must be above 0, and the higher one not below it"
-            raise self.error(f"value {show(dict(spec))}: {problem}", key)
-        sigma = (math.log(high_ms) - math.log(low_ms)) / (high - low)
-        median_ms = math.exp(min(math.log(low_ms) - sigma * low, _EXPONENT_MAX))
-        # The last digits depend on the machine's mathematical library.
-        rounded = [float(f"{number:.12g}") for number in (median_ms, sigma)]
-        return Distribution("lognormal", self.pair("lognormal", rounded, key))
+    names = _percentiles(spec)
+    values_ms: dict[float, float] = {}  # by the quantile of the standard normal
+    for name in names:
+        share = float(name[1:]) / 100.0
+        if not 0.0 < share < 1.0:
+            raise at.part(name).error("must be above p0 and below p100, such as p99.9")
+        values_ms[NormalDist().inv_cdf(share)] = _number(spec[name], at.part(name))
+    if len(names) != 2 or len(values_ms) != 2:
+        problem = f"has {', '.join(names)}; must have two percentiles, such as "
+        raise at.error(f"{problem}{{ p50 = 2, p99 = 20 }}")
+    (low, low_ms), (high, high_ms) = sorted(values_ms.items())
+    if not 0.0 < low_ms <= high_ms:
+        problem = "the lower percentile must be above 0, and the higher one not below it"
+        raise at.wrong(spec, problem)
+    sigma = (math.log(high_ms) - math.log(low_ms)) / (high - low)
+    median_ms = math.exp(min(math.log(low_ms) - sigma * low, _EXPONENT_MAX))
+    # The last digits depend on the machine's mathematical library.
+    rounded = [float(f"{number:.12g}") for number in (median_ms, sigma)]
+    return Distribution("lognormal", _pair("lognormal", rounded, at))
 
-    def pair(self, kind: str, value: object, key: str) -> tuple[float, float]:
-        names = _PAIRS[kind]
-        if not isinstance(value, list | tuple) or len(value) != len(names):
-            raise self.error(mismatch(value, f"a list [{', '.join(names)}]"), key)
-        # The mean of a normal can be negative: `below` handles samples below zero.
-        first = self.number(value[0], key, names[0], -MS_MAX if kind == "normal" else 0.0)
-        second = self.number(value[1], key, names[1])
-        if kind == "uniform" and first > second:
-            raise self.error(f"value {show(value)}: must be [low, high] with low <= high", key)
-        if kind in ("lognormal", "pareto") and first == 0.0:
-            raise self.error(f"{names[0]} must be above 0", key)
-        if kind == "pareto" and second == 0.0:
-            raise self.error("shape must be above 0", key)
-        return first, second
 
-    def number(
-        self,
-        value: object,
-        key: str,
-        name: str = "",
-        lowest: float = 0.0,
-        highest: float = MS_MAX,
-    ) -> float:
-        """Return a number of a distribution; `name` tells it apart if `key` has several."""
-        number = math.nan
-        if isinstance(value, numbers.Real) and not isinstance(value, bool):
-            try:
-                number = float(value) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
-            except OverflowError:  # An integer of hundreds of digits.
-                number = math.inf
-        if lowest <= number <= highest:
-            return number
-        ends = f"from {lowest:g} to {highest:g}".replace("e+09", "e9")
-        problem = mismatch(value, f"a number {ends}")
-        raise self.error(f"{name} {problem}" if name else problem, key)
+def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
+    names = _PAIRS[kind]
+    if not isinstance(value, list | tuple) or len(value) != len(names):
+        raise at.mismatch(value, f"a list [{', '.join(names)}]")
+    # The mean of a normal can be negative: `below` handles samples below zero.
+    first = _number(value[0], at, names[0], -MS_MAX if kind == "normal" else 0.0)
+    second = _number(value[1], at, names[1])
+    if kind == "uniform" and first > second:
+        raise at.wrong(value, "must be [low, high] with low <= high")
+    if kind in ("lognormal", "pareto") and first == 0.0:
+        raise at.error(f"{names[0]} must be above 0")
+    if kind == "pareto" and second == 0.0:
+        raise at.error("shape must be above 0")
+    return first, second
 
-    def check_redraw(self, parameters: tuple[float, ...], key: str) -> None:
-        mean, sigma = parameters
-        if sigma > 0.0:
-            accepted = 0.5 * math.erfc(-mean / (sigma * math.sqrt(2.0)))
-        else:
-            accepted = 1.0 if mean >= 0.0 else 0.0
-        if accepted < _REDRAW_SHARE_MIN:
-            problem = "is almost always below zero, and would be redrawn forever; raise the mean, "
-            raise self.error(f'value {show(parameters)}: {problem}or set below = "clamp"', key)
 
-    def mixture(self, value: object, key: str, depth: int) -> Distribution:
-        if depth >= _DEPTH_MAX:
-            raise self.error(f"mixtures can be nested at most {_DEPTH_MAX} deep", key)
-        if not isinstance(value, list | tuple) or not value:
-            raise self.error(mismatch(value, "a list [[weight, distribution], ...]"), key)
-        weights: list[float] = []
-        components: list[Distribution] = []
-        for i, entry in enumerate(value):
-            at = f"{key}[{i}]"
-            if not isinstance(entry, list | tuple) or len(entry) != 2:
-                raise self.error(mismatch(entry, "a list [weight, distribution]"), at)
-            weights.append(self.number(entry[0], at, "weight", highest=1.0))
-            components.append(self.distribution(entry[1], at, depth + 1))
-        total = math.fsum(weights)
-        if abs(total - 1.0) > _WEIGHT_TOLERANCE:
-            raise self.error(f"the weights must sum to 1, not {total:.12g}", key)
-        return Distribution("mixture", tuple(weights), components=tuple(components))
+def _number(
+    value: object, at: Origin, name: str = "", lowest: float = 0.0, highest: float = MS_MAX
+) -> float:
+    """Return a number of a distribution; `name` tells it apart if its key has several."""
+    number = math.nan
+    if isinstance(value, numbers.Real) and not isinstance(value, bool):
+        try:
+            number = float(value) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
+        except OverflowError:  # An integer of hundreds of digits.
+            number = math.inf
+    if lowest <= number <= highest:
+        return number
+    ends = f"from {lowest:g} to {highest:g}".replace("e+09", "e9")
+    problem = mismatch(value, f"a number {ends}")
+    raise at.error(f"{name} {problem}" if name else problem)
+
+
+def _check_redraw(parameters: tuple[float, ...], at: Origin) -> None:
+    mean, sigma = parameters
+    if sigma > 0.0:
+        accepted = 0.5 * math.erfc(-mean / (sigma * math.sqrt(2.0)))
+    else:
+        accepted = 1.0 if mean >= 0.0 else 0.0
+    if accepted < _REDRAW_SHARE_MIN:
+        problem = "is almost always below zero, and would be redrawn forever; raise the mean, "
+        raise at.wrong(parameters, f'{problem}or set below = "clamp"')
+
+
+def _mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
+    if depth >= _DEPTH_MAX:
+        raise at.error(f"mixtures can be nested at most {_DEPTH_MAX} deep")
+    if not isinstance(value, list | tuple) or not value:
+        raise at.mismatch(value, "a list [[weight, distribution], ...]")
+    weights: list[float] = []
+    components: list[Distribution] = []
+    for i, entry in enumerate(value):
+        if not isinstance(entry, list | tuple) or len(entry) != 2:
+            raise at.item(i).mismatch(entry, "a list [weight, distribution]")
+        weights.append(_number(entry[0], at.item(i), "weight", highest=1.0))
+        components.append(parse(entry[1], at.item(i), folder, depth + 1))
+    total = math.fsum(weights)
+    if abs(total - 1.0) > _WEIGHT_TOLERANCE:
+        raise at.error(f"the weights must sum to 1, not {total:.12g}")
+    return Distribution("mixture", tuple(weights), components=tuple(components))
 
 
 def _with_whole_percentiles(spec: Mapping[object, object]) -> Mapping[object, object]:

@@ -14,8 +14,9 @@ from ..errors import InputError
 from ..files import read_text
 from ..units import ambiguous
 from . import settings
+from .messages import Origin
 from .notation import in_numbers, takes_whole_numbers
-from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted, mismatch, show, suggestion
+from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted, show, suggestion
 from .settings import SETTINGS
 
 OVERRIDE = "-p"
@@ -155,8 +156,7 @@ def _conflict(layer: Layer) -> InputError:
     )
     (first, _), *others = next(given for given in used if len(dict(given)) > 1)
     key = next(key for way, key in others if way != first)
-    problem = f"value {show(layer.values[key])}: cannot be combined with {first}"
-    return InputError(problem, key=key, source=layer.source)
+    return Origin(key, layer.source).wrong(layer.values[key], f"cannot be combined with {first}")
 
 
 def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, object]:
@@ -178,10 +178,7 @@ def _walk(
         if key == SETTINGS:
             _walk_settings(value, source, values)
         elif name and key in TABLES:
-            if not isinstance(value, Mapping):
-                problem = mismatch(value, f"a table, [{key}]")
-                raise InputError(problem, key=key, source=source)
-            _walk(value, key, source, values)
+            _walk(Origin(key, source).table(value, f"[{key}]"), key, source, values)
         elif key in KEYS:
             _put(values, key, in_numbers(key, plain(value)), source)
         elif not table and (whole := settings.whole_key(key)) != key:
@@ -206,9 +203,7 @@ def _put(values: dict[str, object], key: str, value: object, source: str | None)
 
 def _walk_settings(table: object, source: str | None, values: dict[str, object]) -> None:
     """Add [settings]: a number is the value of a setting, a table in it a declaration."""
-    if not isinstance(table, Mapping):
-        raise InputError(mismatch(table, "a table, [settings]"), key=SETTINGS, source=source)
-    table = dict(_names(table))
+    table = dict(_names(Origin(SETTINGS, source).table(table, "[settings]")))
     declared = {name: value for name, value in table.items() if isinstance(value, Mapping)}
     if declared:
         values[SETTINGS] = settings.read(declared, source)
@@ -340,8 +335,7 @@ def split_override(text: str) -> tuple[str, str]:
 def _override(text: str) -> tuple[str, object]:
     key, value = split_override(text)
     if key == "preset":
-        problem = f"value {show(value)}: must be given as --preset NAME"
-        raise InputError(problem, key=key, source=OVERRIDE)
+        raise Origin(key, OVERRIDE).wrong(value, "must be given as --preset NAME")
     return key, parse_value(value, key, OVERRIDE)
 
 
@@ -351,7 +345,7 @@ def parse_value(text: str, key: str, source: str) -> object:
     if _POINT.fullmatch(text):
         return float(text)
     if (problem := ambiguous(text)) and takes_whole_numbers(settings.whole_key(key)):
-        raise InputError(f"value {show(text)}: {problem}", key=key, source=source)
+        raise Origin(key, source).wrong(text, problem)
     try:
         return _toml_value(text)
     except (ValueError, RecursionError):
@@ -361,7 +355,7 @@ def parse_value(text: str, key: str, source: str) -> object:
         return _toml_value(_TOKEN.sub(_quoted, text))
     except (ValueError, RecursionError):
         problem = "must be a TOML value, such as 7, keep, [150, 300] or { uniform = [1, 5] }"
-        raise InputError(f"value {show(text)}: {problem}", key=key, source=source) from None
+        raise Origin(key, source).wrong(text, problem) from None
 
 
 def _toml_value(text: str) -> object:

@@ -4,6 +4,48 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ..errors import InputError
+
+
+class Origin(NamedTuple):
+    """Where a value was given, as errors name it: its dotted key, and the file or option."""
+
+    key: str | None
+    source: str | None
+
+    def part(self, name: object) -> Origin:
+        """Return the origin of a key in the table that was given here."""
+        return Origin(f"{self.key}.{name}", self.source)
+
+    def item(self, index: int) -> Origin:
+        """Return the origin of an entry in the list that was given here."""
+        return Origin(f"{self.key}[{index}]", self.source)
+
+    def error(self, problem: str) -> InputError:
+        """Return an error that names the source and the key."""
+        return InputError(problem, key=self.key, source=self.source)
+
+    def wrong(self, value: object, problem: str) -> InputError:
+        """Return an error that shows the value, too."""
+        return self.error(f"value {show(value)}: {problem}")
+
+    def mismatch(self, value: object, expected: str, choices: Sequence[str] = ()) -> InputError:
+        """Return an error that says what the value must be."""
+        return self.error(mismatch(value, expected, choices))
+
+    def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
+        """Return a value that must be a table, with no other keys than `keys` if these are given.
+
+        `header` is how a file begins it, such as "[base]". Raises InputError.
+        """
+        if not isinstance(value, Mapping):
+            raise self.mismatch(value, f"a table, {header}" if header else "a table")
+        for name in value:
+            if keys and name not in keys:
+                raise self.part(name).error(unknown_key(name, keys, header or "the table"))
+        return value
 
 
 def join_or(words: Sequence[str]) -> str:

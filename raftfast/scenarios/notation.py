@@ -12,10 +12,9 @@ from functools import cache
 
 from ..errors import InputError
 from ..units import COUNTS, SHARES, TIMES_MS, parse
+from .distributions import FILES
 from .schema import KEYS, convert
 
-_FILES = ("samples", "ping")
-"""Parts of a distribution that name a file."""
 _PER_S = re.compile(r"(.+?)\s*(?:/|\bper\b)\s*([a-z]+)", re.IGNORECASE)
 
 
@@ -62,7 +61,7 @@ def _converted(name: str, value: object) -> object:
         return [_converted(name, part) for part in value]
     if isinstance(value, Mapping):  # The parts of a distribution, or of an event.
         return {
-            key: part if key in _FILES else _converted(name if name.endswith("_ms") else key, part)
+            key: part if key in FILES else _converted(name if name.endswith("_ms") else key, part)
             for key, part in value.items()
         }
     if not isinstance(value, str):

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from pathlib import PurePath
 
 from ..units import MS_MAX
-from .tables import TextFile, load
+from .tables import TextFile
 
 _SEQUENCES = 2**16
 _SHARE = 1 / 8
@@ -86,21 +85,6 @@ class _Run:
         return sent, len(self.answered) + self.unnumbered_answered
 
 
-def read_ping(
-    path: object, *, key: str, folder: PurePath, source: str | None
-) -> tuple[tuple[float, ...], float]:
-    """Return (one-way latencies in ms, share of requests answered) from saved output of ping.
-
-    A latency is half a round trip; `time<1ms` counts as a round trip of half a millisecond.
-    Duplicates (DUP!) are ignored. The share, in (0, 1], is received / transmitted in the summary.
-    Without a summary (a killed ping) it is computed from the sequence numbers, up to the last one
-    printed. Several runs in one file are added up.
-
-    Raises InputError if the file cannot be read, has no reply, or contradicts its own summary.
-    """
-    return _ping_times(load(path, key=key, folder=folder, source=source))
-
-
 def is_ping(start: str) -> bool:
     """Return whether a text has the heading of such output, or many replies."""
     lines = [line for line in start.splitlines() if line.strip()]
@@ -110,12 +94,16 @@ def is_ping(start: str) -> bool:
     return replies > _SHARE * len(lines)
 
 
-def ping_times(name: str, text: str) -> tuple[tuple[float, ...], float]:
-    """`read_ping` for text that was read already; `name` is for errors."""
-    return _ping_times(TextFile(name, "", None, tuple(text.splitlines())))
+def read_ping(file: TextFile) -> tuple[tuple[float, ...], float]:
+    """Return (one-way latencies in ms, share of requests answered) from saved output of ping.
 
+    A latency is half a round trip; `time<1ms` counts as a round trip of half a millisecond.
+    Duplicates (DUP!) are ignored. The share, in (0, 1], is received / transmitted in the summary.
+    Without a summary (a killed ping) it is computed from the sequence numbers, up to the last one
+    printed. Several runs in one file are added up.
 
-def _ping_times(file: TextFile) -> tuple[tuple[float, ...], float]:
+    Raises InputError if the file has no reply, or contradicts its own summary.
+    """
     runs = [_Run()]
     one_way_ms: list[float] = []
     lines = ((number, part) for number, line in enumerate(file.lines, 1) for part in _parts(line))

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from ..units import TIMES_MS
 from .benchmarks import single_times
+from .messages import Origin
 from .tables import NEVER, TOTAL, Row, Table, Times, is_number, load, read_table, unit_of
 
 ONE_WAY = ("one_way_ms", "latency_ms")
@@ -39,7 +40,7 @@ _MS_MIN = 20.0
 def read_samples(
     path: object,
     *,
-    key: str,
+    key: str | None,
     folder: PurePath,
     source: str | None,
     columns: tuple[str, ...] = ONE_WAY,
@@ -57,7 +58,7 @@ def read_samples(
     Raises InputError with the name of the file and the line, also for numbers whose unit or
     separators are doubtful.
     """
-    file, is_latency = load(path, key=key, folder=folder, source=source), columns is ONE_WAY
+    file, is_latency = load(path, Origin(key, source), folder), columns is ONE_WAY
     if not is_latency:
         # pandas writes "" for a missing number in a single column. It is no empty line.
         lines = tuple("nan" if line.strip() == '""' else line for line in file.lines)
@@ -222,9 +223,7 @@ class Latencies(NamedTuple):
         )
 
 
-def read_latencies(
-    path: str, *, key: str, folder: PurePath, source: str | None, round_trip: bool
-) -> Latencies:
+def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
     """Return a table of latencies between servers or regions.
 
     Names of rows and columns are optional. Cells on the diagonal may be empty. With
@@ -235,7 +234,7 @@ def read_latencies(
     table that is not square, a latency that is missing or none, rows and columns with different
     names, and a heading that says that these are not the latencies that are asked for.
     """
-    table = read_table(load(path, key=key, folder=folder, source=source), spaces=True)
+    table = read_table(load(path, at, folder), spaces=True)
     file = table.file
     _arrange_pairs(table)
     _fill_triangle(table.rows)

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 from ..errors import InputError
 from . import schema, settings
 from .consistency import CHECKS
-from .distributions import Distribution, parse
+from .distributions import FILES, Distribution, parse
 from .layers import Given, Layer, merge_layers
-from .messages import mismatch, show, suggestion, unknown_key
+from .messages import Origin, show, suggestion
 from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES
 from .values import TIME_MS_MAX, UNSETTABLE, Key, convert, short_ids
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 ParsedFiles = dict[tuple[str, str], Any]
 """Distributions and matrices read from files, by (the value as written, the layer's folder)."""
 
-_FILE_DISTRIBUTIONS = ("samples", "ping")
 _MATRICES = {"network.matrix_ms": False, "network.matrix_rtt_ms": True}  # key: is it a round trip
 _PLACES = "network.places"
 _LIMIT_MS = 60_000.0
@@ -108,7 +107,7 @@ def names_file(key: str, value: object) -> bool:
     """Return whether a value of a key names a file that has to be read."""
     if isinstance(value, dict):
         return any(
-            isinstance(part, str) if name in _FILE_DISTRIBUTIONS else names_file("", part)
+            isinstance(part, str) if name in FILES else names_file("", part)
             for name, part in value.items()
         )
     if isinstance(value, list):
@@ -124,7 +123,7 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
     InputError.
     """
     if key in DISTRIBUTIONS and (value is not None or key not in UNSETTABLE):
-        return _distribution(value, key, layer, files)
+        return _distribution(value, Origin(key, layer.source), layer.folder, files)
     if key in RECORDS:
         return _records(key, value, layer, files)
     converted = convert(KEYS[key], value, key=key, source=layer.source)
@@ -133,41 +132,39 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
     return tuple(sorted(converted)) if key == "cluster.down" else converted
 
 
-def _distribution(spec: object, key: str, layer: Layer, files: ParsedFiles) -> Distribution:
-    if not names_file(key, spec):
-        return parse(spec, key=key, folder=layer.folder, source=layer.source)
-    at = repr(spec), str(layer.folder)
+def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles) -> Distribution:
+    if not names_file("", spec):
+        return parse(spec, at, folder)
+    name = repr(spec), str(folder)
+    read = files.get(name)
     # A damaged results file may have the contents of another kind of file here.
-    if not isinstance(files.get(at), Distribution):
-        files[at] = parse(spec, key=key, folder=layer.folder, source=layer.source)
-    read: Distribution = files[at]
+    if not isinstance(read, Distribution):
+        read = files[name] = parse(spec, at, folder)
     return read
 
 
 def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latencies:
     from .readers import Latencies, read_latencies
 
-    at = f"{key} = {path!r}", str(layer.folder)
-    if not isinstance(files.get(at), Latencies):
-        files[at] = read_latencies(
-            path, key=key, folder=layer.folder, source=layer.source, round_trip=_MATRICES[key]
-        )
-    read: Latencies = files[at]
+    name = f"{key} = {path!r}", str(layer.folder)
+    read = files.get(name)
+    if not isinstance(read, Latencies):
+        at = Origin(key, layer.source)
+        read = files[name] = read_latencies(path, at, layer.folder, round_trip=_MATRICES[key])
     return read
 
 
 def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tuple[Any, ...]:
     """Parse a list of tables."""
+    at = Origin(key, layer.source)
     if not isinstance(entries, list):
-        raise InputError(mismatch(entries, "a list of tables"), key=key, source=layer.source)
+        raise at.mismatch(entries, "a list of tables")
     structs = []
     for i, entry in enumerate(entries):
-        at = f"{key}[{i}]"
-        values = _record(key, entry, at, layer, files)
+        values = _record(key, entry, f"{key}[{i}]", layer, files)
         if key == LINKS:
             if not entry.keys() & {"latency_ms", "loss", "duplicate"}:
-                problem = f"value {show(entry)}: must have latency_ms, loss or duplicate"
-                raise InputError(problem, key=at, source=layer.source)
+                raise at.item(i).wrong(entry, "must have latency_ms, loss or duplicate")
             if "latency_ms" in values and (lost := _share_lost(values["latency_ms"])):
                 values.setdefault("loss", lost)
         structs.append(RECORDS[key](**{_FIELDS.get(name, name): v for name, v in values.items()}))
@@ -177,12 +174,7 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
 def _record(key: str, entry: object, at: str, layer: Layer, files: ParsedFiles) -> dict[str, Any]:
     """Parse the values of such a table, by their names in the file."""
     shapes, source = RECORD_KEYS[key], layer.source
-    if not isinstance(entry, Mapping):
-        raise InputError(mismatch(entry, "a table"), key=at, source=source)
-    for name in entry:
-        if name not in shapes:
-            problem = unknown_key(name, shapes, "the table")
-            raise InputError(problem, key=f"{at}.{name}", source=source)
+    entry = Origin(at, source).table(entry, keys=[*shapes])
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
         part = f"{at}.{name}"
@@ -190,7 +182,7 @@ def _record(key: str, entry: object, at: str, layer: Layer, files: ParsedFiles) 
             if shape.needed:
                 raise InputError(f"is missing; must be {shape.expected}", key=part, source=source)
         elif shape.is_distribution:
-            values[name] = _distribution(entry[name], part, layer, files)
+            values[name] = _distribution(entry[name], Origin(part, source), layer.folder, files)
         else:
             values[name] = convert(shape, entry[name], key=part, source=source)
     return values
@@ -336,7 +328,7 @@ def _tidy(value: Any, folder: PurePath | None = None) -> Any:
     if isinstance(value, Mapping):
         return {
             name: _absolute(part, folder)
-            if folder is not None and name in _FILE_DISTRIBUTIONS and isinstance(part, str)
+            if folder is not None and name in FILES and isinstance(part, str)
             else _tidy(part, folder)
             for name, part in value.items()
         }

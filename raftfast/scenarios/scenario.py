@@ -14,9 +14,10 @@ from .. import toml
 from ..errors import InputError
 from . import builtin, consistency, rules, schema, settings
 from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, read_toml
+from .messages import Origin
 from .preset import describe, earlier_values, is_file
 from .preset import load as load_preset
-from .schema import RECORDS, TABLES, dotted, mismatch
+from .schema import RECORDS, TABLES, dotted
 from .settings import SETTINGS, Setting
 
 _REPLACED = "replace"
@@ -309,14 +310,12 @@ def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) ->
 
     Raises InputError for an unknown key or preset.
     """
-    if not isinstance(tables, Mapping):
-        raise InputError(mismatch(tables, "a table"), source=source)
+    tables = Origin(None, source).table(tables)
     base: tuple[Layer, ...] = ()
     if "preset" in tables:
         name = tables["preset"]
         if not isinstance(name, str):
-            problem = mismatch(name, "the name of a preset, a string")
-            raise InputError(problem, key="preset", source=source)
+            raise Origin("preset", source).mismatch(name, "the name of a preset, a string")
         base = preset_layers(name, source=source)
     own = {key: value for key, value in tables.items() if key != "preset"}
     return (*base, Layer(source, folder, flatten(own, source)))

@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from ..errors import InputError
 from . import notation, preset
-from .messages import join_or, mismatch, show, unknown_key
+from .messages import Origin, join_or, unknown_key
 from .schema import KEYS, TABLES, convert
 
 if TYPE_CHECKING:
@@ -114,21 +114,18 @@ def read(tables: object, source: str | None) -> dict[str, Setting]:
     """Return the declarations in tables by name. Raises InputError for an invalid one."""
     declared: dict[str, Setting] = {}
     for name, table in tables.items() if isinstance(tables, Mapping) else ():
+        at = Origin(SETTINGS, source).part(name)
         try:
             setting = msgspec.convert(table, Setting)
         except msgspec.ValidationError as error:
             problem = f"must be {_EXPECTED}, or a declaration as in presets: {error}"
-            raise InputError(problem, key=_DOT + str(name), source=source) from None
+            raise at.error(problem) from None
         if not setting.sets or not all(map(_is_valid, setting.sets, setting.sets.values())):
-            problem = (
-                "must be times of [timeouts] or [protocol], each with a factor above 0, or two"
-            )
-            shown = f"value {show(setting.sets)}: {problem}"
-            raise InputError(shown, key=f"{_DOT}{name}.sets", source=source)
+            expected = "times of [timeouts] or [protocol], each with a factor above 0, or two"
+            raise at.part("sets").wrong(setting.sets, f"must be {expected}")
         others = {setting.unit, setting.whole, *(other for _, _, other in setting.limits)}
         if missing := others - declared.keys() - {""}:
-            problem = f"refers to {min(missing)}, which must be declared above it"
-            raise InputError(problem, key=_DOT + name, source=source)
+            raise at.error(f"refers to {min(missing)}, which must be declared above it")
         declared[name] = setting
     return declared
 
@@ -155,7 +152,7 @@ def apply(given: Given) -> Given:
             raise given.error(_not_declared(key.removeprefix(_DOT), declared), key)
         least = 0 if declared[key.removeprefix(_DOT)].zero else 1
         if type(value) is not int or not least <= value <= _VALUE_MAX:
-            raise InputError(mismatch(value, _EXPECTED), key=key, source=given.layer(key).source)
+            raise Origin(key, given.layer(key).source).mismatch(value, _EXPECTED)
     values, rank = dict(given.values), dict(given.rank)
     numbers = _numbers(given, declared)
     for name, setting in declared.items():

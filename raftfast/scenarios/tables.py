@@ -16,7 +16,7 @@ from pathlib import Path, PurePath
 from ..errors import InputError
 from ..files import read_text
 from ..units import MS_MAX, TIMES_MS, readings
-from .messages import mismatch, show
+from .messages import Origin, show
 
 _MIB_MAX = 64
 # Reading two million lines takes seconds and some 500 MB.
@@ -42,24 +42,23 @@ Lines = list[tuple[int, list[str]]]
 
 @dataclass(frozen=True)
 class TextFile:
-    """The lines of a text file; `key` and `source` are where its name was given."""
+    """The lines of a text file; `origin` is where its name was given."""
 
     name: str
-    key: str
-    source: str | None
+    origin: Origin
     lines: tuple[str, ...] = ()
 
     def fail(self, problem: str, line: int | None = None) -> InputError:
         """Return an error that names the file, and the line if it is given, from 1."""
         at = "" if line is None else f" line {line}"
-        return InputError(f"{self.name}{at}: {problem}", key=self.key, source=self.source)
+        return self.origin.error(f"{self.name}{at}: {problem}")
 
 
-def load(path: object, *, key: str, folder: PurePath, source: str | None) -> TextFile:
+def load(path: object, at: Origin, folder: PurePath) -> TextFile:
     """Return the lines of a text file. Raises InputError with the name of the file."""
     if not isinstance(path, str | Path) or not str(path).strip():
-        raise InputError(mismatch(path, "the name of a file, a string"), key=key, source=source)
-    file = TextFile(str(folder / os.path.expanduser(path)), key, source)
+        raise at.mismatch(path, "the name of a file, a string")
+    file = TextFile(str(folder / os.path.expanduser(path)), at)
     try:
         if not isinstance(folder, Path):  # A results file may be untrusted.
             raise InputError("the results file is damaged and lacks its contents")
@@ -77,7 +76,7 @@ def load(path: object, *, key: str, folder: PurePath, source: str | None) -> Tex
     for number, line in enumerate(lines, 1):
         if len(line) > _LINE_MAX:
             raise file.fail(f"has over {_LINE_MAX:,} characters", number)
-    return TextFile(file.name, key, source, tuple(lines))
+    return TextFile(file.name, at, tuple(lines))
 
 
 @dataclass

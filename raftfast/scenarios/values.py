@@ -12,7 +12,7 @@ from msgspec import Meta, Struct
 from ..errors import InputError
 from ..limits import SEED_MAX
 from .distributions import Distribution
-from .messages import join_or, mismatch, show
+from .messages import Origin, join_or, mismatch, show
 
 NODES_MAX = 1023
 """The largest cluster: the engine packs ids into ten bits."""
@@ -151,12 +151,11 @@ def convert(shape: Key, value: object, *, key: str, source: str | None) -> Any:
     if value is None:
         if key in UNSETTABLE:
             return None
-        raise InputError(mismatch(value, shape.expected), key=key, source=source)
+        raise Origin(key, source).mismatch(value, shape.expected)
     try:
         converted = msgspec.convert((_prepared(key, shape, value),), shape.box).value
     except msgspec.ValidationError:
-        problem = mismatch(value, shape.expected, _choices(shape.kind))
-        raise InputError(problem, key=key, source=source) from None
+        raise Origin(key, source).mismatch(value, shape.expected, _choices(shape.kind)) from None
     if problem := _extra_check(key, shape, value, converted):
         raise InputError(problem, key=key, source=source)
     return converted

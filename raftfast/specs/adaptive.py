@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import InputError
-from ..scenarios.schema import KEYS, convert, mismatch, show, unknown_key
+from ..scenarios.messages import Origin
+from ..scenarios.schema import KEYS, convert, show
 from ..statistics.columns import COLUMNS
 
 if TYPE_CHECKING:
@@ -41,29 +41,23 @@ class Adaptive:
     def read(cls, table: object, trials: int, source: str | None) -> Adaptive:
         """Read the [adaptive] table of a spec whose points begin with `trials` trials. Raises
         InputError."""
-
-        def error(problem: str, name: str) -> InputError:
-            return InputError(problem, key=f"adaptive{name}", source=source)
-
-        if not isinstance(table, Mapping):
-            raise error(mismatch(table, "a table, [adaptive]"), "")
-        for name in table:
-            if name not in _KEYS:
-                raise error(unknown_key(name, _KEYS, "[adaptive]"), f".{name}")
+        at = Origin("adaptive", source)
+        table = at.table(table, "[adaptive]", _KEYS)
         precision = table.get("precision", _PRECISION)
         if type(precision) not in (int, float) or not 0 < precision < 1e9:
             expected = "a number above 0, a share of the metric's value"
-            raise error(mismatch(precision, expected), ".precision")
+            raise at.part("precision").mismatch(precision, expected)
         metric, known = table.get("metric", _METRIC), metrics()
         if metric not in known:
             expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
-            raise error(mismatch(metric, expected, known), ".metric")
+            raise at.part("metric").mismatch(metric, expected, known)
         if "max_trials" not in table:
-            raise error("is missing; must be a whole number from trials to 2^63-1", ".max_trials")
+            problem = "is missing; must be a whole number from trials to 2^63-1"
+            raise at.part("max_trials").error(problem)
         try:
             most = convert(KEYS["trials"], table["max_trials"], key="trials", source=source)
         except InputError as wrong:
-            raise error(wrong.problem, ".max_trials") from None
+            raise at.part("max_trials").error(wrong.problem) from None
         adaptive = cls(metric, float(precision), most, source)
         adaptive.check_trials(trials)
         return adaptive

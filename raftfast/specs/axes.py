@@ -9,16 +9,17 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path, PurePath
 from typing import Any
 
 from ..errors import InputError
 from ..scenarios import settings
 from ..scenarios.layers import flatten, from_keys, nested, parse_value, plain
+from ..scenarios.messages import Origin
 from ..scenarios.notation import takes_whole_numbers
 from ..scenarios.rules import with_absolute_paths
-from ..scenarios.schema import DISTRIBUTIONS, KEYS, TABLES, dotted, mismatch, show
+from ..scenarios.schema import DISTRIBUTIONS, KEYS, TABLES, dotted
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -92,29 +93,27 @@ def comparable(value: Any) -> object:
     return value if type(value) is int else canonical(value)
 
 
-def entries(table: object, at: str, source: str | None) -> Iterator[tuple[str, Any]]:
+def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
     """Yield the dotted scenario keys in a table of a spec, with their values.
 
-    "cluster.nodes" = 3 and cluster.nodes = 3 are the same. `at` is the path of the table in errors.
+    "cluster.nodes" = 3 and cluster.nodes = 3 are the same. `at` is where the table was given.
     Raises InputError for a value that is not a table, an unknown key, and a key given twice or
     together with a part of it.
     """
-    if not isinstance(table, Mapping):
-        raise InputError(mismatch(table, "a table"), key=at, source=source)
     seen: set[str] = set()
-    for key, value in _walk(table, ""):
-        check_key(key, f"{at}.{key}" if at else key, source)
+    for key, value in _walk(at.table(table), ""):
+        check_key(key, at.part(key))
         if key in seen:
-            raise InputError("is given twice", key=f"{at}.{key}", source=source)
+            raise at.part(key).error("is given twice")
         seen.add(key)
         whole = scenario_key(key)
         if whole in seen and any(other != whole == scenario_key(other) for other in seen):
             problem = f"{whole} and a part of it are both given; give one of the two"
-            raise InputError(problem, key=f"{at}.{key}", source=source)
+            raise at.part(key).error(problem)
         yield key, plain(value)
 
 
-def _walk(table: Mapping[object, object], prefix: str) -> Iterator[tuple[str, object]]:
+def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
     for name, value in table.items():
         key = dotted(prefix, str(name))
         if key and (key in TABLES or key == settings.SETTINGS) and isinstance(value, Mapping):
@@ -123,23 +122,22 @@ def _walk(table: Mapping[object, object], prefix: str) -> Iterator[tuple[str, ob
             yield key, value
 
 
-def check_key(key: str, at: str, source: str | None) -> None:
-    """Raise InputError for a key that points cannot have; `at` is its path in the error."""
+def check_key(key: str, at: Origin) -> None:
+    """Raise InputError for a key that points cannot have; `at` is where it was given."""
     if key in _ONCE:
-        problem = "is the same for all points; move it to the top of the spec"
-        raise InputError(problem, key=at, source=source)
+        raise at.error("is the same for all points; move it to the top of the spec")
     if key in BASE_KEYS or key in KEYS:
         return
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
-        raise InputError(f"is a table; name a key of it, such as {inside}", key=at, source=source)
+        raise at.error(f"is a table; name a key of it, such as {inside}")
     try:
-        flatten(nested(key, None), source)
+        flatten(nested(key, None), at.source)
     except InputError as error:
-        raise InputError(error.problem, key=at, source=source) from None
+        raise at.error(error.problem) from None
     whole = scenario_key(key)
     if whole not in DISTRIBUTIONS and not settings.is_setting(whole):
-        raise InputError(f"unknown key; {whole} has no parts", key=at, source=source)
+        raise at.error(f"unknown key; {whole} has no parts")
 
 
 def is_integer_key(key: str) -> bool:
@@ -147,7 +145,7 @@ def is_integer_key(key: str) -> bool:
     return takes_whole_numbers(scenario_key(key))
 
 
-def expand(key: str, written: object, at: str, source: str | None) -> list[Any]:
+def expand(key: str, written: object, at: Origin) -> list[Any]:
     """Return the values of a list or a range: at least one, at most POINTS_MAX.
 
     Values of a range are rounded to 12 significant digits. They are whole numbers if the ends and
@@ -155,11 +153,11 @@ def expand(key: str, written: object, at: str, source: str | None) -> list[Any]:
     empty list.
     """
     if isinstance(written, Mapping):
-        return _range(key, written, at, source)
+        return _range(key, written, at)
     if not isinstance(written, list):
-        raise InputError(mismatch(written, _FORMS), key=at, source=source)
+        raise at.mismatch(written, _FORMS)
     if not written:
-        raise InputError("value []: must have at least one value", key=at, source=source)
+        raise at.error("value []: must have at least one value")
     return [_in_numbers(key, value) for value in written]
 
 
@@ -176,24 +174,23 @@ def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
     return value
 
 
-def _one_axis(keys: tuple[str, ...], columns: Columns, at: str, source: str | None) -> Axis:
+def _axis_of(key: str, written: object, at: Origin) -> Axis:
+    """Return the axis of one key with a list or a range. Raises InputError."""
+    return _one_axis((key,), (expand(key, written, at),), at)
+
+
+def _one_axis(keys: tuple[str, ...], columns: Columns, at: Origin) -> Axis:
     """Return an axis. Raises InputError for equal positions, which would repeat points."""
-    axis = Axis(keys, columns, source)
-    if len(keys) == 1 and all(type(value) in (int, float) for value in columns[0]):
-        distinct = len({*columns[0]}) == len(axis)
-    else:
-        rows = map(canonical, zip(*columns, strict=True))
-        distinct = len({*rows}) == len(axis)
-    if distinct:
-        return axis
-    seen: set[str] = set()
-    for j in range(len(axis)):
-        row = [column[j] for column in columns]
-        if canonical(row) in seen:
-            shown = show(row if len(row) > 1 else row[0])
-            raise InputError(f"value {shown}: is given twice", key=at, source=source)
-        seen.add(canonical(row))
-    return axis
+    rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
+    are_numbers = all(type(row) in (int, float) for row in rows)  # Much faster to compare.
+    if not are_numbers or len({*rows}) < len(rows):
+        seen: set[str] = set()
+        for row in rows:
+            text = canonical(row)
+            if text in seen:
+                raise at.wrong(row, "is given twice")
+            seen.add(text)
+    return Axis(keys, columns, at.source)
 
 
 def canonical(value: object) -> str:
@@ -208,12 +205,8 @@ def canonical(value: object) -> str:
     return json.dumps(value, ensure_ascii=False, default=str)
 
 
-def _range(
-    key: str, written: Mapping[str, Any], at: str, source: str | None
-) -> list[int] | list[float]:
-    def fail(problem: str) -> InputError:
-        return InputError(f"value {show(written)}: {problem}", key=at, source=source)
-
+def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list[float]:
+    fail = partial(at.wrong, written)
     if {*written} not in _PARTS:
         raise fail(f"must be {_FORMS}")
     ends = written["log"] if "log" in written else [written["start"], written["stop"]]
@@ -272,45 +265,36 @@ def _steps(first: Fraction, by: Fraction, count: int) -> list[float]:
 
 def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
     """Read the axes of [sweep], then those of every [[zip]]. Raises InputError."""
-    axes = [
-        _one_axis((key,), (expand(key, written, f"sweep.{key}", source),), f"sweep.{key}", source)
-        for key, written in entries(sweep, "sweep", source)
-    ]
-    for i, table in enumerate(tables_of(zips, "zip", source)):
-        at = f"zip[{i}]"
-        columns = {
-            key: expand(key, written, f"{at}.{key}", source)
-            for key, written in entries(table, at, source)
-        }
+    at = Origin("sweep", source)
+    axes = [_axis_of(key, written, at.part(key)) for key, written in entries(sweep, at)]
+    for table, at in tables_of(zips, Origin("zip", source)):
+        columns = {key: expand(key, written, at.part(key)) for key, written in entries(table, at)}
         if not columns:
-            raise InputError("has no key", key=at, source=source)
+            raise at.error("has no key")
         lengths = {key: len(values) for key, values in columns.items()}
         if len({*lengths.values()}) > 1:
             listed = ", ".join(f"{key} {count}" for key, count in lengths.items())
-            problem = f"all keys must have the same number of values, not {listed}"
-            raise InputError(problem, key=at, source=source)
-        axes.append(_one_axis(tuple(columns), tuple(columns.values()), at, source))
+            raise at.error(f"all keys must have the same number of values, not {listed}")
+        axes.append(_one_axis(tuple(columns), tuple(columns.values()), at))
     return axes
 
 
-def tables_of(value: object, name: str, source: str | None) -> list[Any]:
-    """Return the tables of a list of tables, [[name]]. Raises InputError for anything else."""
+def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
+    """Return each of a list of tables with its origin. Raises InputError for anything else."""
     if not isinstance(value, list):
-        raise InputError(mismatch(value, f"a list of tables, [[{name}]]"), key=name, source=source)
-    return value
+        raise at.mismatch(value, f"a list of tables, [[{at.key}]]")
+    return ((table, at.item(i)) for i, table in enumerate(value))
 
 
 def parse_range(text: str) -> Axis:
     """Parse an option `-P KEY=START..STOP[:STEP]`. STOP is included; STEP is 1 by default. Raises
     InputError with the source "-P"."""
-    key, written = _option(text, RANGE, "cluster.nodes=3..9:2")
+    key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     found = _RANGE.fullmatch(written)
     if found is None:
-        problem = f"value {show(written)}: must be START..STOP or START..STOP:STEP"
-        raise InputError(f"{problem}, such as 3..9:2", key=key, source=RANGE)
+        raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
     start, stop, step = (parse_value(part or "1", key, RANGE) for part in found.groups())
-    values = expand(key, {"start": start, "stop": stop, "step": step}, key, RANGE)
-    return _one_axis((key,), (values,), key, RANGE)
+    return _axis_of(key, {"start": start, "stop": stop, "step": step}, at)
 
 
 def parse_list(text: str) -> Axis:
@@ -318,11 +302,10 @@ def parse_list(text: str) -> Axis:
 
     Raises InputError with the source "-L".
     """
-    key, written = _option(text, LIST, "timeouts.election_ms=[150,300],[300,600]")
+    key, written, at = _option(text, LIST, "timeouts.election_ms=[150,300],[300,600]")
     parts = _split(written)
     if not all(parts):
-        problem = f"value {show(written)}: must be values separated by commas, such as 3,5,7"
-        raise InputError(problem, key=key, source=LIST)
+        raise at.wrong(written, "must be values separated by commas, such as 3,5,7")
     # In options, files are relative to the working directory, in a spec to its folder.
     folder = Path.cwd()
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
@@ -331,17 +314,17 @@ def parse_list(text: str) -> Axis:
             str(folder / os.path.expanduser(name)) if isinstance(name, str) else name
             for name in values
         ]
-    return _one_axis((key,), (expand(key, values, key, LIST),), key, LIST)
+    return _axis_of(key, values, at)
 
 
-def _option(text: str, source: str, example: str) -> tuple[str, str]:
+def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:
     key, _, written = text.partition("=")
     key = ".".join(part.strip() for part in key.split("."))
+    at = Origin(key, source)
     if not key or not written.strip():
-        problem = f"value {show(text)}: must be KEY=VALUES, such as {example}"
-        raise InputError(problem, key=key, source=source)
-    check_key(key, key, source)
-    return key, written.strip()
+        raise at.wrong(text, f"must be KEY=VALUES, such as {example}")
+    check_key(key, at)
+    return key, written.strip(), at
 
 
 def _split(text: str) -> list[str]:

@@ -15,8 +15,9 @@ from typing import Any, NamedTuple
 from ..errors import InputError
 from ..scenarios import builtin, settings
 from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_toml
+from ..scenarios.messages import Origin
 from ..scenarios.scenario import preset_layers, table_layers
-from ..scenarios.schema import KEYS, Cluster, Timeouts, convert, mismatch, show
+from ..scenarios.schema import KEYS, Cluster, Timeouts, convert, show
 from .axes import BASE_KEYS, Axis
 
 _TOP = ("name", "seed", "trials")
@@ -59,8 +60,7 @@ class Base:
         cls, table: object, over: tuple[Layer, ...], source: str | None, folder: PurePath
     ) -> Base:
         """Read a [base] table; `over` is the layer of the -p options. Raises InputError."""
-        if not isinstance(table, Mapping):
-            raise InputError(mismatch(table, "a table, [base]"), key="base", source=source)
+        table = Origin("base", source).table(table, "[base]")
         for name in _TOP:
             if name in table:
                 problem = "is the same for all points; move it to the top of the spec"
@@ -110,8 +110,7 @@ class Base:
         """
         for name in BASE_KEYS:
             if name in values and not isinstance(values[name], str):
-                problem = mismatch(values[name], _EXPECTED[name])
-                raise InputError(problem, key=name, source=self.source)
+                raise Origin(name, self.source).mismatch(values[name], _EXPECTED[name])
         sources = BaseSources(
             *(values.get(name, getattr(self.sources, name)) for name in BASE_KEYS)
         )
@@ -150,8 +149,7 @@ class Base:
         try:
             return table_layers(read_toml(path), str(path), path.parent)
         except InputError as error:
-            problem = f"value {show(name)}: {error}"
-            raise InputError(problem, key="file", source=self.source) from None
+            raise Origin("file", self.source).wrong(name, str(error)) from None
 
     def with_layers(self, replaced: Mapping[str | None, Layer]) -> Base:
         """Return the same base with other layers of presets and files, by their sources."""
@@ -171,11 +169,8 @@ class Base:
         """
         preset, file = self._source_layers(sources)
         if preset and len(file) > 1:
-            problem = (
-                f"value {show(sources.preset)}: {show(sources.file)} already names "
-                f"{file[0].source}; give one of the two"
-            )
-            raise InputError(problem, key="preset", source=self.source)
+            problem = f"{show(sources.file)} already names {file[0].source}; give one of the two"
+            raise Origin("preset", self.source).wrong(sources.preset, problem)
         return (*preset, *file)
 
     def named_layers(self) -> dict[str, tuple[Layer, ...]]:

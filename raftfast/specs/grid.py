@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
+from ..scenarios.messages import Origin
 from ..scenarios.schema import show, suggestion
 from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
 
@@ -130,19 +131,17 @@ def read_excludes(
     """
     excludes = []
     swept = [key for axis in axes for key in axis.keys]
-    for i, table in enumerate(tables_of(tables, "exclude", source)):
-        at = f"exclude[{i}]"
-        exclude = dict(entries(table, at, source))
+    for table, at in tables_of(tables, Origin("exclude", source)):
+        exclude = dict(entries(table, at))
         if not exclude:
-            raise InputError("has no key; it would exclude every point", key=at, source=source)
+            raise at.error("has no key; it would exclude every point")
         for key in exclude:
             if key not in swept:
                 near = suggestion(key, swept)
                 meant = f"did you mean {near}?" if near else f"{', '.join(swept)} vary"
-                problem = f"does not vary; {meant}"
-                raise InputError(problem, key=f"{at}.{key}", source=source)
+                raise at.part(key).error(f"does not vary; {meant}")
         if not _occurs(exclude, written) and not _occurs(exclude, axes):
-            raise _no_match_error(exclude, axes, at, source)
+            raise _no_match_error(exclude, axes, at)
         excludes.append(exclude)
     return tuple(excludes)
 
@@ -152,14 +151,10 @@ def _occurs(exclude: Mapping[str, Any], axes: Sequence[Axis]) -> bool:
     return keys >= exclude.keys() and all(matching(axis, exclude) for axis in axes)
 
 
-def _no_match_error(
-    exclude: Mapping[str, Any], axes: Sequence[Axis], at: str, source: str | None
-) -> InputError:
+def _no_match_error(exclude: Mapping[str, Any], axes: Sequence[Axis], at: Origin) -> InputError:
     for key, value in exclude.items():
         axis = next(axis for axis in axes if key in axis.keys)
         if not matching(axis, {key: value}):
             values = ", ".join(map(show, axis.columns[axis.keys.index(key)][:10]))
-            problem = f"value {show(value)}: no point has it; the values are {values}"
-            return InputError(problem, key=f"{at}.{key}", source=source)
-    problem = f"value {show(exclude)}: no point has all of these values"
-    return InputError(problem, key=at, source=source)
+            return at.part(key).wrong(value, f"no point has it; the values are {values}")
+    return at.wrong(exclude, "no point has all of these values")

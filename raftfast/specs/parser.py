@@ -10,8 +10,9 @@ from typing import Any
 
 from ..errors import InputError
 from ..scenarios.layers import Layer, from_overrides
+from ..scenarios.messages import Origin
 from ..scenarios.rules import ParsedFiles
-from ..scenarios.schema import KEYS, TABLES, convert, mismatch, show, unknown_key
+from ..scenarios.schema import KEYS, TABLES, convert, show, unknown_key
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, whole_key
 from . import contents
 from .adaptive import Adaptive
@@ -64,8 +65,7 @@ class SpecParser:
     """Reads the tables of a spec, or of a scenario file to vary with -P and -L."""
 
     def __init__(self, tables: Mapping[str, Any], source: str | None, folder: Path) -> None:
-        if not isinstance(tables, Mapping):
-            raise InputError(mismatch(tables, "a table"), source=source)
+        self.tables = Origin(None, source).table(tables)
         self.is_scenario = is_scenario(tables)
         for name in () if self.is_scenario else tables:
             if name not in _KEYS:
@@ -73,7 +73,6 @@ class SpecParser:
                 if name in KEYS or name in TABLES or name in BASE_KEYS:
                     problem = "unknown key; keys of a scenario belong in [base]"
                 raise InputError(problem, key=str(name), source=source)
-        self.tables = tables
         self.source = source
         self.folder = folder
 
@@ -102,8 +101,7 @@ class SpecParser:
         self._check_over(given, both, points, base)
         common = self.tables.get("common_random_numbers", True)
         if not isinstance(common, bool):
-            problem = mismatch(common, "true or false")
-            raise InputError(problem, key="common_random_numbers", source=self.source)
+            raise Origin("common_random_numbers", self.source).mismatch(common, "true or false")
         adaptive = self.tables.get("adaptive")
         if adaptive is not None:
             adaptive = Adaptive.read(adaptive, top["trials"], self.source)
@@ -161,16 +159,14 @@ class SpecParser:
 
     def _points(self) -> list[Explicit]:
         points = []
-        for i, given in enumerate(tables_of(self.tables.get("point", []), "point", self.source)):
-            at = f"point[{i}]"
-            name, table = None, given
-            if isinstance(table, Mapping) and "name" in table:
-                name = convert(KEYS["name"], table["name"], key=f"{at}.name", source=self.source)
-                table = {key: value for key, value in table.items() if key != "name"}
-            values = dict(entries(table, at, self.source))
+        for given, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
+            name, table = None, dict(at.table(given))
+            if "name" in table:
+                key = f"{at.key}.name"
+                name = convert(KEYS["name"], table.pop("name"), key=key, source=self.source)
+            values = dict(entries(table, at))
             if not values and name is None:
-                problem = "has no key; to run [base] unchanged, give the point a name"
-                raise InputError(problem, key=at, source=self.source)
+                raise at.error("has no key; to run [base] unchanged, give the point a name")
             points.append((name, values))
         return points
 

@@ -8,13 +8,13 @@ change the values of the others.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from ..errors import InputError
 from ..limits import SEED_MAX
-from ..scenarios.schema import mismatch, show, unknown_key
+from ..scenarios.messages import Origin
+from ..scenarios.schema import mismatch, show
 from .axes import POINTS_MAX, Axis, entries, is_integer_key, round_to_12_digits
 
 RANDOM, LATIN = METHODS = ("random", "latin-hypercube")
@@ -29,37 +29,31 @@ def read_sample(sample: object, source: str | None) -> Axis:
     For a Latin hypercube, the range of each key is divided into as many equal parts as there are
     points, and each part has one value.
     """
-    if not isinstance(sample, Mapping):
-        raise InputError(mismatch(sample, "a table, [sample]"), key="sample", source=source)
-    for name in sample:
-        if name not in _KEYS:
-            problem = unknown_key(name, _KEYS, "[sample]")
-            raise InputError(problem, key=f"sample.{name}", source=source)
+    at = Origin("sample", source)
+    sample = at.table(sample, "[sample]", _KEYS)
     method = sample.get("method", RANDOM)
     if method not in METHODS:
-        problem = mismatch(method, " or ".join(f'"{name}"' for name in METHODS))
-        raise InputError(problem, key="sample.method", source=source)
-    points = _integer(sample, "points", 1, POINTS_MAX, source)
-    seed = _integer({"seed": 1, **sample}, "seed", 0, SEED_MAX, source)
-    specs = dict(entries(sample.get("keys", {}), "sample.keys", source))
+        raise at.part("method").mismatch(method, " or ".join(map(show, METHODS)))
+    points = _integer(sample.get("points"), 1, POINTS_MAX, at.part("points"))
+    seed = _integer(sample.get("seed", 1), 0, SEED_MAX, at.part("seed"))
+    specs = dict(entries(sample.get("keys", {}), at.part("keys")))
     if not specs:
         problem = 'is missing; must have keys, such as "network.loss" = { low = 0, high = 0.2 }'
-        raise InputError(problem, key="sample.keys", source=source)
+        raise at.part("keys").error(problem)
     columns = []
     for key, spec in specs.items():
-        value_at = _reader(key, spec, source)
+        value_at = _reader(key, spec, at.part("keys").part(key))
         random = Random(f"{seed} {key}")
         columns.append([value_at(share) for share in _shares(method, points, random)])
     return Axis(tuple(specs), tuple(columns), source)
 
 
-def _integer(table: Mapping[str, Any], name: str, low: int, high: int, source: str | None) -> int:
-    value = table.get(name)
+def _integer(value: object, low: int, high: int, at: Origin) -> int:
     if isinstance(value, int) and not isinstance(value, bool) and low <= value <= high:
         return value
     expected = f"a whole number from {low} to {high}"
     problem = f"is missing; must be {expected}" if value is None else mismatch(value, expected)
-    raise InputError(problem, key=f"sample.{name}", source=source)
+    raise at.error(problem)
 
 
 def _shares(method: str, points: int, random: Random) -> list[float]:
@@ -70,12 +64,8 @@ def _shares(method: str, points: int, random: Random) -> list[float]:
     return [(part + random.random()) / points for _, part in shuffled]
 
 
-def _reader(key: str, spec: object, source: str | None) -> Callable[[float], Any]:
+def _reader(key: str, spec: object, at: Origin) -> Callable[[float], Any]:
     """Return a function from a number in [0, 1) to a value of a key. Raises InputError."""
-
-    def error(problem: str) -> InputError:
-        shown = f"value {show(spec)}: {problem}"
-        return InputError(shown, key=f"sample.keys.{key}", source=source)
 
     def both(ends: object, expected: str, above: float = -math.inf) -> tuple[Any, Any]:
         if (
@@ -85,13 +75,14 @@ def _reader(key: str, spec: object, source: str | None) -> Callable[[float], Any
             and above < ends[0] < ends[1] <= 2**64
         ):
             return ends[0], ends[1]
-        raise error(f"must be {expected}, the first below the second")
+        raise at.wrong(spec, f"must be {expected}, the first below the second")
 
     match spec:
         case {"low": low, "high": high, **rest} if not rest:
             low, high = both([low, high], "two numbers, low and high")
             if is_integer_key(key):
-                raise error(f"the key takes whole numbers; use {{ int = [{low:g}, {high:g}] }}")
+                problem = f"the key takes whole numbers; use {{ int = [{low:g}, {high:g}] }}"
+                raise at.wrong(spec, problem)
             return lambda share: round_to_12_digits(low + share * (high - low))
         case {"log": ends, **rest} if not rest:
             low, high = both(ends, "[low, high], two numbers above 0", 0.0)
@@ -101,10 +92,10 @@ def _reader(key: str, spec: object, source: str | None) -> Callable[[float], Any
         case {"int": ends, **rest} if not rest:
             low, high = both(ends, "[low, high], two whole numbers")
             if not isinstance(low, int) or not isinstance(high, int):
-                raise error("must be [low, high], two whole numbers")
+                raise at.wrong(spec, "must be [low, high], two whole numbers")
             return lambda share: low + min(int(share * (high - low + 1)), high - low)
         case {"choice": choices, **rest} if not rest:
             if not isinstance(choices, list) or not choices:
-                raise error("choice must be a list of values, at least one")
+                raise at.wrong(spec, "choice must be a list of values, at least one")
             return lambda share: choices[min(int(share * len(choices)), len(choices) - 1)]
-    raise error(f"must be {_FORMS}")
+    raise at.wrong(spec, f"must be {_FORMS}")

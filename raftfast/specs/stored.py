@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from ..errors import InputError
 from ..scenarios.layers import Layer
+from ..scenarios.messages import Origin
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, convert
 from ..scenarios.settings import SETTINGS, is_setting, read
@@ -218,6 +219,6 @@ def _check(stored: _Stored) -> None:
         if point.name is not None:
             convert(KEYS["name"], point.name, key="point.name", source=None)
     for key in dict.fromkeys([*swept, *(key for point in stored.points for key in point.values)]):
-        check_key(key, key, None)
+        check_key(key, Origin(key, None))
     if not swept and not stored.points:
         raise InputError("nothing varies", key="axes")

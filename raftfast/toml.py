@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 _BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
+
+
+def file_text(sections: Iterable[list[str]]) -> str:
+    """A file with the lines of these sections, and one empty line between those that have any."""
+    return "\n\n".join("\n".join(lines) for lines in sections if lines) + "\n"
 
 
 def pairs(table: Mapping[str, Any]) -> list[str]:

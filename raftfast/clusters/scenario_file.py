@@ -9,7 +9,7 @@ from statistics import median_low
 
 from ..printable import in_line
 from ..scenarios.values import DURATION_MS_MAX
-from ..toml import inline
+from ..toml import file_text, inline
 from .cluster_data import ClusterData
 
 _DAY_MS = 86_400_000
@@ -25,14 +25,7 @@ def to_scenario(data: ClusterData) -> str:
 
     What is unknown is left to the preset.
     """
-    parts = [
-        _head(data),
-        _settings(data),
-        _network(data),
-        _node(data),
-        _scenario(data),
-    ]
-    return "\n\n".join("\n".join(lines) for lines in parts if lines) + "\n"
+    return file_text([_head(data), _settings(data), _network(data), _node(data), _scenario(data)])
 
 
 def _head(data: ClusterData) -> list[str]:

@@ -14,29 +14,19 @@ from .schema import EVENTS, Cluster, Event, directed, show
 _TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}
 _LINK = ("from", "to")
 # The keys that each `do` requires, in addition to its time, and those that it allows.
-_REQUIRED: Mapping[str, tuple[str, ...]] = {
-    "crash": ("who",),
-    "restart": ("who",),
-    "pause": ("who",),
-    "resume": ("who",),
-    "transfer": (),
-    "disk-stall": ("who", "for_ms"),
-    "isolate": ("who",),
-    "partition": ("groups",),
-    "heal": (),
-    "block": _LINK,
-    "unblock": _LINK,
-    "slow": (*_LINK, "add_ms"),
-}
-_OPTIONAL: Mapping[str, tuple[str, ...]] = {
-    "crash": ("for_ms",),
-    "pause": ("for_ms",),
-    "transfer": ("to", "who"),
-    "isolate": ("for_ms",),
-    "partition": ("for_ms",),
-    "block": ("for_ms", "one_way"),
-    "unblock": ("one_way",),
-    "slow": ("for_ms", "one_way"),
+_KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
+    "crash": (("who",), ("for_ms",)),
+    "restart": (("who",), ()),
+    "pause": (("who",), ("for_ms",)),
+    "resume": (("who",), ()),
+    "transfer": ((), ("to", "who")),
+    "disk-stall": (("who", "for_ms"), ()),
+    "isolate": (("who",), ("for_ms",)),
+    "partition": (("groups",), ("for_ms",)),
+    "heal": ((), ()),
+    "block": (_LINK, ("for_ms", "one_way")),
+    "unblock": (_LINK, ("one_way",)),
+    "slow": ((*_LINK, "add_ms"), ("for_ms", "one_way")),
 }
 
 Row = tuple[int, int, int, int, int, int, int, int, int]
@@ -68,11 +58,11 @@ def check_events(given: Given, structs: Mapping[str, Any]) -> None:
 def _key_problem(event: Event) -> str:
     values = {name: getattr(event, name) for name in ("who", "to", "groups", "add_ms", "for_ms")}
     values |= {"from": event.from_, "one_way": event.one_way}
-    needed = _REQUIRED[event.do]
+    needed, allowed = _KEYS[event.do]
     for name, value in values.items():
         if name in needed and not value:
             return f"needs {name}"
-        if value and name not in needed and name not in _OPTIONAL.get(event.do, ()):
+        if value and name not in needed and name not in allowed:
             return f"cannot have {name}"
     if (event.at_ms is None) == (event.every_ms is None):
         return "must have either at_ms or every_ms"

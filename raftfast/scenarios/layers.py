@@ -7,14 +7,15 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, reduce
 from pathlib import Path, PurePath
+from typing import Any
 
 from ..errors import InputError
 from ..files import read_text
 from ..units import ambiguous
 from . import settings
-from .messages import Origin
+from .messages import Origin, unknown_key
 from .notation import in_numbers, takes_whole_numbers
 from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted, show, suggestion
 from .settings import SETTINGS
@@ -22,23 +23,19 @@ from .settings import SETTINGS
 OVERRIDE = "-p"
 """The source of the -p options in errors."""
 
+Pair = tuple[str, object]
+"""A dotted key and its value."""
+
 _PLAIN: tuple[type, ...] = (bool, int, float, str)
 _MIB_MAX = 2  # The parser takes one to three seconds for 1 MiB.
 _PERSIST = tuple(key for key in KEYS if key.startswith("node.persist."))
 
-# Keys that exclude each other. A layer can use one of the alternatives, which removes the others
-# from lower layers.
-_ALTERNATIVES: tuple[Mapping[str, tuple[str, ...]], ...] = (
-    {key: (key,) for key in ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")},
-    {"node.persist_ms": ("node.persist_ms",), "node.persist": _PERSIST},
+# Keys that exclude each other, each with its alternative. A layer can use one of the alternatives,
+# which removes the others from lower layers.
+_ALTERNATIVES: tuple[Mapping[str, str], ...] = (
+    {key: key for key in ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")},
+    {"node.persist_ms": "node.persist_ms", **dict.fromkeys(_PERSIST, "node.persist")},
 )
-_OVERRULED: Mapping[str, frozenset[str]] = {
-    key: frozenset(other for way in alternatives.values() if way is not keys for other in way)
-    for alternatives in _ALTERNATIVES
-    for keys in alternatives.values()
-    for key in keys
-}
-"""The keys that each of these keys removes."""
 
 _SWEEPS = "this is a key of a sweep's spec; use raftfast sweep FILE"
 _MISPLACED: Mapping[str, str] = {
@@ -93,6 +90,11 @@ class Given:
         """Return the layer that gives the value of a key; layer 0 for a default."""
         return self.layers[self.rank.get(key, 0)]
 
+    @property
+    def declared(self) -> Mapping[str, settings.Setting]:
+        """The declarations of settings by name; empty without any."""
+        return self.values.get(SETTINGS, {})  # type: ignore[return-value]
+
     def error(self, problem: str, *keys: str, part: tuple[str, object] | None = None) -> InputError:
         """Return an error about a combination of keys.
 
@@ -122,10 +124,7 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
 def _merged(layers: tuple[Layer, ...]) -> Given:
-    given = Given((), {}, {})
-    for layer in layers:
-        given = _over(given, layer)
-    return given
+    return reduce(_over, layers, Given((), {}, {}))
 
 
 def _over(given: Given, layer: Layer) -> Given:
@@ -138,25 +137,19 @@ def _over(given: Given, layer: Layer) -> Given:
     return Given((*given.layers, layer), values, rank)
 
 
-def _replaced_by(layer: Layer) -> set[str]:
+def _replaced_by(layer: Layer) -> list[str]:
     """Return the keys that a layer removes from lower layers, because its own exclude them."""
-    replaced = {
-        other for key in _OVERRULED.keys() & layer.values.keys() for other in _OVERRULED[key]
-    }
-    if not replaced.isdisjoint(layer.values):
-        raise _conflict(layer)
+    replaced: list[str] = []
+    for ways in _ALTERNATIVES:
+        if ways.keys().isdisjoint(layer.values):
+            continue
+        first, *others = [key for key in ways if key in layer.values]
+        replaced += [key for key in ways if ways[key] != ways[first]]
+        for key in others:
+            if key in replaced:
+                problem = f"cannot be combined with {ways[first]}"
+                raise Origin(key, layer.source).wrong(layer.values[key], problem)
     return replaced
-
-
-def _conflict(layer: Layer) -> InputError:
-    """Return the error of a layer with keys that exclude each other."""
-    used = (
-        [(way, key) for way, keys in alternatives.items() for key in keys if key in layer.values]
-        for alternatives in _ALTERNATIVES
-    )
-    (first, _), *others = next(given for given in used if len(dict(given)) > 1)
-    key = next(key for way, key in others if way != first)
-    return Origin(key, layer.source).wrong(layer.values[key], f"cannot be combined with {first}")
 
 
 def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, object]:
@@ -166,54 +159,46 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
     table, and for a key given twice.
     """
     values: dict[str, object] = {}
-    _walk(tables, "", source, values)
+    for key, value in _walk(tables, "", source):
+        before = values.get(key)
+        if key not in values or key == SETTINGS:
+            values[key] = value
+        elif isinstance(before, dict) and isinstance(value, dict) and not before.keys() & value:
+            values[key] = before | value  # Parts, such as network.latency_ms.uniform and .plus.
+        else:
+            raise InputError("is given twice", key=key, source=source)
     return values
 
 
-def _walk(
-    tables: Mapping[str, object], table: str, source: str | None, values: dict[str, object]
-) -> None:
+def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Iterator[Pair]:
     for name, value in tables.items():
         key = dotted(table, str(name))
         if key == SETTINGS:
-            _walk_settings(value, source, values)
+            yield from _walk_settings(value, source)
         elif name and key in TABLES:
-            _walk(Origin(key, source).table(value, f"[{key}]"), key, source, values)
+            yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
         elif key in KEYS:
-            _put(values, key, in_numbers(key, plain(value)), source)
+            yield key, in_numbers(key, plain(value))
         elif not table and (whole := settings.whole_key(key)) != key:
-            number = settings.in_numbers(whole.partition(".")[2], plain(value))
-            _put(values, whole, number, source)
+            yield whole, settings.in_numbers(whole.partition(".")[2], plain(value))
         elif 0 < str(name).count(".") < _KEY_PARTS_MAX:
-            _walk(nested(str(name), value), table, source, values)
+            yield from _walk(nested({str(name): value}), table, source)
         else:
             raise InputError(_unknown(table, str(name), value), key=key, source=source)
 
 
-def _put(values: dict[str, object], key: str, value: object, source: str | None) -> None:
-    """Add a value, or combine parts of one, such as network.latency_ms.uniform and .plus."""
-    before = values.get(key)
-    if isinstance(before, dict) and isinstance(value, dict) and not before.keys() & value.keys():
-        values[key] = before | value
-    elif key in values:
-        raise InputError("is given twice", key=key, source=source)
-    else:
-        values[key] = value
-
-
-def _walk_settings(table: object, source: str | None, values: dict[str, object]) -> None:
-    """Add [settings]: a number is the value of a setting, a table in it a declaration."""
+def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
+    """Yield [settings]: a number is the value of a setting, a table in it a declaration."""
     table = dict(_names(Origin(SETTINGS, source).table(table, "[settings]")))
     declared = {name: value for name, value in table.items() if isinstance(value, Mapping)}
     if declared:
-        values[SETTINGS] = settings.read(declared, source)
+        yield SETTINGS, settings.read(declared, source)
     for name, value in table.items():
         if name not in declared:
-            number = settings.in_numbers(str(name), plain(value))
-            _put(values, dotted(SETTINGS, str(name)), number, source)
+            yield dotted(SETTINGS, str(name)), settings.in_numbers(str(name), plain(value))
 
 
-def _names(table: Mapping[str, object], start: str = "") -> Iterator[tuple[str, object]]:
+def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
     """Yield the entries of [settings]. Some names have dots, which begin tables without quotes."""
     for name, value in table.items():
         key = dotted(start, str(name))
@@ -251,7 +236,8 @@ def _unknown(table: str, name: str, value: object) -> str:
     tables = [*(known for known in TABLES if known and "." not in known), SETTINGS]
     if not table and isinstance(value, Mapping):
         near = suggestion(name, tables)
-        return f"unknown table; did you mean [{near}]?" if near else _has("a scenario", tables)
+        problem = f"unknown table; did you mean [{near}]?" if near else ""
+        return problem or unknown_key(name, tables, "a scenario")
     homes = [key for key in KEYS if key.rpartition(".")[2] == name]
     if homes:
         home = homes[0].rpartition(".")[0]
@@ -266,28 +252,37 @@ def _unknown(table: str, name: str, value: object) -> str:
     known = others | siblings
     if near := suggestion(name, known):
         return f"unknown key; did you mean {known[near]}?"
-    return _has(f"[{table}]" if table else "a scenario", list(siblings))
+    return unknown_key(name, siblings, f"[{table}]" if table else "a scenario")
 
 
-def _has(where: str, names: Sequence[str]) -> str:
-    return f"unknown key; {where} has {', '.join(names)}"
+def nested(values: Mapping[str, object]) -> dict[str, Any]:
+    """Return the nested tables with these values by dotted key."""
+    tables: dict[str, Any] = {}
+    for key, value in values.items():
+        *parts, name = key.removesuffix(".").split(".")
+        table = tables
+        for part in parts:
+            table = table.setdefault(part, {})
+        table[name] = value
+    return tables
 
 
-def nested(key: str, value: object) -> dict[str, object]:
-    """Return the nested tables with one value at a dotted key."""
-    head, _, rest = key.partition(".")
-    return {head: nested(rest, value) if rest else value}
-
-
-def _add(values: dict[str, object], key: str, value: object, source: str | None) -> None:
-    """Add the value of a dotted key; parts of one value, such as network.latency_ms.uniform and
+def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
+    """Return the last value of each key; parts of one value, such as network.latency_ms.uniform and
     .plus, are combined."""
-    for name, given in flatten({key: value}, source).items():
-        before = values.get(name) if key.startswith(f"{name}.") else None
-        if isinstance(before, dict) and isinstance(given, dict):
-            values[name] = before | given
-        else:
-            values[name] = given
+    values: dict[str, object] = {}
+    for key, value in pairs:
+        # The common case, for every point of a sweep: no nested tables to build and flatten.
+        if key in KEYS:
+            values[key] = in_numbers(key, plain(value))
+            continue
+        for name, given in flatten({key: value}, source).items():
+            before = values.get(name) if key.startswith(f"{name}.") else None
+            if isinstance(before, dict) and isinstance(given, dict):
+                values[name] = before | given
+            else:
+                values[name] = given
+    return values
 
 
 def from_keys(keys: Mapping[str, object], *, source: str | None, folder: PurePath) -> Layer:
@@ -296,14 +291,7 @@ def from_keys(keys: Mapping[str, object], *, source: str | None, folder: PurePat
     A table replaces only the keys it has; parts of one value, such as network.latency_ms.plus, are
     combined. Raises InputError for unknown keys.
     """
-    values: dict[str, object] = {}
-    for key, value in keys.items():
-        # The common case, for every point of a sweep: no nested tables to build and flatten.
-        if key in KEYS and key not in TABLES:
-            values[key] = in_numbers(key, plain(value))
-        else:
-            _add(values, key, value, source)
-    return Layer(source, folder, values)
+    return Layer(source, folder, _values(keys.items(), source))
 
 
 def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
@@ -314,10 +302,7 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
     """
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
-    values: dict[str, object] = {}
-    for text in overrides:
-        key, value = _override(text)
-        _add(values, key, value, OVERRIDE)
+    values = _values(map(_override, overrides), OVERRIDE)
     return (Layer(OVERRIDE, Path.cwd(), values),) if values else ()
 
 
@@ -332,7 +317,7 @@ def split_override(text: str) -> tuple[str, str]:
     return key, value.strip()
 
 
-def _override(text: str) -> tuple[str, object]:
+def _override(text: str) -> Pair:
     key, value = split_override(text)
     if key == "preset":
         raise Origin(key, OVERRIDE).wrong(value, "must be given as --preset NAME")

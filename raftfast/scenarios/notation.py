@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
+from typing import Any
 
 from ..errors import InputError
 from ..units import COUNTS, SHARES, TIMES_MS, parse
@@ -27,9 +28,9 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     if type(value) in (int, bool):
         return value
     if key not in KEYS:  # A setting is a whole number.
-        return _whole(_converted("_ms" if is_time else "", value))
+        return whole(_converted("_ms" if is_time else "", value))
     if isinstance(value, float):
-        return _whole(value) if takes_whole_numbers(key) else value
+        return whole(value) if takes_whole_numbers(key) else value
     if not _has_text(value) or (not KEYS[key].is_distribution and _takes(key, value)):
         return value
     return _converted(key, value)
@@ -68,10 +69,11 @@ def _converted(name: str, value: object) -> object:
         return value
     if name.endswith("_per_s") and (found := _PER_S.fullmatch(value)):
         count, ms = parse(found[1], COUNTS), parse(f"1{found[2]}", TIMES_MS, bare=None)
-        return value if count is None or ms is None else _whole(count * 1000 / ms)
+        return value if count is None or ms is None else whole(count * 1000 / ms)
     number = parse(value, TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}, bare=None)
-    return value if number is None else _whole(number)
+    return value if number is None else whole(number)
 
 
-def _whole(value: object) -> object:
+def whole(value: Any) -> Any:
+    """Return 7 for 7.0, and any other value as it is."""
     return int(value) if isinstance(value, float) and value.is_integer() else value

@@ -125,7 +125,8 @@ def _column(table: Table, heading: Row | None, columns: tuple[str, ...]) -> int:
     """Return the index of the column with the samples; a single column can have another name."""
     wanted, file = " or ".join(columns), table.file
     if heading is None:
-        if table.width == 2 and columns is not ONE_WAY and _is_counted(table.rows):
+        first = [row.cells[0] for row in table.rows] if table.width == 2 else []
+        if columns is not ONE_WAY and len(first) > 2 and _is_counting(first):
             return 1
         if table.width > 1:
             problem = f"has {table.width} columns; must have one, or a heading {wanted}"
@@ -157,12 +158,9 @@ def _column(table: Table, heading: Row | None, columns: tuple[str, ...]) -> int:
     raise file.fail(f"has no column {wanted}, only {', '.join(names)[:80]}", heading.line)
 
 
-def _is_counted(rows: Sequence[Row]) -> bool:
-    """Return whether the first column counts the rows, at least three."""
-    first = [row.cells[0] for row in rows]
-    return first[2:] != [] and first in (
-        [str(i + start) for i in range(len(rows))] for start in (0, 1)
-    )
+def _is_counting(cells: list[str]) -> bool:
+    """Return whether cells count up, from 0 or from 1."""
+    return cells in ([str(i + start) for i in range(len(cells))] for start in (0, 1))
 
 
 def _with_times(names: Sequence[str], rows: Sequence[Row]) -> list[int]:
@@ -356,11 +354,8 @@ def _in_order(
     if len(kept) != len(lines):
         return columns, rows  # The sizes differ, too.
     ordered = [lines[of_column[i]] for i in kept]
-    cells = [[row.cells[i] for i in kept if i < len(row.cells)] for row in ordered]
-    return (
-        [columns[i] for i in kept],
-        [Row(row.line, part) for row, part in zip(ordered, cells, strict=True)],
-    )
+    rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
+    return [columns[i] for i in kept], rows
 
 
 def _is_remark(rows: list[Row], column: int) -> bool:
@@ -392,9 +387,8 @@ def _has_numbered_names(rows: Sequence[Row]) -> bool:
     if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
-    counted = [str(i) for i in range(int(side[0] == "1"), len(side) + int(side[0] == "1"))]
     # With an empty diagonal, the first row can be latencies, too.
-    return len(diagonal) > 1 or side == counted
+    return len(diagonal) > 1 or _is_counting(side)
 
 
 def _place(index: int, names: Sequence[str]) -> str:

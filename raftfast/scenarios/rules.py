@@ -13,8 +13,9 @@ from ..errors import InputError
 from . import schema, settings
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
-from .layers import Given, Layer, merge_layers
+from .layers import Given, Layer, merge_layers, nested
 from .messages import Origin, show, suggestion
+from .notation import whole
 from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES
 from .values import TIME_MS_MAX, UNSETTABLE, Key, convert, short_ids
 
@@ -26,7 +27,6 @@ ParsedFiles = dict[tuple[str, str], Any]
 
 _MATRICES = {"network.matrix_ms": False, "network.matrix_rtt_ms": True}  # key: is it a round trip
 _PLACES = "network.places"
-_LIMIT_MS = 60_000.0
 _FIELDS = {"from": "from_"}
 """The fields of structs whose names differ from those in files."""
 _ABSENT = object()
@@ -268,26 +268,17 @@ def _default_stop(fields: dict[str, Any], given: Given, start: schema.Start) -> 
     if start.kind == "steady":
         fields.setdefault("on", "duration")
     if "stop.limit_ms" not in given:
-        stop = schema.Stop(**fields)
-        needed = {"duration": stop.duration_ms}.get(stop.on, 0.0)
-        if stop.on == "stable" and stop.stable_ms >= _LIMIT_MS:
-            needed = min(stop.stable_ms + _LIMIT_MS, TIME_MS_MAX)
-        fields["limit_ms"] = max(_LIMIT_MS, needed)
+        stop = schema.Stop(**fields)  # With the default limit.
+        needed = stop.lasting_ms or 0.0
+        if stop.on == "stable" and stop.stable_ms >= stop.limit_ms:
+            needed = min(stop.stable_ms + stop.limit_ms, TIME_MS_MAX)
+        fields["limit_ms"] = max(stop.limit_ms, needed)
 
 
 def written(resolved: Resolved) -> dict[str, Any]:
     """Return the tables of a file with every key that is set, defaults included."""
-    tables: dict[str, Any] = {}
-    for table in TABLES:
-        if resolved.structs[table] is None:
-            continue
-        at = tables
-        for part in table.split(".") if table else ():
-            at = at.setdefault(part, {})
-        for key in _KEYS_OF[table]:
-            if (value := written_value(resolved, key)) is not None:
-                at[_TABLE_AND_NAME[key][1]] = value
-    return tables
+    values = {key: written_value(resolved, key) for key in KEYS}
+    return nested({key: value for key, value in values.items() if value is not None})
 
 
 def written_value(resolved: Resolved, key: str) -> Any:
@@ -334,9 +325,7 @@ def _tidy(value: Any, folder: PurePath | None = None) -> Any:
         }
     if isinstance(value, list | tuple):
         return [_tidy(part, folder) for part in value]
-    if isinstance(value, float) and value.is_integer():
-        return int(value)
-    return value
+    return whole(value)
 
 
 def with_absolute_paths(key: str, value: object, folder: PurePath) -> object:

@@ -13,7 +13,7 @@ from typing import Any
 from .. import toml
 from ..errors import InputError
 from . import builtin, consistency, rules, schema, settings
-from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, read_toml
+from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .messages import Origin
 from .preset import describe, earlier_values, is_file
 from .preset import load as load_preset
@@ -22,7 +22,7 @@ from .settings import SETTINGS, Setting
 
 _REPLACED = "replace"
 _PRESET = "preset "
-_TABLES = ("cluster", "timeouts", "protocol", "network", "node", "scenario", "stop", "clients")
+TOP_TABLES = tuple(table for table in TABLES if table and "." not in table)
 
 
 @dataclass(frozen=True)
@@ -119,7 +119,7 @@ class Scenario(Simulated):
         """
         resolved = rules.resolve(layers, parsed_files, None if like is None else like._resolved)
         top = resolved.structs[""]
-        tables = {name: resolved.structs[name] for name in _TABLES}
+        tables = {name: resolved.structs[name] for name in TOP_TABLES}
         return cls(name=top.name, seed=top.seed, trials=top.trials, **tables, _resolved=resolved)
 
     @classmethod
@@ -230,7 +230,7 @@ class Scenario(Simulated):
     @property
     def declared_settings(self) -> Mapping[str, Setting]:
         """What one can set in the system of this scenario."""
-        return self._resolved.given.values.get(SETTINGS, {})  # type: ignore[return-value]
+        return self._resolved.given.declared
 
     def value(self, key: str) -> Any:
         """Return the value of a dotted key as a file would have it, or None if it is unset.
@@ -246,7 +246,7 @@ class Scenario(Simulated):
 
     def to_toml(self) -> str:
         """Return the text of a TOML file that `load` turns back into an equal scenario."""
-        return "\n".join(_lines(self.to_dict(), "")).lstrip("\n") + "\n"
+        return toml.file_text(_sections(self.to_dict()))
 
     def to_short_toml(self) -> str:
         """Like `to_toml`, with the preset by its name, and only what was given beside it.
@@ -258,21 +258,17 @@ class Scenario(Simulated):
         if not is_preset(base.source) or any(SETTINGS in layer.values for layer in others):
             return self.to_toml()
         given = merge_layers(others)
-        lines = [f"preset = {toml.inline(name)}"]
         own: dict[str, Any] = {}
-        tables: dict[str, Any] = {}
-        for key in sorted(given.values, key=_in_order):
+        keys: dict[str, Any] = {"preset": name}
+        for key in sorted(given.values, key=lambda key: rules.ORDER.get(key, -1)):
             if key in given:
                 value = rules.with_absolute_paths(key, given.values[key], given.layer(key).folder)
                 if settings.is_setting(key):
                     own[key.partition(".")[2]] = value
                 else:
-                    _add(tables, key, value)
-        if own:
-            lines += ["\n[settings]", *toml.pairs(own)]
-        top = {key: value for key, value in tables.items() if key not in TABLES}
-        below = {key: value for key, value in tables.items() if key in TABLES}
-        return "\n".join([lines[0], *toml.pairs(top), *lines[1:], *_lines(below, "")]) + "\n"
+                    keys[key] = value
+        top, *tables = _sections(nested(keys))
+        return toml.file_text([top, ["[settings]", *toml.pairs(own)] if own else [], *tables])
 
     def __repr__(self) -> str:
         """One line for a reader; `to_dict` returns the scenario in full."""
@@ -321,29 +317,16 @@ def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) ->
     return (*base, Layer(source, folder, flatten(own, source)))
 
 
-def _in_order(key: str) -> int:
-    return rules.ORDER.get(key, -1)
-
-
-def _add(tables: dict[str, Any], key: str, value: object) -> None:
-    """Add the value of a dotted key to nested tables."""
-    *parts, name = key.split(".")
-    for part in parts:
-        tables = tables.setdefault(part, {})
-    tables[name] = value
-
-
-def _lines(table: Mapping[str, Any], name: str) -> list[str]:
-    """Return the TOML lines of a table: its keys first, then the tables in it."""
-    lines = [f"\n[{name}]"] if name else []
-    below: list[str] = []
+def _sections(table: Mapping[str, Any], name: str = "") -> list[list[str]]:
+    """Return the TOML lines of a table of a scenario: its keys first, then each table in it."""
+    lines = [f"[{name}]"] if name else []
+    below: list[list[str]] = []
     for key, value in table.items():
         path = dotted(name, key)
         if path in TABLES:
-            below += _lines(value, path)
+            below += _sections(value, path)
         elif path in RECORDS:
-            for entry in value:
-                below += [f"\n[[{path}]]", *toml.pairs(entry)]
+            below += [[f"[[{path}]]", *toml.pairs(entry)] for entry in value]
         else:
             lines += toml.pairs({key: value})
-    return lines + below
+    return [lines, *below]

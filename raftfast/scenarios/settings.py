@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import operator
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any
@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 SETTINGS = "settings"
 
 _DOT = f"{SETTINGS}."
-_HEADER = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\]', re.MULTILINE)
+_DECLARATION = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\].*((?:\n(?!\[).*)*)', re.MULTILINE)
+_VARIABLE = re.compile(r'^environment = "(\w+)=', re.MULTILINE)
 _PLACE = re.compile(r"\{([\d.]*)\}")
 _KEYS = frozenset((*KEYS, SETTINGS))
 _TABLES = frozenset((*filter(None, TABLES), SETTINGS))
@@ -95,11 +96,27 @@ def is_setting(key: str) -> bool:
 def known() -> Mapping[str, tuple[str, ...]]:
     """Return the names of all settings, each with the presets that declare it."""
     presets: dict[str, tuple[str, ...]] = {}
-    for one in preset.names():
-        for quoted in _HEADER.findall(preset.text(one)):  # Much faster than to parse the files.
-            name = quoted.strip('"')
-            presets[name] = (*presets.get(name, ()), one)
+    for one, name, _ in _declarations():
+        presets[name] = (*presets.get(name, ()), one)
     return presets
+
+
+@cache
+def _own_names() -> Mapping[str, str]:
+    """Return the names of settings by their others, in small letters: those in capital letters, and
+    those of their environment variables."""
+    return {
+        other.lower(): name
+        for _, name, lines in _declarations()
+        for other in (name, *_VARIABLE.findall(lines))
+    }
+
+
+def _declarations() -> Iterator[tuple[str, str, str]]:
+    """Yield the preset, the name and the lines of every declaration."""
+    for one in preset.names():
+        for name, lines in _DECLARATION.findall(preset.text(one)):  # Much faster than to parse it.
+            yield one, name.strip('"'), lines
 
 
 def whole_key(key: str) -> str:
@@ -145,7 +162,7 @@ def apply(given: Given) -> Given:
     used = given.values.keys() - _KEYS
     if not used:
         return given
-    declared: Mapping[str, Setting] = given.values.get(SETTINGS, {})  # type: ignore[assignment]
+    declared = given.declared
     for key in sorted(used):
         value = given.values[key]
         if key.removeprefix(_DOT) not in declared:
@@ -154,7 +171,7 @@ def apply(given: Given) -> Given:
         if type(value) is not int or not least <= value <= _VALUE_MAX:
             raise Origin(key, given.layer(key).source).mismatch(value, _EXPECTED)
     values, rank = dict(given.values), dict(given.rank)
-    numbers = _numbers(given, declared)
+    numbers = _numbers(given)
     for name, setting in declared.items():
         at = _rank(given, name)
         keys = [key for key in setting.sets if given.rank.get(key, 0) <= at]
@@ -178,12 +195,10 @@ def apply(given: Given) -> Given:
 def in_force(given: Given) -> dict[str, float]:
     """Return the values of a system's settings, given or implied by the preset, without those whose
     keys a higher layer gives. Empty without a preset that declares any."""
-    declared: Mapping[str, Setting] = given.values.get(SETTINGS, {})  # type: ignore[assignment]
-    numbers = _numbers(given, declared) if declared else {}
     return {
         name: number
-        for name, number in numbers.items()
-        if all(given.rank.get(key, 0) <= _rank(given, name) for key in declared[name].sets)
+        for name, number in _numbers(given).items()
+        if all(given.rank.get(key, 0) <= _rank(given, name) for key in given.declared[name].sets)
     }
 
 
@@ -275,9 +290,9 @@ def _rank(given: Given, name: str) -> int:
     return given.rank.get(_DOT + name, given.rank[SETTINGS])
 
 
-def _numbers(given: Given, declared: Mapping[str, Setting]) -> dict[str, float]:
+def _numbers(given: Given) -> dict[str, float]:
     """Return the value of every setting: as given, or as implied by the layer that declares it."""
-    layer = given.layer(SETTINGS)
+    layer, declared = given.layer(SETTINGS), given.declared
     implied: dict[str, float] = {}
     for name, setting in declared.items():
         key, factor = next(iter(setting.sets.items()))
@@ -321,32 +336,11 @@ def _parts(factor: float | tuple[float, float]) -> tuple[float, ...]:
 
 def _added(setting: Setting, key: str) -> tuple[float, ...]:
     """Return what is added to the parts of a key."""
-    return (
-        _parts(setting.plus[key])
-        if key in setting.plus
-        else (0, 0)[: len(_parts(setting.sets[key]))]
-    )
+    if key in setting.plus:
+        return _parts(setting.plus[key])
+    return (0,) * len(_parts(setting.sets[key]))
 
 
 def _tidy(value: float) -> float:
     """Return a whole number as an integer, and any other without errors of rounding."""
-    if type(value) is int:
-        return value
-    value = round(value, 6)
-    return int(value) if value.is_integer() else value
-
-
-_DECLARATION = re.compile(r'^\[settings\."?([^"\]]+)"?\].*((?:\n(?!\[).*)*)', re.MULTILINE)
-_VARIABLE = re.compile(r'^environment = "(\w+)=', re.MULTILINE)
-
-
-@cache
-def _own_names() -> Mapping[str, str]:
-    """Return the names of settings by their others, in small letters: those in capital letters, and
-    those of their environment variables."""
-    names = {}
-    for one in preset.names():
-        for setting, declaration in _DECLARATION.findall(preset.text(one)):
-            for other in (setting, *_VARIABLE.findall(declaration)):
-                names[other.lower()] = setting
-    return names
+    return value if type(value) is int else notation.whole(round(value, 6))

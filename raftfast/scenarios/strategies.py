@@ -9,7 +9,7 @@ from importlib import resources
 from typing import Any, NamedTuple
 
 from ..errors import InputError
-from ..toml import inline, pairs
+from ..toml import file_text, inline, pairs
 from .messages import show, suggestion
 
 _FILE = resources.files(__package__) / "strategies.toml"
@@ -72,8 +72,7 @@ def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
             parts.append([f"[{table}]", *pairs(own)])
         for name, entries in lists.items():
             parts += [[f"[[{table}.{name}]]", *pairs(entry)] for entry in entries]
-    text = "\n\n".join("\n".join(lines) for lines in parts) + "\n"
-    return _LONG.sub(lambda number: f"{int(number[0]):_}", text)
+    return _LONG.sub(lambda number: f"{int(number[0]):_}", file_text(parts))
 
 
 def costs() -> dict[str, dict[str, tuple[float, float]]]:

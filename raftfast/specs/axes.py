@@ -132,7 +132,7 @@ def check_key(key: str, at: Origin) -> None:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
         raise at.error(f"is a table; name a key of it, such as {inside}")
     try:
-        flatten(nested(key, None), at.source)
+        flatten(nested({key: None}), at.source)
     except InputError as error:
         raise at.error(error.problem) from None
     whole = scenario_key(key)

@@ -21,7 +21,7 @@ from ..errors import InputError
 from ..scenarios.consistency import CHECKS
 from ..scenarios.layers import Layer, read_toml
 from ..scenarios.rules import DEPENDENT
-from ..scenarios.scenario import Scenario, Simulated, is_preset
+from ..scenarios.scenario import TOP_TABLES, Scenario, Simulated, is_preset
 from ..scenarios.schema import KEYS, convert, show
 from ..scenarios.settings import is_setting
 from . import identity
@@ -48,7 +48,6 @@ Progress = Callable[[int, int], None]
 _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
 _TRIED_MAX = 20
-_TABLES = ("cluster", "timeouts", "protocol", "network", "node", "scenario", "stop", "clients")
 _BUILT_MAX = 4096  # tables kept, mostly of some hundred bytes
 
 
@@ -281,7 +280,7 @@ class Spec:
         """By table the axes that decide its values."""
         return {
             table: self._axes_of([table, *(key for key in DEPENDENT if DEPENDENT[key] == table)])
-            for table in _TABLES
+            for table in TOP_TABLES
         }
 
     def _scenario(self, values: Mapping[str, Any]) -> Scenario:

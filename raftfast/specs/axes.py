@@ -27,6 +27,9 @@ POINTS_MAX = 10_000_000
 BASE_KEYS = ("preset", "file", "under")
 """The keys of a point that are not keys of a scenario; see `base`."""
 
+TOP_KEYS = ("name", "seed", "trials")
+"""The keys of a scenario that a spec has before its first table."""
+
 RANGE, LIST = "-P", "-L"
 """The sources of command line axes, as errors name them."""
 

@@ -18,9 +18,8 @@ from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_tom
 from ..scenarios.messages import Origin
 from ..scenarios.scenario import preset_layers, table_layers
 from ..scenarios.schema import KEYS, Cluster, Timeouts, convert, show
-from .axes import BASE_KEYS, Axis
+from .axes import BASE_KEYS, TOP_KEYS, Axis
 
-_TOP = ("name", "seed", "trials")
 _SELF = "."
 """The name of the scenario file that is itself the spec; no other file can have it."""
 
@@ -61,19 +60,18 @@ class Base:
     ) -> Base:
         """Read a [base] table; `over` is the layer of the -p options. Raises InputError."""
         table = Origin("base", source).table(table, "[base]")
-        for name in _TOP:
+        for name in TOP_KEYS:
             if name in table:
                 problem = "is the same for all points; move it to the top of the spec"
                 raise InputError(problem, key=f"base.{name}", source=source)
-        sources = {name: table[name] for name in BASE_KEYS if name in table}
         keys = {name: value for name, value in table.items() if name not in BASE_KEYS}
         at = f"{source}: [base]" if source else "[base]"
         own = Layer(at, folder, flatten(keys, at))
         base = cls(BaseSources(None, None, None), own, over, source, folder)
         try:
-            base.sources = base.sources_of(sources)
+            base.sources = base.sources_of(table)
         except InputError as error:
-            if error.source == source and error.key in sources:
+            if error.source == source and error.key in BASE_KEYS:
                 raise InputError(error.problem, key=f"base.{error.key}", source=source) from None
             raise
         return base
@@ -94,8 +92,7 @@ class Base:
         base = cls(BaseSources(None, None, None), Layer(source, folder, {}), over, source, folder)
         own = {name: value for name, value in tables.items() if name != "preset"}
         base.files[_SELF] = (Layer(source, folder, flatten(own, source)),)
-        preset = {"preset": tables["preset"]} if "preset" in tables else {}
-        base.sources = base.sources_of({**preset, "file": _SELF})
+        base.sources = base.sources_of({**tables, "file": _SELF})
         return base
 
     @property
@@ -108,12 +105,11 @@ class Base:
 
         Raises InputError for an unknown name and for an unreadable file.
         """
-        for name in BASE_KEYS:
-            if name in values and not isinstance(values[name], str):
-                raise Origin(name, self.source).mismatch(values[name], _EXPECTED[name])
-        sources = BaseSources(
-            *(values.get(name, getattr(self.sources, name)) for name in BASE_KEYS)
-        )
+        named = {name: values[name] for name in BASE_KEYS if name in values}
+        for name, value in named.items():
+            if not isinstance(value, str):
+                raise Origin(name, self.source).mismatch(value, _EXPECTED[name])
+        sources = self.sources._replace(**named)
         if sources.preset is not None and sources.preset not in self.presets:
             self._folder_to_read("preset", sources.preset)
             self.presets[sources.preset] = preset_layers(sources.preset, source=self.source)
@@ -167,17 +163,14 @@ class Base:
 
         Raises InputError if both are given and the file names a preset itself.
         """
-        preset, file = self._source_layers(sources)
+        preset, file = self.source_layers(sources)
         if preset and len(file) > 1:
             problem = f"{show(sources.file)} already names {file[0].source}; give one of the two"
             raise Origin("preset", self.source).wrong(sources.preset, problem)
         return (*preset, *file)
 
-    def named_layers(self) -> dict[str, tuple[Layer, ...]]:
-        """Return the layers of the "preset" and the "file" that [base] itself names."""
-        return dict(zip(BASE_KEYS, self._source_layers(self.sources), strict=False))
-
-    def _source_layers(self, sources: BaseSources) -> tuple[tuple[Layer, ...], tuple[Layer, ...]]:
+    def source_layers(self, sources: BaseSources) -> tuple[tuple[Layer, ...], tuple[Layer, ...]]:
+        """Return the layers of the preset, and those of the file."""
         preset = () if sources.preset is None else self.presets[sources.preset]
         return preset, () if sources.file is None else self.files[sources.file]
 

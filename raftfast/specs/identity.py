@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from itertools import chain
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -11,12 +12,15 @@ from ..scenarios.layers import Layer, merge_layers
 from ..scenarios.rules import ParsedFiles, names_file
 from ..scenarios.schema import show
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, without_advice
-from .axes import BASE_KEYS, canonical, scenario_key
+from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
 from .base import Base
 from .contents import comparable_value, digest
 from .grid import Grid
 
-_ELSEWHERE = ("name", "seed", "trials", SETTINGS)
+if TYPE_CHECKING:
+    from .parser import SpecParts
+
+_ELSEWHERE = (*TOP_KEYS, SETTINGS)
 _SWEEP = "sweep."
 _BELOW = " (below base.under)"
 _LOSS, _LATENCY = "network.loss", "network.latency_ms"
@@ -25,63 +29,62 @@ Identity = Mapping[str, Any]
 """All that determines results, by names for a reader; ready for JSON, with hashes for files."""
 
 
-def identity(
-    seeds: Mapping[str, Any],
-    base: Base,
-    grid: Grid,
-    points: Sequence[Mapping[str, Any]],
-    known: ParsedFiles,
-) -> Identity:
-    """Return the identity of a spec; `seeds` are the keys of the spec that determine the seeds.
+def identity(spec: SpecParts, grid: Grid) -> Identity:
+    """Return the identity of a spec with its grid.
 
     It is the same whether a key is given by a preset, a file or [base], unless points have layers
     in between, and it ignores a preset that no point uses. Raises InputError for an unreadable
     file.
     """
-    parts: dict[str, Any] = dict(seeds)
-    parts |= _base(base, grid, points, known)
-    for name in BASE_KEYS[:2]:
-        parts |= _source_values(name, base, grid, points, known)
-    source, folder = base.source, base.folder
-    for axis in grid.axes:
-        for key, values in zip(axis.keys, axis.columns, strict=True):
-            parts[f"{_SWEEP}{key}"] = [
-                comparable_value(key, value, source, folder, known) for value in values
-            ]
-    parts |= _settings(base, {*grid.keys}.union(*points))
+    base, known = spec.base, spec.known
+    points = [values for _, values in spec.points]
+    columns = dict(zip(grid.keys, chain(*(axis.columns for axis in grid.axes)), strict=True))
+    varied = {*columns}.union(*points)
+
+    def comparable(key: str, value: Any) -> Any:
+        return comparable_value(key, value, base.source, base.folder, known)
+
+    parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
+    parts |= _base(spec, grid, varied)
+    # The values of the presets and files that points choose themselves.
+    for name, layers_of in (("preset", base.presets), ("file", base.files)):
+        chosen = [point[name] for point in points if name in point]
+        for one in dict.fromkeys([*chosen, *columns.get(name, ())]):
+            for key, value, _ in _given_values(layers_of[one], known):
+                parts[f"{name} {one}: {key}"] = value
+    for key, column in columns.items():
+        parts[f"{_SWEEP}{key}"] = [comparable(key, value) for value in column]
+    parts |= _settings(base, varied)
     parts["axes"] = [sorted(axis.keys) for axis in grid.axes]
     parts["exclude"] = [
-        {key: comparable_value(key, value, source, folder, known) for key, value in exclude.items()}
+        {key: comparable(key, value) for key, value in exclude.items()}
         for exclude in sorted(grid.excludes, key=canonical)
     ]
     for i, point in enumerate(points):
-        parts[f"point[{i}]"] = {
-            key: comparable_value(key, value, source, folder, known) for key, value in point.items()
-        }
+        parts[f"point[{i}]"] = {key: comparable(key, value) for key, value in point.items()}
     return parts
 
 
-def _base(
-    base: Base, grid: Grid, points: Sequence[Mapping[str, Any]], known: ParsedFiles
-) -> Iterator[tuple[str, Any]]:
+def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, Any]]:
     """Yield the values below those of the points, without the defaults that depend on them.
 
     Layers are merged, except for those that points can replace and those below a built-in scenario.
     """
-    varied = {*grid.keys}.union(*points)
+    base, known = spec.base, spec.known
+    in_grid = {*grid.keys} if len(grid) else varied
+    set_by_all = in_grid.intersection(*(values for _, values in spec.points))
     under = base.sources.under is not None or "under" in varied
     below: tuple[Layer, ...] = ()
     if varied.isdisjoint(BASE_KEYS[:2]):
         below = base.below(base.sources)
     else:
-        for name, layers in base.named_layers().items():
-            if not _all_have(name, grid, points):
-                yield from (
-                    (f"base.{name}: {key}", v) for key, v, _ in _given_values(layers, known)
-                )
+        for name, layers in zip(BASE_KEYS[:2], base.source_layers(base.sources), strict=True):
+            if name not in set_by_all:
+                for key, value, _ in _given_values(layers, known):
+                    yield f"base.{name}: {key}", value
     for key, value, rank in _given_values((*below, *base.above({})), known):
         yield f"base.{key}{_BELOW if under and rank <= len(below) else ''}", value
-    if base.sources.under is not None and not _all_have("under", grid, points):
+    if base.sources.under is not None and "under" not in set_by_all:
         yield "base.under", base.sources.under
 
 
@@ -104,11 +107,6 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
     }
 
 
-def _all_have(name: str, grid: Grid, points: Sequence[Mapping[str, Any]]) -> bool:
-    """Return whether every point sets a key."""
-    return (name in grid.keys or not len(grid)) and all(name in point for point in points)
-
-
 def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
     """Yield the keys that layers give, with the value as `comparable_value` returns it and the
     number of its layer, from 1."""
@@ -125,20 +123,6 @@ def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple
                 # The loss measured by a ping file replaces one that a lower layer gives.
                 comparable = {f"below {_LATENCY}": value}
             yield key, comparable, given.rank[key]
-
-
-def _source_values(
-    name: str, base: Base, grid: Grid, points: Sequence[Mapping[str, Any]], known: ParsedFiles
-) -> Iterator[tuple[str, Any]]:
-    """Yield the values of the presets, or of the files, that points choose themselves."""
-    chosen = [point[name] for point in points if name in point]
-    for axis in grid.axes:
-        if name in axis.keys:
-            chosen += axis.columns[axis.keys.index(name)]
-    layers_of = base.presets if name == "preset" else base.files
-    for one in dict.fromkeys(chosen):
-        for key, value, _ in _given_values(layers_of[one], known):
-            yield f"{name} {one}: {key}", value
 
 
 def fingerprint(parts: Identity) -> str:

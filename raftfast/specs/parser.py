@@ -8,25 +8,26 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from msgspec.structs import asdict
+
 from ..errors import InputError
 from ..scenarios.layers import Layer, from_overrides
 from ..scenarios.messages import Origin
 from ..scenarios.rules import ParsedFiles
-from ..scenarios.schema import KEYS, TABLES, convert, show, unknown_key
+from ..scenarios.schema import KEYS, TABLES, Top, convert, show, unknown_key
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, whole_key
 from . import contents
 from .adaptive import Adaptive
-from .axes import BASE_KEYS, LIST, Axis, entries, read_axes, scenario_key, tables_of
+from .axes import BASE_KEYS, LIST, TOP_KEYS, Axis, entries, read_axes, scenario_key, tables_of
 from .base import Base
 from .grid import read_excludes
 from .sampling import read_sample
 
 _NUMBERS = ("seed", "trials")
-_TOP = ("name", *_NUMBERS)
 _ONLY_SPEC = (
     "common_random_numbers", "adaptive", "base", "sweep", "zip", "exclude", "point", "sample",
 )  # fmt: skip
-_KEYS = (*_TOP, *_ONLY_SPEC)
+_KEYS = (*TOP_KEYS, *_ONLY_SPEC)
 
 Explicit = tuple[str | None, dict[str, Any]]
 """A [[point]]: its name or None, and its values by key."""
@@ -121,11 +122,11 @@ class SpecParser:
     def _top(self, base: Base, over: tuple[Layer, ...]) -> dict[str, Any]:
         """Return the name, seed and trials: from the options, else from the spec. Without those,
         the seed and trials are those of the file or preset that [base] names."""
-        top: dict[str, Any] = {"name": "", "seed": 1, "trials": 10_000}
-        source_layers = [layer for layers in base.named_layers().values() for layer in layers]
+        top = asdict(Top())
+        preset, file = base.source_layers(base.sources)
         own = Layer(self.source, self.folder, self.tables)
-        for at, layer in enumerate((*source_layers, own, *over)):
-            for key in _TOP if at >= len(source_layers) else _NUMBERS:
+        for layer in (*preset, *file, own, *over):
+            for key in _NUMBERS if layer in (*preset, *file) else TOP_KEYS:
                 if key in layer.values:
                     value = layer.values[key]
                     top[key] = convert(KEYS[key], value, key=key, source=layer.source)
@@ -221,7 +222,7 @@ def _from_folder(axis: Axis, folder: Path) -> Axis:
 def _without_top(over: tuple[Layer, ...]) -> tuple[Layer, ...]:
     """Return the layers of the -p options without `name`, `seed` and `trials`."""
     rest = (
-        Layer(o.source, o.folder, {k: v for k, v in o.values.items() if k not in _TOP})
+        Layer(o.source, o.folder, {k: v for k, v in o.values.items() if k not in TOP_KEYS})
         for o in over
     )
     return tuple(layer for layer in rest if layer.values)

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -26,17 +25,8 @@ from ..scenarios.schema import KEYS, convert, show
 from ..scenarios.settings import is_setting
 from . import identity
 from .adaptive import Adaptive
-from .axes import (
-    BASE_KEYS,
-    POINTS_MAX,
-    Axis,
-    canonical,
-    parse_list,
-    parse_range,
-    parts_of,
-    scenario_key,
-)
-from .contents import comparable_value
+from .axes import BASE_KEYS, POINTS_MAX, Axis, parse_list, parse_range, parts_of, scenario_key
+from .contents import comparable_value, digest
 from .grid import Grid
 from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
 
@@ -389,10 +379,7 @@ class Spec:
     def identity(self) -> identity.Identity:
         """All that determines the results; see `fingerprint`. Raises InputError for an unreadable
         file."""
-        parts = self.parts
-        seeds = {"seed": self.seed, "common_random_numbers": self.common_random_numbers}
-        points = [values for _, values in parts.points]
-        return identity.identity(seeds, self._base, self._grid, points, parts.known)
+        return identity.identity(self.parts, self._grid)
 
     def fingerprint(self) -> str:
         """Return a SHA-256, in hex, of all that determines the results of a trial.
@@ -421,8 +408,7 @@ class Spec:
             for key, value in values.items()
             if key != "seed"
         }
-        text = canonical([seed, others])
-        return int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
+        return int(digest([seed, others])[:16], 16)  # The first 64 bits.
 
     def _comparable_value(self, key: str, value: Any) -> Any:
         """Return a value as in the fingerprint, so that equal specs give their points equal seeds.
@@ -465,10 +451,9 @@ class Spec:
                 return False
 
         axes = self._grid.axes if point.index < len(self._grid) else ()
-        tried = (range(0, len(axis), len(axis) // _TRIED_MAX + 1) for axis in axes)
         helpful = (
-            any(is_valid(axis.values(j)) for j in positions)
-            for axis, positions in zip(axes, tried, strict=True)
+            any(is_valid(axis.values(j)) for j in range(0, len(axis), len(axis) // _TRIED_MAX + 1))
+            for axis in axes
         )
         return sum(helpful) > 1
 

@@ -20,12 +20,15 @@ from ..scenarios.schema import KEYS, convert
 from ..scenarios.settings import SETTINGS, is_setting, read
 from . import contents
 from .adaptive import Adaptive
-from .axes import Axis, check_key
+from .axes import TOP_KEYS, Axis, check_key
 from .base import Base, BaseSources
 from .parser import SpecParts
 
 FORMAT = 1
 """The version of the stored form."""
+
+_SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
+"""The parts of a spec that are stored as they are."""
 
 # Limits for untrusted files.
 _CONTAINERS_MAX = 1 << 21
@@ -90,11 +93,7 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
     base = parts.base
     stored = _Stored(
         format=FORMAT,
-        name=parts.name,
-        seed=parts.seed,
-        trials=parts.trials,
-        common_random_numbers=parts.common_random_numbers,
-        adaptive=parts.adaptive,
+        **{name: getattr(parts, name) for name in _SAME},
         source=base.source,
         folder=str(base.folder),
         base=_base(parts),
@@ -106,7 +105,6 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
         axes=[_Axis([*a.keys], [[*c] for c in a.columns], a.source) for a in parts.axes],
         exclude=[dict(exclude) for exclude in parts.excludes],
         points=[_Point(name, values) for name, values in parts.points],
-        sampling=None if parts.sampling is None else dict(parts.sampling),
         contents=contents.store(parts.known),
     )
     tables: dict[str, Any] = msgspec.to_builtins(stored)
@@ -185,16 +183,11 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
     axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
     base.read_sources(axes, (point.values for point in stored.points))
     return SpecParts(
-        name=stored.name,
-        seed=stored.seed,
-        trials=stored.trials,
-        common_random_numbers=stored.common_random_numbers,
-        adaptive=stored.adaptive,
+        **{name: getattr(stored, name) for name in _SAME},
         base=base,
         axes=axes,
         excludes=tuple(stored.exclude),
         points=tuple((point.name, point.values) for point in stored.points),
-        sampling=stored.sampling,
         known=contents.restore(stored.contents),
     )
 
@@ -202,7 +195,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
 def _check(stored: _Stored) -> None:
     """Raise InputError for parts that `SpecParser` refuses. The values of scenario keys are checked
     when a scenario is built from them."""
-    for name in ("name", "seed", "trials"):
+    for name in TOP_KEYS:
         convert(KEYS[name], getattr(stored, name), key=name, source=None)
     if stored.adaptive is not None:
         table = {name: getattr(stored.adaptive, name) for name in ("metric", "precision")}

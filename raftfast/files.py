@@ -43,15 +43,12 @@ def read_text(
             if not pipes and not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
                 raise refused(f"is not a regular file; must be {what}")
             content = _read(file, most_mib * 2**20)
-    except FileNotFoundError:
-        raise refused("no such file") from None
     except IsADirectoryError:
         raise refused(f"is a directory; must be {what}") from None
     except TimeoutError:
         raise refused(f"nothing was written to it for {_PIPE_TIMEOUT_S} s") from None
-    except (OSError, ValueError) as error:  # ValueError: a NUL in the name.
-        reason = getattr(error, "strerror", None) or error
-        raise refused(f"cannot be read: {reason}") from None
+    except (OSError, ValueError) as error:
+        raise refused(unreadable(error)) from None
     if len(content) > most_mib * 2**20:
         raise refused(f"is over {most_mib} MiB; must be {what}")
     wide = content.startswith((b"\xff\xfe", b"\xfe\xff"))
@@ -62,6 +59,13 @@ def read_text(
     if "\0" in text:
         raise refused(f"is not a text file in UTF-8; must be {what}")
     return text
+
+
+def unreadable(error: OSError | ValueError) -> str:
+    """Return the problem of a file that cannot be read. ValueError: a NUL in its name."""
+    if isinstance(error, FileNotFoundError):
+        return "no such file"
+    return f"cannot be read: {getattr(error, 'strerror', None) or error}"
 
 
 def _read(file: FileIO, most: int) -> bytes:

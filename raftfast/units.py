@@ -8,6 +8,9 @@ from collections.abc import Mapping
 MS_MAX = 1e9
 """The longest time in milliseconds."""
 
+DAY_S = 86_400
+DAY_MS = 1e3 * DAY_S
+
 TIMES_MS: Mapping[str, float] = {
     **dict.fromkeys(("ns", "nanoseconds"), 1e-6),
     **dict.fromkeys(("us", "µs", "μs", "usec", "microseconds"), 1e-3),
@@ -15,8 +18,8 @@ TIMES_MS: Mapping[str, float] = {
     **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), 1e3),
     **dict.fromkeys(("m", "min", "mins", "minute", "minutes"), 6e4),
     **dict.fromkeys(("h", "hour", "hours"), 3.6e6),
-    **dict.fromkeys(("d", "day", "days"), 8.64e7),
-    **dict.fromkeys(("w", "week", "weeks"), 7 * 8.64e7),
+    **dict.fromkeys(("d", "day", "days"), DAY_MS),
+    **dict.fromkeys(("w", "week", "weeks"), 7 * DAY_MS),
 }
 SHARES: Mapping[str, float] = {"%": 0.01, "‰": 0.001}
 COUNTS: Mapping[str, float] = {"k": 1e3, "m": 1e6, "million": 1e6, "thousand": 1e3}

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Literal
 
+from ..units import DAY_MS, TIMES_MS
+from .cluster_data import HEARTBEAT_MS
 from .log_lines import Entry, entries
 from .log_times import Clock
 
@@ -96,10 +98,6 @@ _CUT_OFF = re.compile(rb"^[^<>\n]*\betcd[^<>\n]*>$", re.MULTILINE)
 
 _ETCD_2_S = datetime(2015, 1, 1, tzinfo=UTC).timestamp()
 """Earlier times are of a clock that was not set yet."""
-_DAY_MS = 8.64e7
-_UNITS_MS = {"h": 3.6e6, "m": 6e4, "s": 1e3, "ms": 1.0, "us": 1e-3, "µs": 1e-3, "ns": 1e-6}
-_HEARTBEAT_MS = 100.0
-"""The default."""
 _DURATION_PART = re.compile(r"(\d+(?:\.\d+)?)(h|ms|m|s|[uµ]s|ns)")
 
 
@@ -290,7 +288,7 @@ class EtcdLog:
         if peer := _PEER.search(line):
             self.other_ids.add(_id(peer))
         # etcd complains from two intervals on, and writes by how much these were exceeded.
-        length_ms = 2 * (heartbeat_ms or _HEARTBEAT_MS) + exceeded_ms
+        length_ms = 2 * (heartbeat_ms or HEARTBEAT_MS) + exceeded_ms
         self._add_pause("heartbeats", entry, at_s, length_ms)
         return True
 
@@ -366,8 +364,8 @@ def _milliseconds(written: bytes) -> float:
     parts = _DURATION_PART.findall(text)
     if "".join(map("".join, parts)) != text:
         return 0.0
-    duration_ms = sum([float(number) * _UNITS_MS[unit] for number, unit in parts], 0.0)
-    return duration_ms if duration_ms < _DAY_MS else 0.0
+    duration_ms = sum([float(number) * TIMES_MS[unit] for number, unit in parts], 0.0)
+    return duration_ms if duration_ms < DAY_MS else 0.0
 
 
 def _marked_lines(block: bytes) -> Iterator[bytes]:

@@ -6,6 +6,8 @@ import re
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
+from ..units import DAY_S
+
 _CLOCK = rb"(\d\d:\d\d:\d\d(?:[.,]\d+)?)"
 _DATED = rb"(\d{4}[-/.]\d\d[-/.]\d\d)[ T]" + _CLOCK + rb" ?(Z|[+-]\d\d:?\d\d)?"
 # The time that etcd wrote itself: as JSON, or as text with a fraction.
@@ -36,7 +38,6 @@ _UNIX = re.compile(rb"(?<![\w.])(1\d{9}(?:\.\d+|\d{3}|\d{6}))(?![\w.])")
 _SINCE_BOOT = re.compile(rb"^\[ *(\d+\.\d{6})(?: *<[^>]*>)?\]")
 
 _START = 2**16
-_DAY_S = 86_400
 _UNDATED_S = 1e11
 """Times without a year are kept above this until the year is known."""
 _UPTIME_S = 2e11
@@ -144,7 +145,7 @@ class Clock:
         self._latest = max(time, self._latest or time)
         if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
             # The raft library writes the year, too.
-            self._years_ahead = round((time.timestamp() - at.at_s) / _DAY_S / 365.25)
+            self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
         return Time(_UNDATED_S + time.timestamp(), b"." in found[3])
 
 

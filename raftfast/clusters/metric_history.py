@@ -10,14 +10,15 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from statistics import median_high
 
+from ..units import DAY_S
 from .cluster_data import Cause, Election, Stall
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, Point
 from .stall_lengths import Counts, lengths_ms
 
 LONGER = 2
 """Metrics are used for stalls if they cover so many times as many days as the logs."""
-_DAY_S = 86_400
 _GAPS = 10
 """Values that are further apart than this many usual distances have nothing between them."""
 _REMEMBERED_S = 300
@@ -54,7 +55,7 @@ def history_of(
     led = any(one.leads or _grown(one.late) for one in histories.values())
     if not led or 2 * len(histories) <= members:
         return None
-    days = max(one.seconds for one in histories.values()) / _DAY_S
+    days = max(one.seconds for one in histories.values()) / DAY_S
     if not days:
         return None
     elections = _elections(histories, election_ms)
@@ -80,38 +81,36 @@ def history_of(
     return MetricHistory(days, members - len(histories), leader, silent, stalls, elections)
 
 
-@dataclass
 class _History:
-    """The counters of one member over time."""
+    """The counters of one member over time, from its pages in their order."""
 
-    leads: bool
-    late: list[Point]
-    leaders: list[Point]
-    is_leader: list[Point]
-    starts: list[float]
-    reads: dict[float, float]
-    slow: dict[float, list[Point]]
-    pings: dict[tuple[str, float], list[Point]]
-    usual_ping_ms: float
+    def __init__(self, pages: Sequence[Page]) -> None:
+        def kept(name: str) -> list[Point]:
+            return [point for page in pages for point in page.kept.get(name, [])]
 
-    @property
-    def seconds(self) -> float:
+        last = pages[-1]
+        self.leads = last.leads
+        self.late = _joined([(page, page.kept.get(LATE, [])) for page in pages])
+        self.leaders = _joined([(page, page.kept.get(LEADERS, [])) for page in pages])
+        self.is_leader = kept(IS_LEADER)
+        self.starts = sorted({value for _, value in kept(STARTED)})
+        self.reads = dict(kept(READ))
+        self.slow = {
+            key: _joined([(page, page.slow.get(key, [])) for page in pages]) for key in last.slow
+        }
+        self.pings = {
+            key: _joined([(page, page.pings.get(key, [])) for page in pages]) for key in last.pings
+        }
+        medians_ms = (one.median_ms() or 0.0 for one in last.round_trips.values())
+        self.usual_ping_ms = max(medians_ms, default=0.0)
+        steps = [after - before for (before, _), (after, _) in pairwise(self.late)]
+        self._longest_step_s = _GAPS * median_high(steps) if steps else 0.0
+        self.seconds = sum(step for step in steps if step <= self._longest_step_s)
         """How long it was watched, without the time in which nothing was kept."""
-        longest_s = self._longest_step_s
-        return sum(step for step in self._steps if step <= longest_s)
 
     def is_silent(self, now_s: float) -> bool:
         """Whether it was watched, but is not any more."""
         return len(self.late) > 2 and now_s - self.late[-1][0] > self._longest_step_s
-
-    @property
-    def _steps(self) -> list[float]:
-        return [after - before for (before, _), (after, _) in pairwise(self.late)]
-
-    @property
-    def _longest_step_s(self) -> float:
-        steps = sorted(self._steps)
-        return _GAPS * steps[len(steps) // 2] if steps else 0.0
 
 
 def _by_member(pages: Sequence[Page]) -> dict[str, _History]:
@@ -120,28 +119,7 @@ def _by_member(pages: Sequence[Page]) -> dict[str, _History]:
     for page in sorted(pages, key=lambda page: page.taken_s or 0.0):
         if page.taken_s and page.started_s and page.member:
             of_member[page.member].append(page)
-    histories = {}
-    for member, parts in of_member.items():
-        histories[member] = _History(
-            leads=parts[-1].leads,
-            late=_joined([(page, page.kept.get(LATE, [])) for page in parts]),
-            leaders=_joined([(page, page.kept.get(LEADERS, [])) for page in parts]),
-            is_leader=[point for page in parts for point in page.kept.get(IS_LEADER, [])],
-            starts=sorted({value for page in parts for _, value in page.kept.get(STARTED, [])}),
-            reads={at_s: value for page in parts for at_s, value in page.kept.get(READ, [])},
-            slow={
-                limit: _joined([(page, page.slow.get(limit, [])) for page in parts])
-                for limit in parts[-1].slow
-            },
-            pings={
-                key: _joined([(page, page.pings.get(key, [])) for page in parts])
-                for key in parts[-1].pings
-            },
-            usual_ping_ms=max(
-                (one.median_ms() or 0.0 for one in parts[-1].round_trips.values()), default=0.0
-            ),
-        )
-    return histories
+    return {member: _History(parts) for member, parts in of_member.items()}
 
 
 def _joined(parts: list[tuple[Page, list[Point]]]) -> list[Point]:
@@ -206,11 +184,10 @@ def _slow_pings(histories: dict[str, _History], late: int) -> dict[float, float]
     found: dict[float, float] = defaultdict(float)
     usual_ms = max(one.usual_ping_ms for one in histories.values())
     for one in histories.values():
-        seconds = one.seconds
         for (to, low), (other, high) in pairwise(sorted(one.pings)):
             below, up_to = one.pings[to, low], one.pings[other, high]
-            step_s = max(_REMEMBERED_S, seconds / max(1, len(below) - 1))
-            if to == other and 1000 * low > _CLEAR * usual_ms and late * step_s < seconds:
+            step_s = max(_REMEMBERED_S, one.seconds / max(1, len(below) - 1))
+            if to == other and 1000 * low > _CLEAR * usual_ms and late * step_s < one.seconds:
                 found[1000 * low] += sum(
                     more > less
                     for (_, less), (_, more) in zip(_growth(below), _growth(up_to), strict=False)

@@ -17,6 +17,7 @@ from ..printable import in_line
 from ..scenarios import pings
 from ..scenarios.messages import Origin
 from ..scenarios.tables import TextFile
+from ..units import DAY_S
 from .cluster_data import ClusterData
 from .etcd_log import EtcdLog
 from .etcd_metrics import Page, pages_of, read_pages, series_in
@@ -31,7 +32,6 @@ _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
 _START = 2**16
 _EXAMPLE = 120
 _SINCE_DAYS = 90
-_DAY_S = 86_400
 _NOTHING: Mapping[str, float] = MappingProxyType({})
 _SLASHES = re.compile(r"(?<!\d)\d{1,2}/\d{1,2}/\d{4},? \d{1,2}:\d\d:\d\d")
 _FEW = 3
@@ -75,7 +75,7 @@ def read_cluster(
     if prometheus is not None:
         from .prometheus import ask
 
-        files.add_pages("Prometheus", ask(prometheus, since_days * _DAY_S))
+        files.add_pages("Prometheus", ask(prometheus, since_days * DAY_S))
     files.check()
     files.notes += [f"{path} is empty." for path in files.empty]
     data = Summary(files.logs, files.pages, files.pings_ms, present).data()

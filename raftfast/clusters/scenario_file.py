@@ -10,9 +10,9 @@ from statistics import median_low
 from ..printable import in_line
 from ..scenarios.values import DURATION_MS_MAX
 from ..toml import file_text, inline
+from ..units import DAY_MS
 from .cluster_data import ClusterData
 
-_DAY_MS = 86_400_000
 _GROUPS_MAX = 20
 _HEARTBEAT_MAX_MS = 200
 """etcd refuses longer intervals with its default election timeout."""
@@ -87,7 +87,7 @@ def _scenario(data: ClusterData) -> list[str]:
     if not data.stalls or not days:
         return lines
     seen = f"# {len(data.stalls)} stalls of leaders in {days:.3g} days"
-    every_ms = days * _DAY_MS / len(data.stalls)
+    every_ms = days * DAY_MS / len(data.stalls)
     if every_ms > DURATION_MS_MAX:
         return [*lines, "", f"{seen} are too rare to be simulated"]
     return [

@@ -16,6 +16,7 @@ from datetime import datetime
 from typing import IO, Any, BinaryIO, cast
 
 from ..errors import InputError
+from ..files import unreadable
 
 _GIB_MAX = 8
 _DEPTH_MAX = 4
@@ -72,23 +73,16 @@ def read_sources(path: str | os.PathLike[str]) -> Iterator[Source]:
 def _one_line(source: str) -> Iterator[None]:
     try:
         yield
-    except FileNotFoundError:
-        raise InputError("no such file", source=source) from None
     except Exception as error:
-        if not isinstance(error, EOFError) and type(error).__module__ not in _DAMAGED:
-            raise _unreadable(error, source) from None
-        problem = "is cut off or damaged; copy it again, or give what can be unpacked of it"
+        if isinstance(error, EOFError) or type(error).__module__ in _DAMAGED:
+            problem = "is cut off or damaged; copy it again, or give what can be unpacked of it"
+        elif isinstance(error, RuntimeError):  # A zip file with a password, or of an unknown kind.
+            problem = f"cannot be unpacked: {error}"
+        elif isinstance(error, OSError | ValueError):
+            problem = unreadable(error)
+        else:
+            raise
         raise InputError(problem, source=source) from None
-
-
-def _unreadable(error: Exception, source: str) -> Exception:
-    """Return the error to raise for one from the system, or any other as it is."""
-    if isinstance(error, RuntimeError):  # A zip file with a password, or of an unknown kind.
-        return InputError(f"cannot be unpacked: {error}", source=source)
-    if isinstance(error, OSError | ValueError):  # ValueError: a NUL in the name.
-        reason = getattr(error, "strerror", None) or error
-        return InputError(f"cannot be read: {reason}", source=source)
-    return error
 
 
 @dataclass

@@ -9,14 +9,12 @@ from dataclasses import replace
 from itertools import chain, combinations
 from typing import Any
 
+from ..units import DAY_S
 from .cluster_data import HEARTBEAT_MS, ClusterData, Histogram, Member
 from .etcd_log import EtcdLog, Pause
 from .etcd_metrics import Page
 from .metric_history import LONGER, MetricHistory, history_of
 from .timeline import Timeline
-
-_DAY_S = 86_400
-
 
 _UNNAMED = "leader"
 """The id of a leader whose own is not known."""
@@ -32,17 +30,14 @@ class Summary:
     def __init__(
         self,
         logs: Iterable[EtcdLog],
-        pages: Iterable[Page],
+        pages: list[Page],
         pings_ms: list[float],
         present: Mapping[str, float],
     ) -> None:
-        self.present = {"heartbeat_ms": present.get("heartbeat-interval")}
-        self.present["election_ms"] = present.get("election-timeout")
+        self.present = present
         self.notes: list[str] = []
-        self.assumed: list[str] = []
         self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
         self.pings_ms = pings_ms
-        pages = list(pages)
         mentioned = {id_ for page in pages for id_ in page.ids}
         for log in self.logs:
             mentioned |= log.own_ids | log.other_ids | log.all_voters
@@ -87,10 +82,12 @@ class Summary:
 
     def data(self) -> ClusterData:
         """Return the summary."""
-        version = self._setting("version", "version")
+        version = self._logged("version", "version")
         version = version or max((page.version or "" for page in self.pages), default="") or None
-        preset = self._preset(version)
+        pre_vote = self._logged("pre_vote", "pre-vote")
         heartbeat_ms, election_ms = self._timeouts()
+        if pre_vote is None and version is None:
+            self.notes.append("No log has the start of a member. Assumed: etcd 3.5.")
         # What logs count as late depends on the interval with which they were written.
         interval_ms = self._logged("heartbeat_ms") or heartbeat_ms or HEARTBEAT_MS
         members = self._members()
@@ -99,23 +96,21 @@ class Summary:
         timeouts = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
         timeouts = timeouts or [(0.0, 10 * interval_ms)]
         elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
-        leader_days = timeline.leader_seconds(self.covered) / _DAY_S
+        leader_days = timeline.leader_seconds(self.covered) / DAY_S
         leader, days = timeline.leader_at(math.inf), _days(_union([*chain(*self.covered.values())]))
         if history := self._history(leader_days, interval_ms, election_ms or 10 * interval_ms):
             stalls, elections = history.stalls, history.elections
             leader, leader_days = history.leader or leader, history.days
             days = max(history.days, days or 0.0)
         fsyncs, fsyncs_per_s = self._fsyncs()
-        rtt_ms = self._round_trips([member.id for member in members])
-        self._note_missing(leader_days, fsyncs, rtt_ms, history is not None)
-        return ClusterData(
+        data = ClusterData(
             members=members,
             leader=leader,
             version=version,
-            preset=preset,
+            preset=_preset(version, pre_vote),
             heartbeat_ms=heartbeat_ms,
             election_ms=election_ms,
-            rtt_ms=rtt_ms,
+            rtt_ms=self._round_trips([member.id for member in members]),
             fsyncs=fsyncs,
             fsyncs_per_s=fsyncs_per_s,
             stalls=stalls,
@@ -126,6 +121,7 @@ class Summary:
             notes=tuple(self.notes),
             stalls_from="metrics" if history else "logs",
         )
+        return replace(data, notes=(*data.notes, *self._missing(data)))
 
     def _history(
         self, logged_days: float, heartbeat_ms: float, election_ms: float
@@ -148,32 +144,22 @@ class Summary:
             self.notes.append(f"Bring back {silent} first: its metrics have ended.")
         return history
 
-    def _note_missing(
-        self,
-        leader_days: float,
-        fsyncs: Histogram | None,
-        rtt_ms: tuple[tuple[float | None, ...], ...],
-        has_history: bool,
-    ) -> None:
+    def _missing(self, data: ClusterData) -> Iterator[str]:
+        """Yield notes about the files that would have told more."""
         missing = self.ids - set(self.covered)
-        if not leader_days:
-            self.notes.append("Without a log of the leader, its stalls are unknown.")
-        elif missing and not has_history:
+        if not data.leader_days:
+            yield "Without a log of the leader, its stalls are unknown."
+        elif missing and data.stalls_from == "logs":
             logs = f"Logs of {len(missing)} of {len(self.ids)} members"
-            self.notes.append(f"{logs} are missing, or do not tell whose they are.")
-        assumed = ["fast disks"] if fsyncs is None else []
-        if any(None in row for row in rtt_ms):
+            yield f"{logs} are missing, or do not tell whose they are."
+        assumed = ["fast disks"] if data.fsyncs is None else []
+        if any(None in row for row in data.rtt_ms):
             assumed.append("short round trips")
         if assumed:
-            pages = "Without the /metrics pages of all members"
-            self.notes.append(f"{pages}, {' and '.join(assumed)} are assumed.")
-
-    def _setting(self, name: str, what: str = "") -> Any:
-        """Return the present value of a setting, or None; a note says if members differ."""
-        return self.present.get(name) or self._logged(name, what)
+            yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
 
     def _logged(self, name: str, what: str = "") -> Any:
-        """Return the latest value of a setting in logs, as `_setting` does."""
+        """Return the latest value of a setting in logs, or None; a note says if members differ."""
         values: dict[frozenset[str], list[tuple[float, Any]]] = defaultdict(list)
         for log in self.logs:
             if name in log.settings:
@@ -188,25 +174,15 @@ class Summary:
             self.notes.append(f"Members differ in {what}: {_show(value)} is assumed, not {shown}.")
         return value
 
-    def _preset(self, version: str | None) -> str:
-        """Return the preset for a version; from 3.5 on, pre-vote is on unless it is turned off."""
-        pre_vote = self._setting("pre_vote", "pre-vote")
-        if pre_vote is None:
-            if version is None:
-                self.assumed.append("etcd 3.5")
-            pre_vote = version is None or [int(part) for part in version.split(".")[:2]] >= [3, 5]
-        return "etcd-3.5" if pre_vote else "etcd-3.4"
-
     def _timeouts(self) -> tuple[float | None, float | None]:
         """Return the heartbeat interval and the election timeout, in ms; None is unknown."""
-        heartbeat_ms = self._setting("heartbeat_ms", "heartbeat interval (ms)")
-        election_ms = self._setting("election_ms", "election timeout (ms)")
+        heartbeat_ms = self.present.get("heartbeat-interval")
+        heartbeat_ms = heartbeat_ms or self._logged("heartbeat_ms", "heartbeat interval (ms)")
+        election_ms = self.present.get("election-timeout")
+        election_ms = election_ms or self._logged("election_ms", "election timeout (ms)")
         # etcd refuses less than five intervals: then, one of the values is an old one.
         if election_ms and election_ms < 5 * (heartbeat_ms or HEARTBEAT_MS):
             election_ms = None
-        if self.assumed:
-            shown = ", ".join(self.assumed)
-            self.notes.append(f"No log has the start of a member. Assumed: {shown}.")
         return heartbeat_ms, election_ms
 
     def _members(self) -> tuple[Member, ...]:
@@ -284,6 +260,13 @@ class Summary:
         )
 
 
+def _preset(version: str | None, pre_vote: bool | None) -> str:
+    """Return the preset for a version; from 3.5 on, pre-vote is on unless it is turned off."""
+    if pre_vote is None:
+        pre_vote = version is None or [int(part) for part in version.split(".")[:2]] >= [3, 5]
+    return "etcd-3.5" if pre_vote else "etcd-3.4"
+
+
 def _show(value: float | bool | str) -> str:
     return str(value).lower() if isinstance(value, bool | str) else f"{value:g}"
 
@@ -301,4 +284,4 @@ def _union(spans: list[tuple[float, float]]) -> list[tuple[float, float]]:
 
 def _days(spans: list[tuple[float, float]]) -> float | None:
     """Return how long the times are together; None if there are none."""
-    return sum(end_s - start_s for start_s, end_s in spans) / _DAY_S if spans else None
+    return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

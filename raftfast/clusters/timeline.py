@@ -161,34 +161,22 @@ class Timeline:
                 old_leader = self._old_leader(number)
                 known = bisect_right(timeouts, term.at_s, key=lambda timeout: timeout[0])
                 timeout_ms = timeouts[max(0, known - 1)][1]
-                near = self._near(stalls, (old_leader or "", number), term.at_s, timeout_ms / 1000)
-                long_stalls = [s for s in near if s.length_ms + heartbeat_ms >= timeout_ms]
-                cause = self._cause(
-                    number, term, old_leader, long_stalls, timeout_ms / 1000, restarted
-                )
+                cause = self._cause(number, stalls, restarted, heartbeat_ms, timeout_ms)
                 out.append(Election(term.at_s, number, old_leader, term.leader, cause, timeout_ms))
         return tuple(out)
-
-    def _near(
-        self, stalls: Sequence[Stall], noticed: tuple[str, int], at_s: float, election_s: float
-    ) -> Sequence[Stall]:
-        """Return the stalls, sorted by their ends, that can be the cause of a term.
-
-        noticed: the old leader and the term, of which it tells the time by its own clock.
-        """
-        noticed_s = self._noticed.get(noticed, at_s)
-        first = bisect_left(stalls, noticed_s - 2 * election_s - _CLOCKS_S, key=_end_s)
-        return stalls[first : bisect_right(stalls, noticed_s + _STALL_S_MAX, key=_end_s)]
 
     def _cause(
         self,
         number: int,
-        term: _Term,
-        old_leader: str | None,
-        long_stalls: Sequence[Stall],
-        election_s: float,
+        stalls: Sequence[Stall],
         restarted: Sequence[tuple[float, str]],
+        heartbeat_ms: float,
+        timeout_ms: float,
     ) -> Cause:
+        """Return why a term began; the stalls are sorted by their ends."""
+        term, old_leader = self._terms[number], self._old_leader(number)
+        election_s = timeout_ms / 1000
+
         def soon_after(start_s: float, end_s: float, at_s: float = term.at_s) -> bool:
             """Whether the term began after a start, and within two timeouts after an end."""
             return start_s - _CLOCKS_S <= at_s <= end_s + 2 * election_s + _CLOCKS_S
@@ -208,10 +196,13 @@ class Timeline:
             or any(peer == old_leader and soon_after(s, s) for s, peer in restarted)
         ):
             return "restart"
+        # The old leader tells the time of the term by its own clock, as that of its stalls.
         noticed_s = self._noticed.get((old_leader or "", number), term.at_s)
-        stalls = (stall for stall in long_stalls if stall.leader == old_leader)
-        if any(soon_after(stall.start_s, stall.end_s, noticed_s) for stall in stalls):
-            return "stall"
+        first = bisect_left(stalls, noticed_s - 2 * election_s - _CLOCKS_S, key=_end_s)
+        for stall in stalls[first : bisect_right(stalls, noticed_s + _STALL_S_MAX, key=_end_s)]:
+            could_be = stall.leader == old_leader and stall.length_ms + heartbeat_ms >= timeout_ms
+            if could_be and soon_after(stall.start_s, stall.end_s, noticed_s):
+                return "stall"
         if any(peer == old_leader and soon_after(s, s) for s, peer in self._lost_peers):
             return "connection"
         return "unknown"

@@ -293,6 +293,13 @@ def test_the_layer_of_a_key_is_part_of_the_fingerprint() -> None:
     assert implied.fingerprint() != by_key.fingerprint()
 
 
+def test_a_sweep_refuses_a_file_for_a_setting() -> None:
+    sweep = {"election-timeout": [{"ping": "ping.txt"}]}
+    tables = {"common_random_numbers": False, "base": {"preset": "etcd-3.5"}, "sweep": sweep}
+    with pytest.raises(InputError, match=r"settings\.election-timeout: .* must be a whole number"):
+        Spec.from_dict(tables).validate()
+
+
 def test_every_setting_is_documented() -> None:
     text = (ROOT / "docs" / "scenarios.md").read_text(encoding="utf-8")
     assert [name for name in settings.known() if f"`{name}`" not in text] == []

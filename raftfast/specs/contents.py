@@ -29,7 +29,7 @@ def read(
     Unreadable files are left out; the scenario that needs one raises the error.
     """
     for key, value in values:
-        if key not in BASE_KEYS and names_file(key, value):
+        if key in KEYS and names_file(key, value):
             with suppress(InputError):
                 parse_value(key, value, Layer(source, folder, {}), known)
 
@@ -103,7 +103,7 @@ def comparable_value(
         return value
     layer = from_keys({key: value}, source=source, folder=folder)
     ((whole, written),) = layer.values.items()
-    if not names_file(whole, written):
+    if whole not in KEYS or not names_file(whole, written):
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
         return value[0] if is_fixed and whole in KEYS and KEYS[whole].is_range else value
     read = parse_value(whole, written, layer, dict(known))

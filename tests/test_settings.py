@@ -300,6 +300,13 @@ def test_a_sweep_refuses_a_file_for_a_setting() -> None:
         Spec.from_dict(tables).validate()
 
 
+def test_what_a_setting_adds_must_fit_its_factors() -> None:
+    key = "timeouts.election_ms"
+    tables = {key: [150, 300], "settings": {"own": {"sets": {key: [1, 2]}, "plus": {key: 5}}}}
+    with pytest.raises(InputError, match=r"settings\.own\.plus: .* as many numbers"):
+        Scenario.from_dict(tables, overrides=["settings.own=200"])
+
+
 def test_every_setting_is_documented() -> None:
     text = (ROOT / "docs" / "scenarios.md").read_text(encoding="utf-8")
     assert [name for name in settings.known() if f"`{name}`" not in text] == []

@@ -183,10 +183,11 @@ def apply(given: Given) -> Given:
         for key in keys:
             if _DOT + name in given.values and given.rank.get(key) == at:
                 raise given.error(f"cannot be combined with {name}, which sets it", key)
-            ends = [
-                _tidy(number * part + added)
-                for part, added in zip(_parts(setting.sets[key]), _added(setting, key), strict=True)
-            ]
+            factors, added = _parts(setting.sets[key]), _added(setting, key)
+            if len(added) != len(factors):
+                plus = Origin(f"{_DOT}{name}.plus", given.layer(SETTINGS).source)
+                raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
+            ends = [_tidy(number * part + ms) for part, ms in zip(factors, added, strict=True)]
             values[key] = ends if len(ends) > 1 else ends[0]
             rank[key] = at
     return replace(given, values=values, rank=rank)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import math
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,45 +14,40 @@ from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
+Interval = list[float | None] | None
 
 Pick = Callable[[Ints], Floats]
-"""Returns the values of ranks, from 1 for the smallest: one row of ranks per sample."""
+"""Returns the values of ranks, from 1 for the smallest: one row of ranks per sample, or several
+such tables."""
 
-_ENDS = (".low", ".high")
+WITH_INTERVAL = ("mean", *INTERVALS)
+"""The statistics with a 95 % interval, in two more columns, such as "p99.low" and "p99.high"."""
+
+ENDS = [f"{name}.{end}" for name in WITH_INTERVAL for end in ("low", "high")]
 
 
 def names(percentiles: Mapping[str, float] = PERCENTILES) -> list[str]:
     """The names of the columns of `statistics`."""
-    ends = [f"{name}{end}" for name in ("mean", *INTERVALS) for end in _ENDS]
-    return ["count", "mean", "sd", "min", *percentiles, "max", *ends]
+    return ["count", "mean", "sd", "min", *percentiles, "max", *ENDS]
 
 
-class _Plan(NamedTuple):
-    """What to read from a sample of some size.
+def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
+    """The quantiles of one sample, or a row of them for each of many.
 
-    ranks: the first and the last, the two around each quantile, and both ends of each interval.
-    parts: how far each quantile is between its two ranks. known: whether each end exists. t: the
-    quantile of Student's t. root: the square root of the size.
+    The same as np.quantile, which imports numpy.ma: that takes a tenth of `raftfast run`.
     """
-
-    ranks: list[int]
-    parts: list[float]
-    known: list[bool]
-    t: float
-    root: float
+    places = np.multiply.outer(sizes - 1, shares)
+    low, high = pick(np.array([np.floor(places), np.ceil(places)], dtype=np.int64) + 1)
+    part, step = places - np.floor(places), high - low
+    found: Floats = np.where(part >= 0.5, high - step * (1 - part), low + step * part)
+    return found
 
 
 @functools.lru_cache(maxsize=1024)
-def _plan(size: int, shares: tuple[float, ...]) -> _Plan:
-    indices = [(size - 1) * share for share in shares]
-    ranks = [1, size]
-    for index in indices:
-        ranks += [math.floor(index) + 1, min(math.floor(index) + 2, size)]
-    ends = [end for name in INTERVALS for end in quantile_ranks(size, PERCENTILES[name])]
-    ranks += [end or 1 for end in ends]
-    t = t_quantile(size - 1) if size > 1 else math.nan
-    parts = [index - math.floor(index) for index in indices]
-    return _Plan(ranks, parts, [end is not None for end in ends], t, math.sqrt(size))
+def _ranks(size: int) -> list[int]:
+    """The first and the last rank, then those of both ends of each interval; 0 if it has none."""
+    ends = [end or 0 for name in INTERVALS for end in quantile_ranks(size, PERCENTILES[name])]
+    return [1, size, *ends]
 
 
 def statistics(
@@ -71,26 +66,18 @@ def statistics(
     Student's if the size of an event is nan.
     """
     distinct, which = np.unique(sizes, return_inverse=True)
-    plans = [_plan(size, tuple(percentiles.values())) for size in distinct.tolist()]
-    ranks, parts, known, t, root = (np.array(column)[which] for column in zip(*plans, strict=True))
-    found = pick(ranks)
-    end = 2 + 2 * len(percentiles)
-    low, high = found[:, 2:end:2], found[:, 3:end:2]
-    step = high - low
-    half = t * sds / root
+    ranks = np.array([_ranks(size) for size in distinct.tolist()])[which]
+    least, most, *ends = np.where(ranks > 0, pick(np.maximum(ranks, 1)), np.nan).T
+    t = np.array([t_quantile(n - 1) if n > 1 else math.nan for n in distinct.tolist()])[which]
+    half = t * sds / np.sqrt(sizes)
     lows, highs = means - half, means + half
     adds_up = ~np.isnan(events)
     if adds_up.any():
         lows[adds_up], highs[adds_up] = _event_interval(
             sizes[adds_up], means[adds_up], sds[adds_up], t[adds_up], events[adds_up]
         )
-    out = np.empty((sizes.size, len(names(percentiles))))
-    out[:, 0], out[:, 1], out[:, 2], out[:, 3] = sizes, means, sds, found[:, 0]
-    at = 4 + len(percentiles)
-    out[:, 4:at] = np.where(2 * parts >= 1, high - step * (1 - parts), low + step * parts)
-    out[:, at], out[:, at + 1], out[:, at + 2] = found[:, 1], lows, highs
-    out[:, at + 3 :] = np.where(known, found[:, end:], np.nan)
-    return out
+    between = quantiles(sizes, [*percentiles.values()], pick)
+    return np.column_stack([sizes, means, sds, least, between, most, lows, highs, *ends])
 
 
 def _event_interval(
@@ -117,11 +104,13 @@ def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) 
         for name, value in zip(names(percentiles), row, strict=True)
     }
     cells["count"] = int(row[0])
-    ci95 = {}
-    for name in ("mean", *INTERVALS):
-        ends = [cells.pop(f"{name}{end}") for end in _ENDS]
-        ci95[name] = None if ends == [None, None] else ends
+    ci95 = {n: interval(cells.pop(f"{n}.low"), cells.pop(f"{n}.high")) for n in WITH_INTERVAL}
     return {**cells, "ci95": ci95}
+
+
+def interval(*ends: float | None) -> Interval:
+    """Both ends as a list, or None if neither is known."""
+    return None if ends == (None, None) else list(ends)
 
 
 def nothing(percentiles: Mapping[str, float] = PERCENTILES) -> list[float]:

@@ -46,8 +46,9 @@ def mean_difference(
     if not paired and (reference == reference[0]).all() and (other == reference[0]).all():
         return unchanged(float(reference[0]))
     means = float(reference.mean()), float(other.mean())
+    ratio = quotient(means[1], means[0])
     if min(reference.size, other.size) < 2:
-        return Difference(*means, means[1] - means[0], UNKNOWN, 1.0, quotient(means[1], means[0]))
+        return Difference(*means, means[1] - means[0], UNKNOWN, 1.0, ratio)
     if paired:
         away = reference - means[0], other - means[1]
         df = float(reference.size - 1)
@@ -57,18 +58,16 @@ def mean_difference(
         difference = float(apart.mean())
         error = math.sqrt(float(apart.var()) / df)
     else:
-        errors = [float(x.var(ddof=1)) / x.size for x in (reference, other)]
+        errors, df = _welch(reference, other)
         spreads = (*errors, 0.0)
         difference, error = means[1] - means[0], math.sqrt(sum(errors))
-        df = _welch(errors, [reference.size, other.size])
     p, reach = _student(difference, error, df, alpha)
     if error <= _ROUNDING * (abs(means[0]) + abs(means[1])):
         p = _same_sign_chance(reference.size, other.size, paired=paired)
         if p >= alpha:
-            return Difference(*means, difference, UNKNOWN, p, quotient(means[1], means[0]))
+            return Difference(*means, difference, UNKNOWN, p, ratio)
     half = reach * error
     ends = difference - half, difference + half
-    ratio = quotient(means[1], means[0])
     return Difference(*means, difference, ends, p, ratio, _fieller(means, spreads, reach))
 
 
@@ -81,12 +80,13 @@ def _same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
     return 2 * math.exp(-ways)
 
 
-def _welch(errors: list[float], sizes: list[int]) -> float:
-    """Degrees of freedom of a sum of two variances (Satterthwaite)."""
+def _welch(*samples: Floats) -> tuple[list[float], float]:
+    """The variance of each mean, and the degrees of freedom of their sum (Satterthwaite)."""
+    errors = [float(x.var(ddof=1)) / x.size for x in samples]
     total = sum(errors)
     if not total:
-        return float(min(sizes) - 1)
-    return total**2 / sum(e**2 / (n - 1) for e, n in zip(errors, sizes, strict=True))
+        return errors, float(min(x.size for x in samples) - 1)
+    return errors, total**2 / sum(e**2 / (x.size - 1) for e, x in zip(errors, samples, strict=True))
 
 
 def _student(difference: float, error: float, df: float, alpha: float) -> tuple[float, float]:
@@ -203,8 +203,8 @@ def superiority(
     chance = float(over.mean())
     if min(reference.size, other.size) < 2:
         return Difference(0.5, chance, chance - 0.5, UNKNOWN, 1.0, 2 * chance)
-    errors = [float(x.var(ddof=1)) / x.size for x in (over, under)]
-    error, df = math.sqrt(sum(errors)), _welch(errors, [over.size, under.size])
+    errors, df = _welch(over, under)
+    error = math.sqrt(sum(errors))
     p, reach = _student(chance - 0.5, error, df, alpha)
     low = max(-0.5, chance - 0.5 - reach * error)
     high = min(0.5, chance - 0.5 + reach * error)

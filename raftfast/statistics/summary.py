@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -12,14 +12,17 @@ from numpy.typing import NDArray
 
 from . import complete
 from .columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
+from .complete import Interval, interval
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
-Interval = list[float | None] | None
 
 FLAGS = ("censored", "split_first_term")
 """Columns that are reported as rates and not as metrics."""
+
+METRICS = tuple(name for name in COLUMNS if name not in FLAGS)
+"""The columns that have statistics."""
 
 RATES = {
     "split_first_term": ("split_first_term", 0),
@@ -52,7 +55,7 @@ class Ordered:
         """The size of the sample."""
         return self.values.size if self.cumulative is None else int(self.cumulative[-1])
 
-    def pick(self, ranks: Ints) -> Floats:
+    def pick(self, ranks: Ints | int) -> Floats:
         """The values with these ranks, from 1 for the smallest."""
         return self.values[
             ranks - 1 if self.cumulative is None else self.cumulative.searchsorted(ranks)
@@ -60,9 +63,7 @@ class Ordered:
 
     def at(self, rank: int) -> float:
         """The value with this rank."""
-        return float(
-            self.values[rank - 1 if self.cumulative is None else self.cumulative.searchsorted(rank)]
-        )
+        return float(self.pick(rank))
 
     def value_counts(self) -> tuple[Floats, Ints]:
         """The distinct values, ascending, and how often each occurs."""
@@ -130,16 +131,11 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
     return Ordered((seen + low).astype(np.float64), np.cumsum(counts[seen]))
 
 
-def _interval(*ends: float | None) -> Interval:
-    """Both ends as a list, or None if neither is known."""
-    return None if ends == (None, None) else list(ends)
-
-
 def _rank_interval(seen: Ordered, share: float, size: int) -> Interval:
     """The interval of a quantile by ranks, if `size` trials were `seen` or are beyond all of
     these."""
     ranks = quantile_ranks(size, share)
-    return _interval(*(seen.at(k) if k is not None and k <= seen.size else None for k in ranks))
+    return interval(*(seen.at(k) if k is not None and k <= seen.size else None for k in ranks))
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,22 +196,17 @@ class Survival:
                 under = band <= 1 - PERCENTILES[name]
                 index = int(under.argmax()) if under.any() else known
                 found.append(float(self.values[index]) if index < reach else None)
-        return {name: _interval(*found) for name, found in ends.items()}
+        return {name: interval(*found) for name, found in ends.items()}
 
 
 def summarise_complete(seen: Ordered, event: float = math.nan) -> dict[str, Any]:
     """The entry of a metric without censored trials (see `summarise`)."""
     if not seen.size:
         return complete.entry(complete.nothing())
-    counts = None if seen.cumulative is None else np.diff(seen.cumulative, prepend=0)
+    counts = None if seen.cumulative is None else seen.value_counts()[1]
     mean, sd = moments(seen.values, counts)
-    sizes, means = np.array([seen.size]), np.array([mean])
-    sds = np.array([math.nan if sd is None else sd])
-
-    def pick(ranks: Ints) -> Floats:
-        return seen.pick(ranks[0])[np.newaxis]
-
-    found = complete.statistics(sizes, means, sds, pick, np.array([event]))
+    means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)
+    found = complete.statistics(np.array([seen.size]), means, sds, seen.pick, events)
     return complete.entry(found.tolist()[0])
 
 
@@ -339,8 +330,7 @@ def summary(
             limit=limit_ms if name in TIMES else None,
             event=event_size(name, outage_ms),
         )
-        for name in COLUMNS
-        if name not in FLAGS
+        for name in METRICS
     }
     if censored.any():
         # Without censored values the restricted mean is the mean.
@@ -381,7 +371,11 @@ def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
         return np.linspace(0.0, 1.0, bins + 1), np.zeros(bins, dtype=np.int64)
     low, high = float(values.min()), float(values.max())
     hair = 4 * bins * float(np.spacing(max(abs(low), abs(high))))
-    median, p90, end = _quantiles(values, (0.5, 0.9, 0.999))
+
+    def pick(ranks: Ints) -> Floats:
+        return np.partition(values, sorted({*(ranks - 1).flat}))[ranks - 1]
+
+    median, p90, end = complete.quantiles(values.size, (0.5, 0.9, 0.999), pick).tolist()
     if p90 > median:
         end = min(end, p90 + 10 * (p90 - median))
     if high - low <= hair:
@@ -391,17 +385,3 @@ def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
         return edges, counts
     counts, edges = np.histogram(values, bins=bins - 1, range=(low, end))
     return np.append(edges, np.inf), np.append(counts, values.size - counts.sum())
-
-
-def _quantiles(values: Floats, shares: Sequence[float]) -> list[float]:
-    """The same as np.quantile, which imports numpy.ma: that takes a tenth of `raftfast run`."""
-    places = [(values.size - 1) * share for share in shares]
-    ranks = {rank for place in places for rank in (math.floor(place), math.ceil(place))}
-    ordered = np.partition(values, sorted(ranks))
-    found = []
-    for place in places:
-        low, high = (float(ordered[rank]) for rank in (math.floor(place), math.ceil(place)))
-        part = place - math.floor(place)
-        step = high - low
-        found.append(high - step * (1 - part) if part >= 0.5 else low + step * part)
-    return found

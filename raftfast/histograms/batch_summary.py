@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ..core import constants
 from ..limits import NS_PER_MS
@@ -56,6 +57,11 @@ class BatchSummary:
             self._keys.searchsorted(self._edges + place)
             for place in (1, constants.EXACT_END + 1, constants.HISTOGRAM_BINS)
         )
+        # The least and the most of each metric's values that share bins; 0 if there are none.
+        self._ranges = np.zeros((2, len(records), len(METRICS)))
+        for i, record in enumerate(records):
+            for series in record.large.keys() & _METRIC.keys():
+                self._ranges[:, i, _METRIC[series]] = record.large[series][:2]
 
     def rates(self) -> Floats:
         """Return points x RATES x 3: value and ends of the interval; nan without trials."""
@@ -66,28 +72,17 @@ class BatchSummary:
 
     def statistics(self) -> Floats:
         """Return points x METRICS x `complete.names(PERCENTILES)`; nan if there is no value."""
-        sizes = self._sizes.ravel()
-        names = complete.names(PERCENTILES)
-        out = np.full((sizes.size, len(names)), np.nan)
-        out[:, 0] = 0
-        (present,) = sizes.nonzero()
-        if present.size:
-            means, sds = (found.ravel()[present] for found in self._moments())
-            pick = self._picks(sizes, present)
-            events = self._events.ravel()[present]
+        sizes = (self._cumulative[self._end] - self._cumulative[self._first])[:, _COLUMN]
+        out = np.tile(complete.nothing(PERCENTILES), (*sizes.shape, 1))
+        present = sizes > 0
+        if present.any():
+            means, sds = (found[present] for found in self._moments(sizes))
+            pick, events = self._picks(sizes, present), self._events[present]
             out[present] = complete.statistics(
                 sizes[present], means, sds, pick, events, PERCENTILES
             )
-        found: Floats = out.reshape(len(self.records), len(METRICS), len(names))
-        return found
+        return out
 
-    @functools.cached_property
-    def _sizes(self) -> Ints:
-        """The number of values of each metric, points x METRICS."""
-        found: Ints = (self._cumulative[self._end] - self._cumulative[self._first])[:, _COLUMN]
-        return found
-
-    @functools.cached_property
     def _powers(self) -> tuple[Ints, Ints]:
         """The sums of each column's exact values, and of their squares, points x COLUMNS.
 
@@ -106,19 +101,16 @@ class BatchSummary:
         )
         return sums, squares
 
-    def _moments(self) -> tuple[Floats, Floats]:
-        """Return mean and standard deviation of every metric, points x METRICS."""
-        counts = self._sizes
-        totals, squares = (found[:, _COLUMN] for found in self._powers)
+    def _moments(self, counts: Ints) -> tuple[Floats, Floats]:
+        """Return mean and standard deviation of every metric, points x METRICS as its `counts`."""
+        totals, squares = (found[:, _COLUMN] for found in self._powers())
         with np.errstate(invalid="ignore", divide="ignore"):
             spread = counts * squares - totals * totals
             means, sds = totals / counts, np.sqrt(spread / (counts * (counts - 1)))
         # Large integers are not exact as floats, and times must be divided by their unit.
         odd = counts * np.maximum(squares, counts).astype(np.float64) >= _EXACT
         odd |= (_UNIT > 1) & (counts > 0)
-        for i, record in enumerate(self.records):
-            for series in record.large.keys() & _METRIC.keys():
-                odd[i, _METRIC[series]] = True
+        odd |= self._ranges[1] > 0
         exact = []
         numbers = np.stack([*odd.nonzero(), counts[odd], totals[odd], squares[odd]], axis=1)
         for i, m, count, total, square in numbers.tolist():
@@ -129,23 +121,17 @@ class BatchSummary:
         means[odd], sds[odd] = np.array(exact, dtype=np.float64).reshape(-1, 2).T
         return means, sds
 
-    def _picks(self, sizes: Ints, present: Ints) -> complete.Pick:
+    def _picks(self, sizes: Ints, present: NDArray[np.bool_]) -> complete.Pick:
         """Return a function that picks values by rank, for the metrics that have values."""
-        begin = self._cumulative[self._first[:, _COLUMN].ravel()[present], np.newaxis]
+        begin = self._cumulative[self._first[:, _COLUMN][present], np.newaxis]
         last = sizes[present, np.newaxis]
-        units = np.tile(_UNIT, len(self.records))[present, np.newaxis]
-        ends = np.zeros((2, len(self.records), len(METRICS)))
-        for i, record in enumerate(self.records):
-            for series in record.large.keys() & _METRIC.keys():
-                ends[:, i, _METRIC[series]] = record.large[series][:2]
-        least, most = ends.reshape(2, -1)[:, present, np.newaxis]
+        units = np.broadcast_to(_UNIT, sizes.shape)[present, np.newaxis]
+        least, most = self._ranges[:, present, np.newaxis]
 
         def pick(ranks: Ints) -> Floats:
             """Exact below EXACT_END and for minimum and maximum, else within 0.05 %."""
-            places = (
-                self._keys[self._cumulative[1:].searchsorted(begin + ranks)]
-                % constants.HISTOGRAM_BINS
-            )
+            keys = self._keys[self._cumulative[1:].searchsorted(begin + ranks)]
+            places = keys % constants.HISTOGRAM_BINS
             values = bin_centers()[places]
             # The center of a bin may lie beyond the minimum or the maximum.
             large = np.clip(values, least, most)

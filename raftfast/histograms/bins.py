@@ -76,23 +76,21 @@ class Series:
             bins, counts = bins[1:], counts[1:]
         self.bins = bins
         self.counts = counts
-        self.cumulative = counts.cumsum()
-        self.size = int(self.cumulative[-1]) if bins.size else 0
+        self.size = int(counts.sum())
+        self.first_shared = int(bins.searchsorted(constants.EXACT_END, side="right"))
         self.large = large
         self.unit = unit
 
     def total(self) -> int:
         """Return the sum of the values, in the engine's unit."""
-        plain = int(self.bins.searchsorted(constants.EXACT_END, side="right"))
-        exact = int(self.counts[:plain] @ (self.bins[:plain] - 1))
+        exact = int(self.counts[: self.first_shared] @ (self.bins[: self.first_shared] - 1))
         return exact if self.large is None else exact + self.large.total
 
     def ordered(self) -> Ordered:
         """Return the values as a sample, with exact minimum and maximum."""
         values, counts = bin_centers()[self.bins], self.counts
         if self.large is not None:
-            at = int(self.bins.searchsorted(constants.EXACT_END, side="right"))
-            values, counts = _with_ends(values, counts, at, self.large)
+            values, counts = _with_ends(values, counts, self.first_shared, self.large)
         values /= self.unit
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
@@ -114,8 +112,7 @@ class Series:
         """
         values, counts = bin_centers()[self.bins], self.counts
         if self.large is not None:
-            at = int(self.bins.searchsorted(constants.EXACT_END, side="right"))
-            values, counts = _with_halves(values, counts, at, self.large)
+            values, counts = _with_halves(values, counts, self.first_shared, self.large)
         values /= self.unit
         if self.missing and instead is not None:
             at = int(values.searchsorted(instead))

@@ -140,8 +140,7 @@ class Histograms:
 
     def total(self, name: str) -> int:
         """Return the sum of a column of counts over all trials."""
-        series = 2 * COLUMNS.index(name)
-        return self._series(series).total() + self._series(series + 1).total()
+        return sum(series.total() for series in self._both(name))
 
     def column(self, name: str) -> Floats:
         """Return the values of a column: first of trials that ended, then of censored ones.
@@ -149,8 +148,7 @@ class Histograms:
         They are float64 in the units of `Columns`, nan for a missing value. Each column is sorted
         on its own, so that values at the same index are not of the same trial.
         """
-        series = 2 * COLUMNS.index(name)
-        return np.concatenate([self._series(series).unfold(), self._series(series + 1).unfold()])
+        return np.concatenate([series.unfold() for series in self._both(name)])
 
     def samples(self) -> dict[str, Floats]:
         """Return every `column`: the values of `Result.samples` within 0.05 %, in another order."""
@@ -171,7 +169,7 @@ class Histograms:
             self._censored(limit_ms, outage_ms) if self.censored else self._complete(outage_ms)
         )
         rates = {
-            name: summary.rate(self._above(COLUMNS.index(column), most), self.trials)
+            name: summary.rate(self._above(column, most), self.trials)
             for name, (column, most) in summary.RATES.items()
         }
         return metrics, rates
@@ -193,52 +191,34 @@ class Histograms:
         }
 
     def _censored(self, limit_ms: float, outage_ms: float | None) -> dict[str, Any]:
-        final = FINAL if outage_ms is None else FINAL_IF_LASTING
+        record = self._as_ended(FINAL if outage_ms is None else FINAL_IF_LASTING)
+        uncensored: dict[str, Any] = {}
         entries = {}
         for name in METRICS:
-            column = COLUMNS.index(name)
-            record = self
-            if name in final and self._series(2 * column + 1).size:
-                record = self._all_final(column)
-            entries[name] = record._censored_entry(name, limit_ms, outage_ms)
+            ended, cut = record._both(name)
+            if cut.size + cut.missing:
+                limit = limit_ms if name in TIMES else None
+                seen = ended.ordered()
+                # If trials ended without a value, those of censored trials say nothing about it.
+                at_risk = seen if self.ended and not seen.size else cut.bounds(limit)
+                entries[name] = summary.summarise_censored(seen, at_risk, limit, PERCENTILES)
+            else:
+                uncensored = uncensored or record._complete(outage_ms)
+                entries[name] = {**uncensored[name], "restricted_mean": uncensored[name]["mean"]}
         return entries
 
-    def _censored_entry(
-        self, name: str, limit_ms: float, outage_ms: float | None
-    ) -> dict[str, Any]:
-        column = COLUMNS.index(name)
-        limit = limit_ms if name in TIMES else None
-        ended, cut = self._series(2 * column), self._series(2 * column + 1)
-        if not cut.size + cut.missing:
-            entry: dict[str, Any] = self._complete(outage_ms)[name]
-            return {**entry, "restricted_mean": entry["mean"]}
-        seen = ended.ordered()
-        # If trials ended without a value, the values of censored trials say nothing about it.
-        nothing = self.ended > 0 and not seen.size
-        at_risk = seen if nothing else cut.bounds(limit)
-        return summary.summarise_censored(seen, at_risk, limit, PERCENTILES)
+    def _as_ended(self, final: Sequence[str]) -> Histograms:
+        """Return the same with the values of censored trials in these columns as ended ones."""
+        moved = [2 * COLUMNS.index(name) + 1 for name in final]
+        series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
+        keys = self.keys - (np.isin(series, moved) & (bins > 0)) * constants.HISTOGRAM_BINS
+        large = [(i - 1 if i in moved else i, one) for i, one in self.large.items()]
+        return _added_up(keys, self.counts, large)
 
-    def _all_final(self, column: int) -> Histograms:
-        """Return this column alone, with the values of censored trials counted as ended ones."""
-        series = 2 * column
-        start, end, last = self.bounds[series : series + 3]
-        values = end + int(
-            self.keys[end:last].searchsorted((series + 1) * constants.HISTOGRAM_BINS + 1)
-        )
-        parts = [
-            Histograms(
-                self.keys[first:upto] - kind * constants.HISTOGRAM_BINS,
-                self.counts[first:upto],
-                {series: self.large[series + kind]} if series + kind in self.large else {},
-            )
-            for kind, first, upto in ((0, start, end), (1, values, last))
-        ]
-        whole = merge(parts)
-        return Histograms(
-            np.concatenate((whole.keys, self.keys[end:values])),
-            np.concatenate((whole.counts, self.counts[end:values])),
-            whole.large,
-        )
+    def _both(self, name: str) -> tuple[Series, Series]:
+        """Return the series of a column: of the trials that ended, and of the censored ones."""
+        series = 2 * COLUMNS.index(name)
+        return self._series(series), self._series(series + 1)
 
     def _series(self, series: int) -> Series:
         start, end = self.bounds[series : series + 2]
@@ -246,15 +226,9 @@ class Histograms:
         unit = NS_PER_MS if COLUMNS[series // 2] in TIMES else 1
         return Series(places, self.counts[start:end], self.large.get(series), unit)
 
-    def _above(self, column: int, most: int) -> int:
+    def _above(self, name: str, most: int) -> int:
         """Return in how many trials a column exceeds `most`, which must be below EXACT_END."""
-        hits = 0
-        for series in (2 * column, 2 * column + 1):
-            first, last = self.bounds[series : series + 2]
-            if first < last:
-                first = int(self.keys.searchsorted(series * constants.HISTOGRAM_BINS + most + 2))
-                hits += sum(self.counts[first:last].tolist())
-        return hits
+        return sum(int(one.counts[one.bins - 1 > most].sum()) for one in self._both(name))
 
 
 def _large_values(row: Sequence[int]) -> LargeValues:
@@ -276,13 +250,16 @@ def merge(parts: Iterable[Histograms]) -> Histograms:
         raise ValueError(f"more than {TRIALS_MAX:,} trials in one histogram")
     nothing = np.empty(0, dtype=np.int64)
     keys = np.concatenate([nothing, *(part.keys for part in parts)])
+    counts = np.concatenate([nothing, *(part.counts for part in parts)])
+    return _added_up(keys, counts, [item for part in parts for item in part.large.items()])
+
+
+def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]]) -> Histograms:
+    """Return the histograms of bins and of sums by series, which may be repeated and unordered."""
     order = keys.argsort(kind="stable")
     keys = keys[order]
     (starts,) = np.diff(keys, prepend=-1).nonzero()
-    counts = np.concatenate([nothing, *(part.counts for part in parts)])[order]
     large: dict[int, LargeValues] = {}
-    for part in parts:
-        for series, one in part.large.items():
-            large[series] = large[series].joined(one) if series in large else one
-    counts = np.add.reduceat(counts, starts) if starts.size else counts
-    return Histograms(keys[starts], counts, dict(sorted(large.items())))
+    for series, one in sorted(sums):
+        large[series] = large[series].joined(one) if series in large else one
+    return Histograms(keys[starts], np.add.reduceat(counts[order], starts), large)

@@ -7,16 +7,37 @@ import signal
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 if TYPE_CHECKING:
     import socket
 
 T = TypeVar("T")
 
-_POLL_S = 0.1
+POLL_S = 0.1
 _PARENT_POLL_S = 0.3
 _GRACE_S = 1.0
+
+
+class Background(threading.Thread, Generic[T]):
+    """A thread that calls `work`. `error` is the exception that ended it, if any."""
+
+    def __init__(self, work: Callable[[], T]) -> None:
+        super().__init__(daemon=True)
+        self._work = work
+        self.error: BaseException | None = None
+
+    def run(self) -> None:
+        try:
+            self._value = self._work()
+        except BaseException as error:
+            self.error = error
+
+    def result(self) -> T:
+        """Return what `work` returned, or raise what it raised. The thread must have ended."""
+        if self.error is not None:
+            raise self.error
+        return self._value
 
 
 def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
@@ -26,27 +47,16 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
     hundred million numbers is a single one. On KeyboardInterrupt, `stop` is called to end `work`;
     without `stop`, its thread runs on in the background until it is done or the process exits.
     """
-    values: list[T] = []
-    errors: list[BaseException] = []
-
-    def run() -> None:
-        try:
-            values.append(work())
-        except BaseException as error:
-            errors.append(error)
-
-    thread = threading.Thread(target=run, daemon=True)
+    thread = Background(work)
     thread.start()
     try:
         while thread.is_alive():
-            thread.join(_POLL_S)
+            thread.join(POLL_S)
     except BaseException:
         if stop is not None:
             stop()
         raise
-    if errors:
-        raise errors[0]
-    return values[0]
+    return thread.result()
 
 
 def end_with_parent(stop: Callable[[], None]) -> None:

@@ -8,10 +8,12 @@ import time
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 
 from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
+from ..interrupts import POLL_S, Background
 from ..statistics.columns import BLOCK, Columns
 from .worker import Results, Worker
 
@@ -29,7 +31,6 @@ class TrialsDone(int):
 
 CHUNK_MAX = BLOCK
 CHUNK_SECONDS = 0.1
-_POLL_SECONDS = 0.1
 _PROCESS_MIN_TRIALS = 2000
 
 
@@ -123,54 +124,38 @@ def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> Results:
         yield first, values, events
 
 
-class _Thread(threading.Thread):
-    """The thread of one worker. `error` is the exception that ended it, for the caller to raise."""
-
-    def __init__(self, chunks: Chunks, config: EngineConfig, seed: int, columns: Columns) -> None:
-        super().__init__(daemon=True)
-        self.chunks = chunks
-        self.worker = Worker(config, engines.COMPILED)
-        self.seed = seed
-        self.columns = columns
-        self.done = 0
-        self.events = 0
-        self.error: BaseException | None = None
-
-    def run(self) -> None:
-        try:
-            for first, values, events in _run_chunks(self.chunks, self.worker, self.seed):
-                self.columns.add(first, values)
-                self.done += values.shape[1]
-                self.events += events
-        except BaseException as error:
-            self.error = error
-
-
 def _run_threads(
     config: EngineConfig, seed: int, trials: int, jobs: int, report: Progress, columns: Columns
 ) -> int:
     first_trial = columns.trials
     chunks = Chunks(trials, first_trial)
-    threads = [_Thread(chunks, config, seed, columns) for _ in range(jobs)]
+    finished = {Worker(config, engines.COMPILED): 0 for _ in range(jobs)}  # trials of each
+
+    def work(worker: Worker) -> int:
+        events = 0
+        for first, values, more in _run_chunks(chunks, worker, seed):
+            columns.add(first, values)
+            finished[worker] += values.shape[1]
+            events += more
+        return events
+
+    threads = [Background(partial(work, worker)) for worker in finished]
     try:
         for thread in threads:
             thread.start()
         for thread in threads:
             while thread.is_alive():
-                thread.join(_POLL_SECONDS)
-                done = TrialsDone(sum(one.done for one in threads))
-                done.exact = done + sum(one.worker.part_done() for one in threads)
+                thread.join(POLL_S)
+                done = TrialsDone(sum(finished.values()))
+                done.exact = done + sum(worker.part_done() for worker in finished)
                 report(done, trials - first_trial)
                 if any(one.error for one in threads):
                     break
     finally:
         # After an interrupt or an error, the other threads must not continue.
-        for thread in threads:
-            thread.worker.stop()
+        for worker in finished:
+            worker.stop()
         for thread in threads:
             if thread.ident is not None:
                 thread.join()
-    for thread in threads:
-        if thread.error is not None:
-            raise thread.error
-    return sum(thread.events for thread in threads)
+    return sum(thread.result() for thread in threads)

@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Mapping
 from functools import cached_property, partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -21,6 +22,7 @@ from ..notebook import Displayed
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
 from ..statistics.columns import Columns
+from ..statistics.summary import Floats
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, Progress, run_batch
@@ -28,11 +30,6 @@ from .engine_config import engine_config
 from .worker import Worker
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
-    import numpy as np
-    from numpy.typing import NDArray
-
     from ..histograms.histograms import Histograms
 
 _INVARIANTS = {
@@ -146,14 +143,11 @@ def _memory_bytes() -> float:
 def _add_strategy(config: EngineConfig, strategy: object, engine: str) -> EngineConfig:
     if config.tick_ns > 0:
         raise InputError("timeouts.tick_ms must be 0 with a custom strategy", key="strategy")
+    if engine != engines.PYTHON and callbacks.is_python(strategy):
+        raise InputError('a Python strategy needs engine="python", not "compiled"', key="strategy")
+    convert = callbacks.in_python if engine == engines.PYTHON else callbacks.address
     name = callbacks.name_of(strategy)
-    if engine == engines.PYTHON:
-        callback = callbacks.in_python(strategy)
-        return msgspec.structs.replace(config, strategy=callback, strategy_name=name)
-    if callbacks.is_python(strategy):
-        problem = 'a Python strategy needs engine="python", not "compiled"'
-        raise InputError(problem, key="strategy")
-    return msgspec.structs.replace(config, strategy=callbacks.address(strategy), strategy_name=name)
+    return msgspec.structs.replace(config, strategy=convert(strategy), strategy_name=name)
 
 
 class Result(Displayed):
@@ -233,7 +227,7 @@ class Result(Displayed):
         return self.scenario.trials
 
     @property
-    def samples(self) -> Mapping[str, NDArray[np.float64]]:
+    def samples(self) -> Mapping[str, Floats]:
         """Every column by its name. Each access to a column creates a new array."""
         return self._columns
 

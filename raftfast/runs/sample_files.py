@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -11,14 +10,10 @@ import numpy as np
 
 from ..errors import InputError
 from ..files import whole_file
-from ..statistics.columns import COLUMNS, Columns
-
-SUFFIXES = (".csv", ".npz", ".parquet")
-"""The suffixes of the supported formats."""
+from ..statistics.columns import COLUMNS, TIMES, Columns
 
 _KEY = "--samples"
 _ROWS = 10_000
-_INTEGERS = {name for name in COLUMNS if not name.endswith("_ms")}
 
 
 def write(columns: Columns, path: str | os.PathLike[str]) -> None:
@@ -41,7 +36,7 @@ def _write_csv(samples: Columns, file: BinaryIO) -> None:
         cells = [np.char.mod("%d", np.arange(first, min(first + _ROWS, samples.trials)))]
         for name, column in zip(COLUMNS, columns, strict=True):
             values = column[first : first + _ROWS]
-            text = np.char.mod("%.0f" if name in _INTEGERS else "%.6f", values)
+            text = np.char.mod("%.6f" if name in TIMES else "%.0f", values)
             cells.append(np.where(np.isnan(values), "", text))
         lines = (",".join(row) for row in zip(*cells, strict=True))
         file.write(("\n".join(lines) + "\n").encode())
@@ -62,8 +57,7 @@ def _write_parquet(samples: Columns, file: BinaryIO) -> None:
     pq.write_table(table, file)
 
 
-_WRITERS: dict[str, Callable[[Columns, BinaryIO], None]] = {
-    ".csv": _write_csv,
-    ".npz": _write_npz,
-    ".parquet": _write_parquet,
-}
+_WRITERS = {".csv": _write_csv, ".npz": _write_npz, ".parquet": _write_parquet}
+
+SUFFIXES = tuple(_WRITERS)
+"""The suffixes of the supported formats."""

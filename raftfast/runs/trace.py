@@ -37,11 +37,7 @@ class Transcript:
 
     def lines(self) -> list[str]:
         """The trace as lines of text, with times in ms."""
-        return [
-            f"{self.heading}; times in ms",
-            *(event.line() for event in self.events),
-            *self._closing(),
-        ]
+        return self._framed([event.line() for event in self.events])
 
     def summary(self) -> list[Term]:
         """What happened in each term."""
@@ -49,11 +45,7 @@ class Transcript:
 
     def summary_lines(self) -> list[str]:
         """The summary and the faults as lines of text, with times in ms."""
-        return [
-            f"{self.heading}; times in ms",
-            *summary_lines(self.summary(), self.events),
-            *self._closing(),
-        ]
+        return self._framed(summary_lines(self.summary(), self.events))
 
     @property
     def heading(self) -> str:
@@ -62,12 +54,13 @@ class Transcript:
         rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
         return f"{name}trial {self.trial} of seed {self.seed}{rank}"
 
-    def _closing(self) -> list[str]:
+    def _framed(self, lines: list[str]) -> list[str]:
+        """The lines between the heading and the outcome."""
         leader = self.final_leader
         end = "nobody leads" if leader is None else f"S{leader[0]} leads in term {leader[1]}"
         if self.scenario.stop.lasting_ms is not None:
             end += f"; no working leader for {self.outcome['unavailable_ms']:.1f} ms"
-        return [self._result(), f"at the end, {end}"]
+        return [f"{self.heading}; times in ms", *lines, self._result(), f"at the end, {end}"]
 
     @property
     def final_leader(self) -> tuple[int, int] | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
 
@@ -23,13 +23,13 @@ class Term:
 
     number: int
     needed: int
-    campaigns: Sequence[Campaign]
-    pre_campaigns: Sequence[Campaign]
+    campaigns: list[Campaign] = field(default_factory=list)
+    pre_campaigns: list[Campaign] = field(default_factory=list)
 
     @property
     def at_ms(self) -> float:
         """When the first server campaigned or pre-campaigned."""
-        return min(one.at_ms for one in (*self.campaigns, *self.pre_campaigns))
+        return _first_campaign([self]).at_ms
 
     @property
     def end_ms(self) -> float:
@@ -109,19 +109,12 @@ class Term:
 
 def summary(scenario: Scenario, events: Sequence[Event]) -> list[Term]:
     """The terms of a trial, in the order in which the first server campaigned for each."""
-    by_term: dict[int, list[Campaign]] = {}
-    for one in campaigns(scenario, events):
-        by_term.setdefault(one.term, []).append(one)
     needed = scenario.cluster.votes_needed
-    return [
-        Term(
-            number,
-            needed,
-            [one for one in found if not one.is_pre],
-            [one for one in found if one.is_pre],
-        )
-        for number, found in by_term.items()
-    ]
+    terms: dict[int, Term] = {}
+    for one in campaigns(scenario, events):
+        term = terms.setdefault(one.term, Term(one.term, needed))
+        (term.pre_campaigns if one.is_pre else term.campaigns).append(one)
+    return list(terms.values())
 
 
 def summary_lines(terms: Iterable[Term], events: Iterable[Event]) -> list[str]:
@@ -205,16 +198,15 @@ def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iter
 def _reason(campaign: Campaign, answer: Answer) -> str:
     """Why the answer is no vote: a text with places for the voters and the candidate."""
     because = f" ({answer.reason})" if answer.reason else ""
-    if answer.state == "refused":
-        return "{voters} refused {candidate}" + because
-    if answer.state == "ignored":
-        return "{voters} ignored {candidate}" + because
-    if answer.state == "down":
-        return "{voters} down"
-    if answer.state == "lost":
-        return "{requests} to {voters} lost"
-    if answer.state == "answer lost":
-        return "answers of {voters} to {candidate} lost"
+    texts = {
+        "refused": "{voters} refused {candidate}" + because,
+        "ignored": "{voters} ignored {candidate}" + because,
+        "down": "{voters} down",
+        "lost": "{requests} to {voters} lost",
+        "answer lost": "answers of {voters} to {candidate} lost",
+    }
+    if answer.state in texts:
+        return texts[answer.state]
     until = {
         "": "the trial ended",
         "crashed": "{candidate} crashed",

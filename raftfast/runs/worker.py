@@ -35,7 +35,7 @@ class Worker:
         self.trace_capacity = trace_capacity
         self.stopped = False
         self.runs_one = False  # trial, for a while
-        self.buffer: NDArray[np.int64] | None = None
+        self.buffer = np.empty(0, dtype=np.int64)
         self.build()
 
     def build(self) -> None:
@@ -99,24 +99,24 @@ class Worker:
         """An array for the results of `count` trials, in the same memory at every call: allocating
         it costs more than a trial."""
         size = len(COLUMNS) * count
-        if self.buffer is None or len(self.buffer) < size:
+        if len(self.buffer) < size:
             self.buffer = np.empty(size, dtype=np.int64)
         return self.buffer[:size].reshape(len(COLUMNS), count)
 
     def grow(self, trial: int) -> None:
         """Enlarge the capacity that `trial` exceeded. Raises RunError at the limit."""
+
+        def larger(capacity: int, limit: int, what: str) -> int:
+            if capacity >= limit:
+                raise RunError(f"trial {trial}: more than {limit:,} {what}")
+            return min(8 * capacity, limit)
+
         status = self.ensemble.status
         if status == constants.TERMS_FULL:
-            if self.terms >= TERMS_LIMIT:
-                raise RunError(f"trial {trial}: more than {TERMS_LIMIT:,} terms")
-            self.terms = min(8 * self.terms, TERMS_LIMIT)
+            self.terms = larger(self.terms, TERMS_LIMIT, "terms")
         elif status == constants.TRACE_FULL:
-            if self.trace_capacity >= TRACE_LIMIT:
-                raise RunError(
-                    f"trial {trial}: more than {TRACE_LIMIT:,} events to trace; "
-                    "reduce stop.duration_ms or stop.limit_ms"
-                )
-            self.trace_capacity = min(8 * self.trace_capacity, TRACE_LIMIT)
+            what = "events to trace; reduce stop.duration_ms or stop.limit_ms"
+            self.trace_capacity = larger(self.trace_capacity, TRACE_LIMIT, what)
         elif status == constants.DELAY_FULL:
             max_ms = constants.DELAY_MAX / 1e6
             raise RunError(f"trial {trial}: events slow a link by more than {max_ms:g} ms in total")
@@ -125,10 +125,6 @@ class Worker:
         elif status == constants.UNKNOWN_EVENT:
             raise RunError(f"trial {trial}: an event of an unknown kind; this is a bug in raftfast")
         else:
-            if self.queue >= QUEUE_LIMIT:
-                raise RunError(
-                    f"trial {trial}: more than {QUEUE_LIMIT:,} messages in flight or waiting; "
-                    "node.process_ms or node.persist_ms may be too long for this load"
-                )
-            self.queue = min(8 * self.queue, QUEUE_LIMIT)
+            why = "node.process_ms or node.persist_ms may be too long for this load"
+            self.queue = larger(self.queue, QUEUE_LIMIT, f"messages in flight or waiting; {why}")
         self.build()

@@ -14,9 +14,6 @@ from ..printable import in_line
 if TYPE_CHECKING:
     from .results import SweepResult
 
-FORMATS = ("csv", "json", "jsonl", "parquet", "md")
-"""The formats, the default first; each is also the suffix of its files."""
-
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
 
@@ -34,21 +31,18 @@ def export(result: SweepResult, form: str, file: BinaryIO, columns: Sequence[str
     _WRITERS[form](result, file, list(columns))
 
 
-def _rows(result: SweepResult, columns: Sequence[str]) -> Iterator[list[Any]]:
-    for row in result.rows(columns):
-        yield list(row.values())
+def _batches(result: SweepResult, columns: Sequence[str]) -> Iterator[list[list[Any]]]:
+    """Yield the rows, _ROWS at a time."""
+    rows = ([*row.values()] for row in result.rows(columns))
+    while batch := list(islice(rows, _ROWS)):
+        yield batch
 
 
 def _write_csv(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
     names = columns or result.columns
     file.write(csv_text([names]).encode())
-    batch: list[list[Any]] = []
-    for row in result.rows(names):
-        batch.append([*map(as_text, row.values())])
-        if len(batch) == _ROWS:
-            file.write(csv_text(batch).encode())
-            batch = []
-    file.write(csv_text(batch).encode())
+    for batch in _batches(result, names):
+        file.write(csv_text(map(as_text, row) for row in batch).encode())
 
 
 def as_text(value: Any) -> Any:
@@ -80,28 +74,19 @@ def _write_parquet(result: SweepResult, file: BinaryIO, columns: list[str]) -> N
     kinds = [_kind(result, name) for name in names]
     types = {int: pa.int64(), float: pa.float64(), str: pa.string(), object: pa.string()}
     schema = pa.schema([(name, types[kind]) for name, kind in zip(names, kinds, strict=True)])
-    rows = _rows(result, names)
+    tables = (pa.table(_columns(batch, kinds), schema=schema) for batch in _batches(result, names))
     with pq.ParquetWriter(file, schema) as writer:
         # Arrow's tables take a fifth of the memory of Python's cells, so row groups can be large.
-        while group := list(islice(_tables(rows, kinds, schema, pa), _TABLES)):
+        while group := list(islice(tables, _TABLES)):
             writer.write_table(pa.concat_tables(group))
 
 
-def _tables(
-    rows: Iterator[list[Any]], kinds: Sequence[type], schema: Any, pa: Any
-) -> Iterator[Any]:
-    """Yield the rows as Arrow tables of _ROWS rows."""
-    while batch := list(islice(rows, _ROWS)):
-        columns = [
-            [None if cell is None else json.dumps(cell) for cell in column]
-            if kind is object
-            else column
-            for kind, column in zip(kinds, zip(*batch, strict=True), strict=True)
-        ]
-        arrays = [
-            pa.array(column, field.type) for column, field in zip(columns, schema, strict=True)
-        ]
-        yield pa.table(arrays, schema=schema)
+def _columns(rows: Sequence[Sequence[Any]], kinds: Sequence[type]) -> list[Sequence[Any]]:
+    """Return the columns of some rows, those of objects as JSON."""
+    return [
+        [None if cell is None else json.dumps(cell) for cell in cells] if kind is object else cells
+        for kind, cells in zip(kinds, zip(*rows, strict=True), strict=True)
+    ]
 
 
 def _kind(result: SweepResult, name: str) -> type:
@@ -122,7 +107,7 @@ def _kind(result: SweepResult, name: str) -> type:
 def _write_markdown(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
     names = columns or ["point", *result.keys_swept, *MARKDOWN_COLUMNS]
     lines = [names, ["--:"] * len(names)]
-    lines += [[_shown(cell) for cell in row] for row in _rows(result, names)]
+    lines += [[_shown(cell) for cell in row.values()] for row in result.rows(names)]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
 
 
@@ -140,3 +125,6 @@ _WRITERS: dict[str, Callable[[SweepResult, BinaryIO, list[str]], None]] = {
     "parquet": _write_parquet,
     "md": _write_markdown,
 }
+
+FORMATS = tuple(_WRITERS)
+"""The formats, the default first; each is also the suffix of its files."""

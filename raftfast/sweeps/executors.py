@@ -16,6 +16,7 @@ import zlib
 from collections.abc import Callable, Sequence
 from concurrent.futures import CancelledError, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
+from functools import lru_cache
 from multiprocessing import resource_tracker
 from multiprocessing.process import BaseProcess
 from typing import Any, Protocol
@@ -342,7 +343,9 @@ def _version_info() -> tuple[str, str]:
     return VERSION, engines.name()
 
 
-_specs: dict[bytes, Spec] = {}
+@lru_cache(maxsize=1)
+def _unpacked(spec: bytes) -> Spec:
+    return Spec.from_resolved(json.loads(zlib.decompress(spec)))
 
 
 def run_packed(version: str, spec: bytes, pieces: Sequence[Piece], samples: bool) -> list[Outcome]:
@@ -352,7 +355,4 @@ def run_packed(version: str, spec: bytes, pieces: Sequence[Piece], samples: bool
     """
     if version != VERSION:
         raise RunError(_version_error(VERSION, version))
-    if spec not in _specs:
-        _specs.clear()
-        _specs[spec] = Spec.from_resolved(json.loads(zlib.decompress(spec)))
-    return Runner(_specs[spec], samples=samples).run(pieces)
+    return Runner(_unpacked(spec), samples=samples).run(pieces)

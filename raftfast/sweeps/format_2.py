@@ -16,14 +16,14 @@ from zlib import crc32
 from ..histograms.format_2 import samples_to_format_3, to_format_3
 from ..histograms.rows import COUNTS
 from .part import Part
-from .schema import as_stored, part_checksum, row_checksum
+from .schema import as_stored, header_of, part_checksum, row_checksum
 
 _FACTS = struct.Struct("<qqqqd")
 
 
 def migrate(db: sqlite3.Connection) -> None:
     """Convert all rows, in a transaction of the caller. Raises ValueError if any is damaged."""
-    names = [column[1] for column in db.execute("PRAGMA table_info(result)")][:-1]
+    names = header_of(db)
     head = names.index(COUNTS[-1]) + 1
     _update(db, "result", ("checksum",), lambda row: (_row_checksum(row, names, head),))
     _update(db, "part", ("record", "checksum"), lambda row: _part(Part(*row[:-1]), row[-1]))

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..histograms import rows
 from . import format_2
-from .schema import FORMAT, as_stored, metrics_of, result_table, row_checksum
+from .schema import FORMAT, as_stored, header_of, metrics_of, result_table, row_checksum
 
 OLDEST = 2
 """The format of the first release."""
@@ -29,7 +29,7 @@ def migrate(db: sqlite3.Connection, version: int) -> None:
 
 def _add_metrics(db: sqlite3.Connection) -> None:
     """Add the columns of metrics that are newer than the file."""
-    old = [column[1] for column in db.execute("PRAGMA table_info(result)")][:-1]
+    old = header_of(db)
     head = old.index(rows.COUNTS[-1]) + 1
     new = rows.header(old[1 : head - len(rows.COUNTS)])
     # An added metric has no values, which its count says.

@@ -7,7 +7,7 @@ import os
 import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from itertools import islice
 from operator import itemgetter
 
@@ -42,11 +42,8 @@ def open_locked(
     lock = Lock(path)
     try:
         store, spec = open_for(spec, path, place)
-        try:
+        with store.closed_on_error():
             yield store, spec, lock.release
-        except BaseException:
-            store.close()
-            raise
     finally:
         lock.release()
 
@@ -63,15 +60,12 @@ def open_for(
     spec_json = json.dumps(spec.to_dict(), allow_nan=False)
     meta = {"spec": spec_json, "fingerprint": spec.fingerprint(), "version": VERSION}
     store = Store.create(path or MEMORY, meta, rows.header(spec.keys))
-    try:
+    with store.closed_on_error():
         if store.meta()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
         # The same sweep may now ask for another number of trials.
         store.set_spec(spec_json)
-    except BaseException:
-        store.close()
-        raise
     return store, spec
 
 
@@ -175,10 +169,8 @@ def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) 
     """
     if not parts:
         raise InputError("expects the files to merge", key="merge")
-    sources: list[Store] = []
-    try:
-        for part in parts:
-            sources.append(Store.open(part))
+    with ExitStack() as opened:
+        sources = [opened.enter_context(closing(Store.open(part))) for part in parts]
         spec = sources[0].spec()
         for source in sources:
             places = (f"in {sources[0].path}", f"in {source.path}")
@@ -188,9 +180,6 @@ def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) 
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
             for source in sources:
                 _copy(source, store)
-    finally:
-        for source in sources:
-            source.close()
     return SweepResult(store)
 
 
@@ -218,6 +207,6 @@ def _copy(source: Store, store: Store) -> None:
             for point in wanted:
                 number = point.whole.point
                 store.keep_samples((number, *kept) for kept in source.samples(number))
-    done = store.trials()
+    done = {point for (point,) in store.rows(["point"])}
     with store.writing():
         store.fail((p, error) for p, error in source.failures().items() if p not in done)

@@ -6,7 +6,10 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
 
 from ..errors import InputError, RaftfastError
 from ..histograms.packing import unpack_samples
@@ -14,6 +17,7 @@ from ..histograms.rows import COUNTS, METRICS, statistics
 from ..notebook import Displayed
 from ..runs import sample_files
 from ..runs.result import check_memory
+from ..scenarios.scenario import Scenario
 from ..scenarios.schema import show, suggestion
 from ..specs.adaptive import has_enough, needed_columns
 from ..specs.spec import Spec
@@ -24,16 +28,10 @@ from .part import Part
 from .points import summary_of
 from .store import Store
 
-if TYPE_CHECKING:
-    from numpy.typing import NDArray
-
-    from ..scenarios.scenario import Scenario
-
-
 _SHORT_S = 1e-9  # only in a manipulated file is a session shorter
 
 
-class SweepResult(Displayed, Mapping[str, "NDArray[Any]"]):
+class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     """The finished points of a sweep, in the spec's order; a mapping of columns.
 
     `result["election_ms.p99"]` is a float64 array with one value for each finished point, nan if it
@@ -107,8 +105,6 @@ class SweepResult(Displayed, Mapping[str, "NDArray[Any]"]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        import numpy as np
-
         if name not in self.columns:
             raise KeyError(name)
         cells = [self._value(name, cell) for (cell,) in self._store.rows([name])]

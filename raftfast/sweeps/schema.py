@@ -83,6 +83,11 @@ def objects(header: Sequence[str]) -> set[tuple[Any, ...]]:
         return set(db.execute(OBJECTS))
 
 
+def header_of(db: sqlite3.Connection) -> list[str]:
+    """Return the columns of the points' rows in a file, without that of the checksum."""
+    return [column[1] for column in db.execute("PRAGMA table_info(result)")][:-1]
+
+
 def quoted(name: str) -> str:
     """Return a column's name as SQL."""
     escaped = name.replace('"', '""')

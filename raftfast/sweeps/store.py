@@ -8,12 +8,13 @@ import os
 import sqlite3
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
+import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
@@ -37,47 +38,24 @@ _OBJECTS_MAX = 100  # read of what a file defines; a results file defines ten
 _META = ("spec", "fingerprint", "version")
 
 # Types of cells: SQLite stores any value in any column.
+_Count = Annotated[int, msgspec.Meta(ge=0)]
+_Duration = Annotated[float, msgspec.Meta(ge=0, lt=_NUMBER_MAX)]
+_Statistic = Annotated[float, msgspec.Meta(gt=-_NUMBER_MAX, lt=_NUMBER_MAX)] | None
+_Value = _Statistic | Annotated[str, msgspec.Meta(max_length=TEXT_MAX)]
+
+_PART = (_Count, _Count, _Count, bytes, bytes, _Duration, _Count, _Count)
+_SESSION = (_Count, _Duration, _Duration, _Count, _Count, _Count, str, str, str)
+_COUNTS = dict(zip(rows.COUNTS, (_Count, _Count, _Count, str), strict=True))
 
 
-def _is_count(cell: object) -> bool:
-    return type(cell) is int and cell >= 0
-
-
-def _is_number(cell: object) -> bool:
-    return type(cell) in (int, float) and -_NUMBER_MAX < cell < _NUMBER_MAX  # type: ignore[operator]
-
-
-def _is_duration(cell: object) -> bool:
-    return _is_number(cell) and cell >= 0  # type: ignore[operator]
-
-
-def _is_text(cell: object) -> bool:
-    return type(cell) is str
-
-
-def _is_bytes(cell: object) -> bool:
-    return type(cell) is bytes
-
-
-def _is_statistic(cell: object) -> bool:
-    return cell is None or _is_number(cell)
-
-
-def _are_statistics(cells: Sequence[object]) -> bool:
-    """The same for all of them, in a tenth of the time."""
-    if not {*map(type, cells)} <= {int, float, type(None)}:
+def _are(kind: Any, cells: Sequence[object]) -> bool:
+    """Whether all cells have this type."""
+    try:
+        # Without `builtin_types`, text in base64 would pass for bytes.
+        msgspec.convert(cells, list[kind], builtin_types=(bytes,))
+    except msgspec.ValidationError:
         return False
-    numbers: list[Any] = [0, *filter(None, cells)]
-    return bool(-_NUMBER_MAX < min(numbers) <= max(numbers) < _NUMBER_MAX)
-
-
-def _is_value(cell: object) -> bool:
-    return _is_statistic(cell) or (type(cell) is str and len(cell) <= TEXT_MAX)
-
-
-_PART = (_is_count, _is_count, _is_count, _is_bytes, _is_bytes, _is_duration, _is_count, _is_count)
-_SESSION = (_is_count, _is_duration, _is_duration, *[_is_count] * 3, *[_is_text] * 3)
-_COUNTS = dict(zip(rows.COUNTS, (_is_count, _is_count, _is_count, _is_text), strict=True))
+    return True
 
 
 class Finished(NamedTuple):
@@ -137,16 +115,12 @@ class Store:
         `point` first. Raises InputError as `open` does."""
         source = os.fspath(path)
         store = cls(database.connect(source, "mode=rwc"), source)
-        try:
-            with store._translate_errors():
-                # A process killed while it created the tables leaves an empty file, or one that
-                # SQLite rolls back to empty at the first query.
-                (pages,) = store._db.execute("PRAGMA page_count").fetchone()
-                if not pages and (source == database.MEMORY or not os.path.getsize(source)):
-                    store._create_tables(meta, header)
-        except BaseException:
-            store.close()
-            raise
+        with store.closed_on_error(), store._translate_errors():
+            # A process killed while it created the tables leaves an empty file, or one that
+            # SQLite rolls back to empty at the first query.
+            (pages,) = store._db.execute("PRAGMA page_count").fetchone()
+            if not pages and (source == database.MEMORY or not os.path.getsize(source)):
+                store._create_tables(meta, header)
         return store if source == database.MEMORY else store._checked(log=True)
 
     def _create_tables(self, meta: Mapping[str, str], header: Sequence[str]) -> None:
@@ -163,19 +137,15 @@ class Store:
         With a write-ahead `log`, readers and the writer do not wait for each other, and committed
         data survives a killed process.
         """
-        try:
-            with self._translate_errors():
-                self._db.set_progress_handler(self._is_endless, _STEPS)
-                version = self._check_format()
-                self._check_tables(schema.metrics_of(version))
-                if version != schema.FORMAT:
-                    self._migrate(version, in_place=log)
-                self._check_rows()
-                if log:
-                    self._begin_log()
-        except BaseException:
-            self.close()
-            raise
+        with self.closed_on_error(), self._translate_errors():
+            self._db.set_progress_handler(self._is_endless, _STEPS)
+            version = self._check_format()
+            self._check_tables(schema.metrics_of(version))
+            if version != schema.FORMAT:
+                self._migrate(version, in_place=log)
+            self._check_rows()
+            if log:
+                self._begin_log()
         return self
 
     def _begin_log(self) -> None:
@@ -232,7 +202,7 @@ class Store:
         if size <= _CHECKED_MAX:
             (verdict,) = self._db.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
-                raise InputError(f"is damaged: {verdict}", source=self.path)
+                raise self._damaged(verdict)
         if size <= _READ_MAX:  # Reading checks every row.
             deque(self.rows(), maxlen=0)
             deque(self._wholes(), maxlen=0)
@@ -253,19 +223,17 @@ class Store:
         return InputError(f"is damaged: {problem}", source=self.path)
 
     def _select(
-        self, query: str, kinds: Sequence[Callable[[object], bool]], *values: object
+        self, query: str, kinds: Sequence[Any], *values: object
     ) -> Iterator[tuple[Any, ...]]:
         """Yield the rows of a query. Raises InputError if a cell is not of its kind; cells beyond
         `kinds` are not checked."""
         with self._translate_errors():
             found = self._db.execute(query, values)
             while block := found.fetchmany(_BLOCK):
-                # Column by column this takes a quarter of the time.
-                for fits, cells in zip(kinds, zip(*block, strict=True), strict=False):
-                    if not all(map(fits, cells)):
-                        wrong = next(
-                            row for row, cell in zip(block, cells, strict=True) if not fits(cell)
-                        )
+                # Column by column this takes a fraction of the time.
+                for i, kind in enumerate(kinds):
+                    if not _are(kind, [row[i] for row in block]):
+                        wrong = next(row for row in block if not _are(kind, [row[i]]))
                         problem = f"a row has a value of the wrong type: {wrong[:3]!r:.100}"
                         raise self._damaged(problem)
                 yield from block
@@ -275,7 +243,7 @@ class Store:
     def meta(self) -> dict[str, str]:
         """Return the spec, its fingerprint, and the version of raftfast that began the sweep."""
         query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
-        found = list(self._select(query, (_is_text, _is_text, _is_count), *_META))
+        found = list(self._select(query, (str, str, _Count), *_META))
         for key, value, checksum in found:
             self._compare(f"the {key} of the sweep", checksum, schema.text_checksum(key, value))
         if len(found) < len(_META):
@@ -294,7 +262,7 @@ class Store:
             raise self._damaged("its columns are not those of its spec")
         for table in ("result", "part", "failure"):
             ((last,),) = self._select(f"SELECT max(point) FROM {table}", ())
-            if last is not None and not (_is_count(last) and last < spec.size):
+            if last is not None and not (_are(_Count, [last]) and last < spec.size):
                 raise self._damaged(f"it has a point {last!r:.30}, and its spec has {spec.size:,}")
         return spec
 
@@ -305,7 +273,7 @@ class Store:
     @cached_property
     def _header(self) -> list[str]:
         with self._translate_errors():
-            return [row[1] for row in self._db.execute("PRAGMA table_info(result)")][:-1]
+            return schema.header_of(self._db)
 
     @cached_property
     def _head(self) -> int:
@@ -313,11 +281,11 @@ class Store:
         return self._header.index(rows.COUNTS[-1]) + 1
 
     @cached_property
-    def _kinds(self) -> dict[str, Callable[[object], bool]]:
+    def _kinds(self) -> dict[str, Any]:
         """The type of each column's cells."""
-        swept = dict.fromkeys(self._header[1 : self._head], _is_value)
-        others = dict.fromkeys(self._header[self._head :], _is_statistic)
-        return {"point": _is_count, **swept, **_COUNTS, **others}
+        swept = dict.fromkeys(self._header[1 : self._head], _Value)
+        others = dict.fromkeys(self._header[self._head :], _Statistic)
+        return {"point": _Count, **swept, **_COUNTS, **others}
 
     def _compare(self, name: str, stored: int, checksum: int) -> None:
         """Raise InputError if the checksums of what has this name differ."""
@@ -341,21 +309,17 @@ class Store:
             return
         for *row, checksum in found:
             head, statistics = row[: self._head], row[self._head :]
-            if not _are_statistics(statistics):
+            if not _are(_Statistic, statistics):
                 raise self._damaged(f"point {row[0]} has an impossible statistic")
             self._compare(
                 f"point {row[0]}", checksum, schema.row_checksum(head, schema.as_stored(statistics))
             )
             yield tuple(row)
 
-    def trials(self) -> dict[int, int]:
-        """Return the number of trials of each finished point."""
-        return dict(self._select("SELECT point, trials FROM result", (_is_count, _is_count)))
-
     def trials_begun(self) -> dict[int, int]:
         """Return the number of trials so far of each unfinished point."""
         query = "SELECT point, sum(trials) FROM part GROUP BY point"
-        return dict(self._select(query, (_is_count, _is_count)))
+        return dict(self._select(query, (_Count, _Count)))
 
     def parts(self, point: int) -> list[Part]:
         """Return the trials so far of an unfinished point, in order."""
@@ -387,16 +351,16 @@ class Store:
     def failures(self) -> dict[int, str]:
         """Return the errors of the failed points."""
         query = "SELECT point, error FROM failure ORDER BY point"
-        return dict(self._select(query, (_is_count, _is_text)))
+        return dict(self._select(query, (_Count, str)))
 
     def samples(self, point: int) -> list[tuple[int, int, bytes]]:
         """Return (first, count, packed columns) of the samples of a point, in order."""
         query = "SELECT first, count, columns FROM sample WHERE point = ? ORDER BY first"
-        return list(self._select(query, (_is_count, _is_count, _is_bytes), point))
+        return list(self._select(query, (_Count, _Count, bytes), point))
 
     def has_samples(self) -> bool:
         """Return whether any point has samples."""
-        return any(self._select("SELECT point FROM sample LIMIT 1", (_is_count,)))
+        return any(self._select("SELECT point FROM sample LIMIT 1", (_Count,)))
 
     def sessions(self) -> list[dict[str, Any]]:
         """Return the sessions in which the sweep ran, in order."""
@@ -539,6 +503,15 @@ class Store:
             self._db.close()
 
     @contextmanager
+    def closed_on_error(self) -> Iterator[None]:
+        """Close the file if an error or an interrupt leaves the context."""
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
+    @contextmanager
     def _translate_errors(self) -> Iterator[None]:
         """Turn SQLite's errors into errors of raftfast, in one line that names the file."""
         self._steps = 0
@@ -547,7 +520,7 @@ class Store:
         except sqlite3.DatabaseError as error:
             raise database.to_raftfast_error(error, self.path) from None
         except UnicodeDecodeError as error:
-            raise InputError(f"is damaged: {error}", source=self.path) from None
+            raise self._damaged(str(error)) from None
 
 
 def as_cell(value: Any) -> Any:

@@ -19,7 +19,8 @@ import numpy as np
 
 from ..comparisons.comparison import compare
 from ..comparisons.measured import election_difference
-from ..comparisons.sides import Time, Trials, TwoSides
+from ..comparisons.metrics import AGAINST, plain
+from ..comparisons.sides import Column, Trials, TwoSides
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Ends
 from ..statistics.intervals import PERCENTILES, trials_for
@@ -29,7 +30,6 @@ from ..statistics.summary import summarise, wilson
 from .baseline import Record
 from .checklist import Entry
 from .thresholds import (
-    AGAINST,
     ALL,
     ALONE,
     BREACHED,
@@ -56,9 +56,6 @@ CHANGED = "changed"
 """The status of a metric that differs from the baseline's and has no threshold."""
 
 NO_EVIDENCE = Evidence(None, UNKNOWN, None, None, exact=True)
-
-_OWN_REFERENCE = dict(zip(AGAINST, (0.5, 1.0), strict=True))
-"""The values of the metrics in AGAINST if nothing differs."""
 
 _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
@@ -139,7 +136,7 @@ class CheckResult:
 def unit_of(metric: str) -> str:
     """The unit of a metric after a space; empty for counts and shares."""
     column, _, statistic = metric.partition(".")
-    if column in TIMES and statistic not in ("count", "faster", "hazard_ratio"):
+    if column in TIMES and statistic != "count" and metric not in AGAINST:
         return " ms"
     return " trials/yardstick" if metric == THROUGHPUT else ""
 
@@ -293,7 +290,7 @@ class _Evaluation(ABC):
     def _unchanged(self, threshold: Threshold) -> PendingResult:
         """A relative threshold where nothing changed: it holds unless it demands a change."""
         metric = threshold.metric
-        value = _OWN_REFERENCE.get(metric, self._estimate(metric).value)
+        value = AGAINST.get(metric, self._estimate(metric).value)
         at = value if threshold.of == "value" else 0.0
         evidence = Evidence(at, (at, at), threshold.low, threshold.high, exact=True)
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
@@ -304,7 +301,7 @@ class _Evaluation(ABC):
         """A relative threshold, given the difference from the baseline."""
         low, high = threshold.bounds(found.reference)
         if threshold.of == "value":  # The difference of a metric in AGAINST is from its reference.
-            offset = _OWN_REFERENCE[metric]
+            offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = found.p == 1 and found.difference == 0
         evidence = Evidence(found.difference, found.ci95, low, high, exact=unmoved)
@@ -347,13 +344,13 @@ class Evaluation(_Evaluation):
         return self._pending(threshold, status=BREACHED, words=words)
 
     def _others(self) -> Iterator[PendingResult]:
-        named = {_plain(threshold.metric) for threshold in self.entry.thresholds}
-        off = {_plain(metric) for metric in self.entry.off}
+        named = {plain(threshold.metric) for threshold in self.entry.thresholds}
+        off = {plain(metric) for metric in self.entry.off}
         for_all = [threshold for threshold in self.entry.thresholds if threshold.metric == ALL]
         for row in compare(*self._sides.both, paired=False):
-            if _plain(row.metric) in named:
+            if plain(row.metric) in named:
                 continue
-            covering = [] if _plain(row.metric) in off else for_all
+            covering = [] if plain(row.metric) in off else for_all
             for threshold in covering:
                 yield self._change(threshold, row.metric, row)
             if not covering and row.verdict in ("lower", "higher"):
@@ -428,11 +425,6 @@ def _why_undecided(threshold: Threshold, found: Estimate, trials: int, counted: 
     return ""
 
 
-def _plain(metric: str) -> str:
-    """The metric's name; that of a mean if it is a restricted one."""
-    return metric.replace(".restricted_mean", ".mean")
-
-
 def _exact(record: Record, metric: str, value: float | None) -> float | None:
     """The summary's value, unless it is another number than that of the histogram."""
     column, _, statistic = metric.partition(".")
@@ -470,9 +462,9 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> Estimat
         value = summary["metrics"][column][statistic]
         return Estimate(value, (value, value), exact=True)
     if column in TIMES:
-        time = TwoSides(trials, trials, paired=False).time(0, column)
+        time = TwoSides(trials, trials, paired=False).column(0, column)
     else:
-        time = Time(trials.samples[column], watched=True)
+        time = Column(trials.samples[column], limited=bool(np.isnan(trials.samples[column]).any()))
     horizon_ms = trials.stop.horizon_ms
     if statistic in PERCENTILES:
         limit = horizon_ms if time.limited and time.watched else math.inf

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from statistics import NormalDist
 from typing import Any
 
-from ..comparisons.metrics import COUNTS
+from ..comparisons.metrics import AGAINST, COUNTS, is_rate
+from ..comparisons.verdicts import POWER
 from ..errors import InputError
 from ..histograms.rows import RATES
 from ..scenarios.schema import mismatch, show, suggestion
@@ -31,9 +32,6 @@ OK, BREACHED, UNDECIDED, UNCHECKED = "ok", "breached", "undecided", "unchecked"
 ALONE = ("count", "sd", "min", "max")
 """Statistics without an interval. Their thresholds are values, never relative to a baseline."""
 
-AGAINST = ("election_ms.faster", "election_ms.hazard_ratio")
-"""Metrics that are themselves a comparison with the baseline."""
-
 DEFAULT = "+-1%"
 """The threshold of every metric in a scenario for which none is written."""
 
@@ -44,7 +42,6 @@ MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), "rate
 """What a threshold of measured elections can be about: their times, and the share without a
 leader."""
 
-_POWER = NormalDist().inv_cdf(0.8)
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
 _FORM = re.compile(
     r"(?P<way><=|>=|\+-)\s*(?P<sign>[+-]?)\s*"
@@ -178,7 +175,7 @@ def _problem(metric: str, match: re.Match[str]) -> str:
         return "+- takes no sign"
     if metric == ALL and (way != "+-" or not percent):
         return 'must be like "+-1%" or "off", as some metrics are better high and others low'
-    if percent and way != "+-" and not sign and not metric.startswith("rate."):
+    if percent and way != "+-" and not sign and not is_rate(metric):
         return f'must have a sign to be relative to the baseline, like "{way} +5%"'
     if metric.rpartition(".")[2] in ALONE and (sign or way == "+-"):
         return 'must be a value, like "<= 800", as this statistic has no confidence interval'
@@ -273,5 +270,5 @@ def more_trials(evidence: Evidence, trials: int, factor: float) -> int | None:
     half = max(high - estimate, estimate - low)
     if inside and estimate in (low, high):
         return max(1, math.ceil(trials * half / nearest) - trials)
-    narrower = ((1 if inside else factor) + _POWER / Z) * half / nearest
+    narrower = ((1 if inside else factor) + POWER / Z) * half / nearest
     return max(1, math.ceil(trials * narrower**2) - trials)

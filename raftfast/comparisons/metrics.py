@@ -22,6 +22,10 @@ ON_REQUEST = ("longest_outage_ms", "lost_leases", "leaseless_ms")
 """Columns that are compared only if they are asked for: the more metrics there are, the larger is
 the corrected p of each, and older results lack them."""
 
+AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
+"""Metrics that compare both sides, so that neither has a value of its own, with their values if
+nothing differs."""
+
 ALL = "all"
 """Selects every metric."""
 
@@ -39,18 +43,23 @@ _FIRST = (
 
 
 def names() -> list[str]:
-    """Every metric that two sides may have."""
-    times = (
-        f"{name}.{statistic}"
-        for name in TIMES
-        for statistic in (
-            *_MEANS,
-            *QUANTILES,
-            *(("faster", "hazard_ratio") if name == "election_ms" else ()),
-        )
-    )
-    counts = (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
-    return [*times, *counts, *(f"rate.{name}" for name in RATES), "rate.availability"]
+    """Every metric that two sides may have, in the order of a comparison."""
+    found: list[str] = []
+    for name in TIMES:
+        found += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
+        found += AGAINST if name == "election_ms" else ()
+    found += (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
+    return [*found, *(f"rate.{name}" for name in RATES), "rate.availability"]
+
+
+def is_rate(metric: str) -> bool:
+    """Whether a metric is a rate, which is shown in per cent."""
+    return metric.startswith("rate.")
+
+
+def plain(metric: str) -> str:
+    """The metric's name; that of a mean if it is a restricted one."""
+    return metric.replace(".restricted_mean", ".mean")
 
 
 def is_headline(metric: str) -> bool:
@@ -78,8 +87,7 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
 
 
 def _is_asked(metric: str, name: str) -> bool:
-    plain = metric.replace("restricted_mean", "mean")
-    return name in (ALL, metric, plain, metric.partition(".")[0])
+    return name in (ALL, metric, plain(metric), metric.partition(".")[0])
 
 
 def split(text: str) -> list[str]:
@@ -87,8 +95,7 @@ def split(text: str) -> list[str]:
     return [name.strip() for name in text.split(",") if name.strip()]
 
 
-def no_metrics_error(asked: Iterable[str], *, key: str = "metrics") -> InputError:
+def no_metrics_error(asked: Iterable[str]) -> InputError:
     """The error if none of the metrics asked for is measured."""
-    listed = ", ".join(asked)
-    problem = f"value {show(listed)}: not measured under these stop rules"
-    return InputError(problem, key=key)
+    problem = f"value {show(', '.join(asked))}: not measured under these stop rules"
+    return InputError(problem, key="metrics")

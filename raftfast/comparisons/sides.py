@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from functools import cache, cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -16,15 +16,13 @@ from ..statistics.differences import ALPHA, Difference, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import Floats, hits
-from .metrics import COUNTS, ON_REQUEST, QUANTILES, Chosen
+from ..statistics.summary import RATES, Floats
+from .metrics import AGAINST, COUNTS, ON_REQUEST, Chosen, names, plain
 
 if TYPE_CHECKING:
     from ..runs.result import Result
 
 Bools = NDArray[np.bool_]
-Finders = Iterator[tuple[str, Callable[[], Difference | None]]]
-"""Metrics, each with a function that returns the difference; None if neither side has a value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,20 +42,23 @@ class Trials:
         return cls(result.samples, result.scenario.stop, result.seed)
 
 
-@dataclass(frozen=True, slots=True)
-class Time:
-    """A column of times; nan for a trial without one up to the horizon.
+@dataclass(frozen=True)
+class Column:
+    """A column of one side; nan for a trial without a time up to the horizon, which is `limit`.
 
-    watched: every trial without a time was observed up to the horizon.
+    limited: some trial has no time, or stopped counting at its limit. watched: every trial without
+    a time was observed up to the horizon.
     """
 
     values: Floats
-    watched: bool
+    limited: bool
+    limit: float = np.inf
+    watched: bool = True
 
-    @property
-    def limited(self) -> bool:
-        """Whether some trial has no time."""
-        return bool(np.isnan(self.values).any())
+    @cached_property
+    def sample(self) -> Sample:
+        """The values, also in ascending order."""
+        return Sample.of(self.values, self.limit)
 
 
 class TwoSides:
@@ -70,7 +71,7 @@ class TwoSides:
         self, reference: Trials, other: Trials, *, paired: bool, alpha: float = ALPHA
     ) -> None:
         self.both = reference, other
-        self.paired = paired
+        self._prepared: dict[str, list[Column]] = {}
         self._how: dict[str, Any] = {"paired": paired, "alpha": alpha}
         sizes = [side.samples["censored"].size for side in self.both]
         self.trials = min(sizes)
@@ -88,15 +89,12 @@ class TwoSides:
 
     def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
         """The differences of the chosen metrics, all by default: times, counts and rates."""
-        for metric, find in self._finders.items():
-            column, _, statistic = metric.partition(".")
-            if statistic in PERCENTILES and (column not in TIMES or statistic not in QUANTILES):
+        for metric in names():
+            column = metric.partition(".")[0]
+            is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
+            if not is_chosen or (column == "unavailable_ms" and self._repeats_elections):
                 continue
-            if chosen is None and column in ON_REQUEST:
-                continue
-            if column == "unavailable_ms" and self._repeats_elections:
-                continue
-            if (chosen is None or chosen(metric)) and (found := find()) is not None:
+            if (found := self._difference(metric)) is not None:
                 yield metric, found
 
     def find(self, metric: str) -> Difference | None:
@@ -105,125 +103,106 @@ class TwoSides:
 
         Returns None if these sides do not have the metric or neither has a value.
         """
-        column, _, statistic = metric.partition(".")
-        names = (
-            [f"{column}.{x}" for x in ("mean", "restricted_mean")] if "mean" in statistic else []
-        )
-        for name in (metric, *names):
-            if name in self._finders:
-                return self._finders[name]()
-        return None
+        found = self._difference(plain(metric))
+        if found is None and metric.endswith("mean"):
+            return self._difference(f"{metric.partition('.')[0]}.restricted_mean")
+        return found
 
-    def time(self, i: int, name: str) -> Time:
-        """A column of TIMES of one side, up to the horizon."""
-        values = self._column(i, name)
+    def column(self, i: int, name: str) -> Column:
+        """A column of one side; one of TIMES up to the horizon."""
+        values = self._values(i, name)
+        if name not in TIMES:
+            return Column(values, limited=bool(self._cut[i].any()))
         if name == "unavailable_ms":
             # A trial that was censored without a leader is unavailable for at least the horizon.
-            beyond = self._cut[i] & (values >= self.horizon_ms)
-            return Time(np.where(beyond, np.nan, values), watched=True)
-        lost = np.isnan(values) & ~self._cut[i]
-        watched = self.both[i].stop.lasting_ms is not None or not lost.any()
-        return Time(np.where(values <= self.horizon_ms, values, np.nan), watched)
+            beyond, watched = self._cut[i] & (values >= self.horizon_ms), True
+        else:
+            beyond, lost = values > self.horizon_ms, np.isnan(values) & ~self._cut[i]
+            watched = self.both[i].stop.lasting_ms is not None or not lost.any()
+        values = np.where(beyond, np.nan, values)
+        return Column(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
 
-    @cached_property
-    def _finders(self) -> dict[str, Callable[[], Difference | None]]:
-        return dict(self._all())
-
-    def _all(self) -> Finders:
-        yield from self._time("election_ms")
-        yield from self._elections()
-        yield from self._time("detect_ms")
-        if all(side.stop.on == "followed" for side in self.both):
-            yield from self._time("followed_ms")
-        if not self._outlasted:
-            yield from self._time("unavailable_ms")
-            kind = "restricted_mean" if any(cut.any() for cut in self._cut) else "mean"
-            for name in ("longest_outage_ms", "leaseless_ms"):
-                if self._has(name):
-                    yield from self._time(name)
-            for name in COUNTS:
-                if name in ON_REQUEST and not self._has(name):
-                    continue
-                columns = [self._column(i, name) for i in range(2)]
-                yield f"{name}.{kind}", partial(mean_difference, *columns, **self._how)
-                yield from self._quantiles(name, columns, np.inf)
-        yield from self._rates()
+    def _columns(self, name: str) -> list[Column]:
+        """A column of both sides, made when it is first needed; none if they do not have it."""
+        if name not in self._prepared:
+            self._prepared[name] = [self.column(i, name) for i in (0, 1)] if self._has(name) else []
+        return self._prepared[name]
 
     def _has(self, name: str) -> bool:
         """Whether both sides have values of a column; older results lack newer ones."""
-        return not any(np.isnan(self._column(i, name)).all() for i in range(2))
+        if name == "followed_ms":
+            return all(side.stop.on == "followed" for side in self.both)
+        if self._outlasted:
+            return name in ("election_ms", "detect_ms")
+        if name in ON_REQUEST:
+            return not any(np.isnan(self._values(i, name)).all() for i in range(2))
+        return name in (*TIMES, *COUNTS)
 
-    def _column(self, i: int, name: str) -> Floats:
+    def _values(self, i: int, name: str) -> Floats:
         return self.both[i].samples[name][: self._sizes[i]]
 
     def _is_cut(self, i: int) -> Bools:
         """Which trials reached the limit; the end of a fixed duration does not count as one."""
         if self.both[i].stop.lasting_ms is not None:
             return np.zeros(self._sizes[i], dtype=bool)
-        return np.not_equal(self._column(i, "censored"), 0)
+        return np.not_equal(self._values(i, "censored"), 0)
 
     def _goes_on(self, i: int) -> Bools:
         """Which trials have not ended by the horizon."""
         name = "followed_ms" if self.both[i].stop.on == "followed" else "election_ms"
-        return self._cut[i] | ~(self._column(i, name) <= self.horizon_ms)
+        return self._cut[i] | ~(self._values(i, name) <= self.horizon_ms)
 
     @cached_property
     def _repeats_elections(self) -> bool:
         """Whether unavailable_ms equals election_ms, as if trials end with the first leader: then
         it needs no tests of its own."""
-        times = [
-            [self.time(i, x).values for x in ("election_ms", "unavailable_ms")] for i in (0, 1)
-        ]
-        return all(np.array_equal(x, y, equal_nan=True) for x, y in times)
+        times = zip(self._columns("election_ms"), self._columns("unavailable_ms"), strict=False)
+        return all(np.array_equal(x.values, y.values, equal_nan=True) for x, y in times)
 
-    def _time(self, name: str) -> Finders:
-        both = [self.time(i, name) for i in range(2)]
+    def _difference(self, metric: str) -> Difference | None:
+        """As `find`, but the sides have either the mean or the restricted one."""
+        name, _, statistic = metric.partition(".")
+        if name == "rate":
+            return self._rate(statistic)
+        if not (both := self._columns(name)):
+            return None
+        if statistic in PERCENTILES:
+            share = PERCENTILES[statistic]
+            return quantile_difference(both[0].sample, both[1].sample, share, **self._how)
+        if metric in AGAINST:
+            return self._faster(both, statistic)
         kind = "restricted_mean" if any(x.limited for x in both) else "mean"
-        yield f"{name}.{kind}", partial(self._mean_time, both)
-        yield from self._quantiles(name, [x.values for x in both], self.horizon_ms)
+        return self._mean(both, name) if statistic == kind else None
 
-    def _mean_time(self, both: list[Time]) -> Difference | None:
+    def _mean(self, both: list[Column], name: str) -> Difference | None:
         values = both[0].values, both[1].values
-        if not any(x.limited for x in both):
+        if name in COUNTS or not any(x.limited for x in both):
             return mean_difference(*values, **self._how)
         if all(x.watched for x in both):
             return restricted_mean_difference(*values, self.horizon_ms, **self._how)
         return None
 
-    def _quantiles(self, name: str, columns: list[Floats], limit: float) -> Finders:
-        @cache
-        def samples() -> list[Sample]:
-            return [Sample.of(values, limit) for values in columns]
-
-        def find(share: float) -> Difference | None:
-            first, second = samples()
-            return quantile_difference(first, second, share, **self._how)
-
-        for quantile, share in PERCENTILES.items():
-            yield f"{name}.{quantile}", partial(find, share)
-
-    def _elections(self) -> Finders:
-        """Which side elects faster: trial by trial and, if some were censored, by hazards."""
-        both = [self.time(i, "election_ms") for i in range(2)]
-        last = [np.where(np.isnan(x.values), np.inf, x.values) for x in both]
-        yield "election_ms.faster", partial(superiority, *last, **self._how)
+    def _faster(self, both: list[Column], statistic: str) -> Difference | None:
+        """Which side elects faster: trial by trial or, if some were censored, by hazards."""
+        last = (np.where(np.isnan(x.values), np.inf, x.values) for x in both)
+        if statistic == "faster":
+            return superiority(*last, **self._how)
         if any(x.limited for x in both) and all(x.watched for x in both):
             first, second = ((np.minimum(x, self.horizon_ms), np.isfinite(x)) for x in last)
-            yield "election_ms.hazard_ratio", partial(log_rank, *first, *second, **self._how)
+            return log_rank(*first, *second, **self._how)
+        return None
 
-    def _rates(self) -> Finders:
-        found = [
-            {name: hit[:size] for name, hit in hits(side.samples).items()}
-            for side, size in zip(self.both, self._sizes, strict=True)
-        ]
-        if self._outlasted:
-            found = [{"censored": self._goes_on(i)} for i in range(2)]
-        for name, hit in found[0].items():
-            yield f"rate.{name}", partial(rate_difference, hit, found[1][name], **self._how)
+    def _rate(self, name: str) -> Difference | None:
+        if name in RATES and not self._outlasted:
+            column, most = RATES[name]
+            return rate_difference(*(self._values(i, column) > most for i in range(2)), **self._how)
+        if name == "censored":
+            return rate_difference(self._goes_on(0), self._goes_on(1), **self._how)
         first, second = (side.stop.lasting_ms for side in self.both)
-        if first is not None and second is not None:
-            shares = [
-                1.0 - self._column(i, "unavailable_ms") / duration_ms
-                for i, duration_ms in enumerate((first, second))
-            ]
-            yield "rate.availability", partial(mean_difference, *shares, **self._how)
+        if name != "availability" or first is None or second is None:
+            return None
+        shares = [
+            1.0 - self._values(i, "unavailable_ms") / duration_ms
+            for i, duration_ms in enumerate((first, second))
+        ]
+        return mean_difference(*shares, **self._how)

@@ -241,10 +241,10 @@ def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:
     by_metric: dict[str, list[Comparison]] = {}
     for row in rows:
         # Only groups with a censored trial have the restricted mean, in place of the mean.
-        by_metric.setdefault(row.metric.replace("restricted_mean", "mean"), []).append(row)
+        by_metric.setdefault(known.plain(row.metric), []).append(row)
     for same in by_metric.values():
         metric = max((row.metric for row in same), key=len)
-        if not metric.endswith((".faster", ".hazard_ratio")):
+        if metric not in known.AGAINST:
             yield metric, _mean(same)
 
 

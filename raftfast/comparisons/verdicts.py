@@ -10,6 +10,7 @@ from ..printable import number
 from ..statistics.columns import TIMES
 from ..statistics.differences import ALPHA, Difference, z_of
 from ..statistics.intervals import PERCENTILES
+from .metrics import is_rate
 
 SIGNIFICANT = 0.05
 """A difference is significant if its corrected p is below this."""
@@ -17,22 +18,15 @@ SIGNIFICANT = 0.05
 _DOUBLE = 2.0
 """From this ratio on the wording is "N times as much" instead of "N % more"."""
 
-_POWER = NormalDist().inv_cdf(0.8)
+POWER = NormalDist().inv_cdf(0.8)
 """The margin, in standard errors, that settles a difference with a chance of 80 %."""
 
 _WAYS = {
-    "unavailable_ms": ("less", "more"),
-    "rate": ("less often", "more often"),
-    **dict.fromkeys(TIMES[:3], ("faster", "slower")),
+    "unavailable_ms": ("less", "more", "much"),
+    "rate": ("less often", "more often", "often"),
+    **dict.fromkeys(TIMES[:3], ("faster", "slower", "long")),
 }
-_FEWER = ("fewer", "more")
-
-_TIMES_AS = {
-    "unavailable_ms": "much",
-    "rate": "often",
-    **dict.fromkeys(TIMES[:3], "long"),
-}
-_MANY = "many"
+"""The words for lower, for higher, and after "times as", of columns that are not counted."""
 
 
 def verdict(found: Difference, p_corrected: float, band: float) -> str:
@@ -81,7 +75,7 @@ def _to_differ(found: Difference, p_needed: float) -> float | None:
     if not 0 < found.p < 1:
         return None
     seen = -NormalDist().inv_cdf(found.p / 2)
-    return (_POWER - NormalDist().inv_cdf(p_needed / 2)) / seen
+    return (POWER - NormalDist().inv_cdf(p_needed / 2)) / seen
 
 
 def _to_fit(found: Difference, band: float, z: float) -> float | None:
@@ -93,9 +87,7 @@ def _to_fit(found: Difference, band: float, z: float) -> float | None:
     if abs(middle) >= reach:
         return None
     return (
-        (z + _POWER)
-        / z
-        * max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
+        (z + POWER) / z * max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
     )
 
 
@@ -108,10 +100,10 @@ def words(metric: str, found: Difference, verdict_name: str, band: float, more: 
     column, _, statistic = metric.partition(".")
     if statistic in _SPECIAL:
         return _SPECIAL[statistic](found, verdict_name)
+    lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
     if found.ratio is not None and found.ratio >= _DOUBLE:
-        return f"{number(found.ratio, 2)} times as {_TIMES_AS.get(column, _MANY)}"
-    way = _WAYS.get(column, _FEWER)[verdict_name == "higher"]
-    return f"{_size(metric, found)} {way}"
+        return f"{number(found.ratio, 2)} times as {times_as}"
+    return f"{_size(metric, found)} {higher if verdict_name == 'higher' else lower}"
 
 
 def _faster(found: Difference, verdict_name: str) -> str:
@@ -141,7 +133,7 @@ _SPECIAL = {"faster": _faster, "hazard_ratio": _likelier, "availability": _avail
 def _undecided(metric: str, found: Difference, more: int | None) -> str:
     if more is not None:
         return f"undecided: about {int(float(f'{more:.1e}')):,} more trials would settle it"
-    if metric.startswith("rate.") and found.value == found.reference == 0:
+    if is_rate(metric) and found.value == found.reference == 0:
         return f"undecided: none on either side, at most {_percent(found.ci95[1])} apart"
     statistic = metric.partition(".")[2]
     if statistic == "hazard_ratio" and not found.testable:
@@ -158,7 +150,7 @@ def _size(metric: str, found: Difference) -> str:
         return _apart(found.ratio)
     unit = " ms" if metric.partition(".")[0] in TIMES else ""
     if found.difference is not None:
-        if metric.startswith("rate."):
+        if is_rate(metric):
             return f"{number(100 * abs(found.difference), 2)} points"
         return f"{number(abs(found.difference), 2)}{unit}"
     nearest = min(abs(end) for end in found.ci95 if end is not None)

@@ -12,6 +12,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from numpy.typing import NDArray
 
+from ..comparisons.metrics import is_rate
 from ..comparisons.selection import GridColumn
 from ..printable import number
 from ..specs.spec import Spec
@@ -40,7 +41,7 @@ class Column(GridColumn):
         A column without intervals has itself as both ends. Raises InputError if it has no numbers.
         """
         found = GridColumn.read(result, name, largest=largest, where=where)
-        factor = 100 if name.startswith("rate.") else 1
+        factor = 100 if is_rate(name) else 1
         value, low, high = (factor * x for x in (found.value, found.low, found.high))
         return cls(value, low, high, found.point, found.ranked, name, largest, result.spec)
 

@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 
 from ..comparisons.compared import Compared, PairwiseResult
 from ..comparisons.comparison import Comparison
+from ..comparisons.metrics import AGAINST, is_rate
 from ..printable import number
 from .cumulative import column_of, draw_curve, mark_limits, sample_of, set_axes
 from .style import FAINT, draw_interval, line_style, metric_name, new_figure, shorten, style
@@ -34,7 +35,7 @@ def draw_differences(
     names: those of the rows. styles: the numbers of their line styles. dots: single differences
     that a row stands for, with its number. margin: the free space at both sides, as a share.
     """
-    factor = 100.0 if metric.startswith("rate.") else 1.0
+    factor = 100.0 if is_rate(metric) else 1.0
     scaled = [
         [None if x is None else factor * x for x in (row.difference, *row.ci95)] if row else []
         for row in rows
@@ -125,7 +126,7 @@ def draw_comparison(
     metrics = [
         metric
         for metric in dict.fromkeys(metric for found in rows for metric in found)
-        if not metric.endswith((".faster", ".hazard_ratio"))
+        if metric not in AGAINST
     ]
     metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # The least certain comes last.
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]

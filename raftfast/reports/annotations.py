@@ -12,10 +12,11 @@ from ..checks.baseline import StaleError
 from ..checks.evaluate import CHANGED, unit_of
 from ..checks.places import Place
 from ..checks.thresholds import BREACHED, DIGEST, MEASURED, THROUGHPUT, UNDECIDED
+from ..comparisons.metrics import is_rate
 from ..errors import InputError, RaftfastError
 from ..scenarios.layers import Layer, merge_layers
 from ..scenarios.settings import SETTINGS, in_force
-from .metrics import is_rate, listed, value
+from .metrics import listed, value
 from .tuning_words import DAYS, often
 
 if TYPE_CHECKING:

@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
+from ..comparisons.metrics import is_rate
 from ..comparisons.sweep_points import text_of
 from ..plots.style import shorten
 from ..printable import number
 from .document import Document, Item, Report, Strong, Table
-from .metrics import is_rate
 from .words import WIDTH, between, decimals
 
 if TYPE_CHECKING:

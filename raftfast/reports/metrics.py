@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ..comparisons.compared import PairwiseResult
 from ..comparisons.comparison import Comparison
+from ..comparisons.metrics import AGAINST, is_rate
 from .document import Aside, Code, Item, Strong, Table
 from .words import decimals, numbers
 
@@ -16,7 +17,6 @@ _UNDECIDED_SHOWN = 6
 _CELL = 7
 _SMALL = 0.1
 _PLACES_MAX = 8
-_RELATIVE = ("faster", "hazard_ratio")
 
 _PHRASES = {
     "election_ms.mean": "{} on average",
@@ -45,16 +45,6 @@ _NAMES = {
 }
 
 
-def is_rate(metric: str) -> bool:
-    """Whether a metric is a rate, which is shown in per cent."""
-    return metric.startswith("rate.")
-
-
-def is_relative(metric: str) -> bool:
-    """Whether a metric compares both scenarios, so that neither has a value of its own."""
-    return metric.rpartition(".")[2] in _RELATIVE
-
-
 def value(metric: str, number: float | None) -> str:
     """The value of a metric: times with one decimal, counts with two, rates in per cent with at
     least two significant digits."""
@@ -65,7 +55,7 @@ def value(metric: str, number: float | None) -> str:
         rest = 100 * (1 - number if metric == "rate.availability" else number)
         places = 2 if rest == 0 else min(max(2, 1 - math.floor(math.log10(abs(rest)))), _PLACES_MAX)
         return f"{100 * number:.{places if rest < _SMALL else 2}f}"
-    return f"{number:.1f}" if "_ms." in metric and not is_relative(metric) else f"{number:.2f}"
+    return f"{number:.1f}" if "_ms." in metric and metric not in AGAINST else f"{number:.2f}"
 
 
 def difference(row: Comparison) -> str:
@@ -184,7 +174,7 @@ class SideTable:
     ) -> None:
         rows = {pair.name: {row.metric: row for row in shown(pair)} for pair in pairs}
         metrics = dict.fromkeys(metric for found in rows.values() for metric in found)
-        self.metrics = [metric for metric in metrics if not is_relative(metric)]
+        self.metrics = [metric for metric in metrics if metric not in AGAINST]
         self.names = [label(name) for name in (reference, *rows)]
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()

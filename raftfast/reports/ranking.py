@@ -10,12 +10,13 @@ from functools import cached_property
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
+from ..comparisons.metrics import is_rate
 from ..comparisons.selection import conditions, ranked
 from ..sweeps.conditions import Condition
 from ..sweeps.export import as_text
 from . import importance
 from .document import Code, Document, Figure, Item, Lines, Report, Strong, Table
-from .metrics import is_rate, listed
+from .metrics import listed
 from .metrics import value as metric_value
 from .words import amount, between, decimals, describe
 

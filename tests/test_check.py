@@ -88,7 +88,7 @@ def test_a_baseline_is_small_and_reproducible(here: Folder) -> None:
 
 def test_a_distribution_of_the_baseline_is_that_of_the_run(here: Folder) -> None:
     here.save()
-    saved = Baseline.load("b.json").records["lan"].histograms().samples()
+    saved = Baseline.load("b.json").scenarios["lan"].histograms().samples()
     samples = run(Scenario.preset("paper"), 2000).samples
     for name, values in samples.items():
         assert sorted(saved[name]) == pytest.approx(sorted(values), rel=5e-4, nan_ok=True)

@@ -14,10 +14,9 @@ import math
 import os
 import platform
 import zlib
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -100,6 +99,17 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
         return Trials(self.histograms().samples(), stop)
 
 
+class Reference(NamedTuple):
+    """The baseline's record of a scenario, if there is a baseline, and what has changed since.
+
+    own: what the user has changed, one line each. others: what else may be why a digest differs.
+    """
+
+    record: Record | None = None
+    own: Sequence[str] = ()
+    others: Sequence[str] = ()
+
+
 class Machine(msgspec.Struct, frozen=True, kw_only=True):
     """The machine on which throughput was measured."""
 
@@ -121,7 +131,7 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-class _Origin(msgspec.Struct, frozen=True, kw_only=True):
+class _Origin(msgspec.Struct, frozen=True):
     version: str
     backend: str
 
@@ -130,7 +140,7 @@ class _Format(msgspec.Struct):
     format: int
 
 
-class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class _File(msgspec.Struct, frozen=True, omit_defaults=True):
     format: int
     raftfast: _Origin
     machine: Machine
@@ -139,19 +149,25 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     measured_ms: list[Annotated[float, msgspec.Meta(ge=0, le=MS_MAX)] | None] = []
 
 
-@dataclass(frozen=True, slots=True)
-class Baseline:
+def save(
+    path: str | os.PathLike[str], records: dict[str, Record], backend: str, measured: Sample | None
+) -> None:
+    """Write a baseline, completely or not at all. Raises InputError if that is impossible."""
+    times = [] if measured is None else measured.by_trial.tolist()
+    measured_ms = [ms if math.isfinite(ms) else None for ms in times]
+    file = _File(FORMAT, _Origin(VERSION, backend), Machine.here(), records, measured_ms)
+    text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
+    with whole_file(path, "--save") as out:
+        out.write(f"{text}\n".encode())
+
+
+class Baseline(_File, frozen=True, kw_only=True):
     """Records by the names of the scenarios, and the version and machine that made them.
 
-    measured_ms: the times of measured elections, inf for those that elected nobody.
+    measured_ms: the times of measured elections, None for those that elected nobody.
     """
 
-    records: Mapping[str, Record]
-    backend: str
-    machine: Machine
-    version: str = VERSION
-    source: str | None = None
-    measured_ms: tuple[float, ...] = ()
+    source: str
 
     @classmethod
     def load(cls, path: str | os.PathLike[str]) -> Baseline:
@@ -165,55 +181,41 @@ class Baseline:
             problem = f"{source}: no such baseline; save one with --save {source}"
             raise BaselineError(problem)
         data = read_text(path, "a baseline", most_mib=_MIB_MAX)
-        file = _read(data, source)
-        origin = file.raftfast
-        measured_ms = tuple(math.inf if ms is None else ms for ms in file.measured_ms)
-        return cls(
-            file.scenarios, origin.backend, file.machine, origin.version, source, measured_ms
-        )
+        return cls(**msgspec.structs.asdict(_read(data, source)), source=source)
 
-    def save(self, path: str | os.PathLike[str]) -> None:
-        """Write the file, completely or not at all. Raises InputError if that is impossible."""
-        origin = _Origin(version=self.version, backend=self.backend)
-        file = _File(
-            format=FORMAT, raftfast=origin, machine=self.machine, scenarios=dict(self.records),
-            measured_ms=[ms if math.isfinite(ms) else None for ms in self.measured_ms],
-        )  # fmt: skip
-        text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
-        with whole_file(path, "--save") as out:
-            out.write(f"{text}\n".encode())
-
-    def record(self, scenario: Scenario, *, changed: bool = False) -> Record:
-        """The record that a scenario is compared with.
+    def reference(self, scenario: Scenario, *, changed: bool) -> Reference:
+        """The record that a scenario is compared with, and how they differ.
 
         Raises BaselineError if there is none, or if its keys, seed or trials differ from those of
         the scenario and `changed` is False.
         """
-        record = self.records.get(scenario.name)
+        record = self.scenarios.get(scenario.name)
         where = f"{self.source}: scenario {show(scenario.name)}"
         if record is None:
             problem = f"{where} is not in the baseline; {self.renew}"
             raise StaleError(problem, scenario, "name")
-        if not changed:
-            diffs, _ = changes(scenario, record)
-            if diffs:
-                more = f", and {len(diffs) - 1} more" if diffs[1:] else ""
-                problem = (
-                    f"{where} differs from the baseline: {diffs[0]}{more}; add --allow-changed to "
-                    f"compare it, or {self.renew}"
-                )
-                raise StaleError(problem, scenario, diffs[0].partition(": ")[0])
+        own, corrected = changes(scenario, record)
+        if own and not changed:
+            more = f", and {len(own) - 1} more" if own[1:] else ""
+            problem = (
+                f"{where} differs from the baseline: {own[0]}{more}; add --allow-changed to "
+                f"compare it, or {self.renew}"
+            )
+            raise StaleError(problem, scenario, own[0].partition(": ")[0])
         if record.trials > max(scenario.trials, _TRIALS_MAX):
             problem = f"has {record.trials:,} trials in the baseline; to compare them, run as many"
             raise BaselineError(f"{where} {problem}: -n {record.trials}")
-        return record
+        others = [f"{line} (raftfast corrected the preset)" for line in corrected]
+        if self.raftfast.version != VERSION:
+            others.append(f"raftfast: {self.raftfast.version} in the baseline, {VERSION} now")
+        return Reference(record, own, others)
 
     def measured(self) -> Sample:
         """The measured elections. Raises BaselineError if there are none."""
-        if not any(map(math.isfinite, self.measured_ms)):
+        if all(ms is None for ms in self.measured_ms):
             problem = f"{self.source}: has no measured elections; {self.renew} and --measured"
             raise BaselineError(problem)
-        return elections(self.measured_ms)
+        return elections([math.inf if ms is None else ms for ms in self.measured_ms])
 
     @property
     def renew(self) -> str:
@@ -270,7 +272,8 @@ def _read(data: str, source: str) -> _File:
             raise InputError(problem, source=source)
         document = msgspec.json.decode(data, type=_File)
         if version == 1:
-            document = _from_format_1(document)
+            for name, record in document.scenarios.items():
+                document.scenarios[name] = _from_format_1(record)
         elif version != FORMAT:
             raise ValueError(f"format {version}")
         for name, record in document.scenarios.items():
@@ -281,18 +284,10 @@ def _read(data: str, source: str) -> _File:
     return document
 
 
-def _from_format_1(file: _File) -> _File:
+def _from_format_1(record: Record) -> Record:
     """Convert the histograms, the only difference. Raises ValueError if any is damaged."""
-    records = {
-        name: msgspec.structs.replace(
-            record,
-            distribution=base64.b64encode(
-                to_format_3(base64.b64decode(record.distribution, validate=True))
-            ).decode(),
-        )
-        for name, record in file.scenarios.items()
-    }
-    return msgspec.structs.replace(file, format=FORMAT, scenarios=records)
+    converted = to_format_3(base64.b64decode(record.distribution, validate=True))
+    return msgspec.structs.replace(record, distribution=base64.b64encode(converted).decode())
 
 
 def _check(name: str, record: Record) -> None:

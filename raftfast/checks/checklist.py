@@ -11,8 +11,9 @@ from typing import Any
 
 from ..errors import InputError
 from ..scenarios.layers import Layer, from_keys, read_toml
+from ..scenarios.messages import unknown_key
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import KEYS, TABLES, convert, mismatch, show, suggestion
+from ..scenarios.schema import KEYS, TABLES, convert, mismatch, show
 from ..specs.axes import BASE_KEYS
 from ..specs.base import Base, BaseSources
 from . import thresholds
@@ -62,10 +63,8 @@ class Checklist:
         """
         tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
-        reader = _Reader(tables, source, Path(os.path.abspath(path)).parent)
         given = {"trials": trials, "seed": seed}
-        reader.numbers |= {key: value for key, value in given.items() if value is not None}
-        reader.fixed = {key for key, value in given.items() if value is not None}
+        reader = _Reader(tables, source, {x: y for x, y in given.items() if y is not None})
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
 
@@ -73,14 +72,14 @@ class Checklist:
 class _Reader:
     """Reads the tables of a checklist. Its methods raise InputError."""
 
-    def __init__(self, tables: Mapping[str, Any], source: str, folder: Path) -> None:
+    def __init__(self, tables: Mapping[str, Any], source: str, fixed: Mapping[str, int]) -> None:
         for key in tables:
             if key not in _TOP:
                 raise InputError(_unknown(key), key=key, source=source)
         self.tables = tables
         self.source = source
-        self.folder = folder
-        self.fixed: set[str] = set()
+        self.folder = Path(os.path.abspath(source)).parent
+        self.fixed = fixed
         self.numbers = _numbers(tables, source)
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
@@ -152,10 +151,8 @@ class _Reader:
         layer = from_keys(keys, source=at, folder=self.folder)
         base = Base(BaseSources(None, None, None), layer, (), at, self.folder)
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
-        numbers = _numbers(table, at)
-        numbers = self.numbers | {key: numbers[key] for key in numbers if key not in self.fixed}
-        top = Layer(at, self.folder, {"name": name, **numbers})
-        return Scenario.from_layers((*base.layers({}), top))
+        top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}
+        return Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
 
 
 def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
@@ -189,9 +186,7 @@ def _unknown(key: str) -> str:
         return "unknown key; keys of a scenario go into [[scenario]]"
     if key in thresholds.metrics() or key in ("election_ms", "rate"):
         return "unknown key; thresholds go into [thresholds]"
-    near = suggestion(key, _TOP)
-    hint = f"did you mean {near}?" if near else f"the file has {', '.join(_TOP)}"
-    return f"unknown key; {hint}"
+    return unknown_key(key, _TOP, "the file")
 
 
 def template() -> str:

@@ -55,6 +55,9 @@ if TYPE_CHECKING:
 CHANGED = "changed"
 """The status of a metric that differs from the baseline's and has no threshold."""
 
+ADVICE = "advice"
+"""The status of a throughput without a threshold."""
+
 NO_EVIDENCE = Evidence(None, UNKNOWN, None, None, exact=True)
 
 _BIN = 1e-3
@@ -68,20 +71,45 @@ _TRIALS_MAX = 10**10
 class CheckResult:
     """A metric of a scenario and the status of its threshold.
 
-    status: OK, BREACHED, UNDECIDED, UNCHECKED or CHANGED. reference, value: the baseline's and this
-    run's. ends: the 95 % interval of the change (value - reference), or of the value if there is
-    no reference. threshold: None if CHANGED. words: a reason, such as why it is undecided.
+    status: OK, BREACHED, UNDECIDED, UNCHECKED, or without a threshold CHANGED or ADVICE. reference,
+    value: the baseline's and this run's. ends: the 95 % interval of the change (value - reference),
+    or of the value if there is no reference. words: a reason, such as why it is undecided.
+
+    A status that depends on how many intervals the whole check has is empty until the result is
+    `settled` by its `evidence`. Till then, its words are the reason to give if it stays undecided,
+    instead of how many more trials it takes. trials: the number behind the evidence. counted: what
+    the trials are called.
     """
 
     scenario: str
     metric: str
-    status: str
-    threshold: Threshold | None = None
+    threshold: Threshold | None
+    status: str = ""
     reference: float | None = None
     value: float | None = None
     ends: Ends = UNKNOWN
     words: str = ""
     more_trials: int | None = None
+    evidence: Evidence = NO_EVIDENCE
+    trials: int = 0
+    counted: str = "trials"
+
+    def settled(self, factor: float) -> CheckResult:
+        """The result with its status; `factor` is that of `interval_factor`."""
+        if self.status:
+            return self
+        status = status_of(self.evidence, factor)
+        if status != UNDECIDED or self.words:
+            words = self.words if status == UNDECIDED else ""
+            return replace(self, status=status, words=words)
+        more = more_trials(self.evidence, self.trials, factor)
+        if more is None or more > _TRIALS_MAX:
+            return replace(self, status=status)
+        also = ", in the baseline too," if self.reference is not None else ""
+        # Rounded up to two digits: with fewer trials it might still be undecided.
+        step = 10 ** max(0, len(str(more)) - 2)
+        words = f"about {-(-more // step) * step:,} more {self.counted}{also} would settle it"
+        return replace(self, status=status, words=words, more_trials=more)
 
     @property
     def has_own_threshold(self) -> bool:
@@ -108,7 +136,10 @@ class CheckResult:
 
     @property
     def values(self) -> str:
-        """Both values, "246.9 -> 301.2 ms", or without a baseline the value and its interval."""
+        """Both values, "246.9 -> 301.2 ms", or without a baseline the value and its interval; empty
+        if there is none."""
+        if self.value is self.reference is None:
+            return ""
         unit = unit_of(self.metric)
         if self.reference is not None:
             return f"{number_text(self.reference)} -> {number_text(self.value)}{unit}"
@@ -121,16 +152,11 @@ class CheckResult:
         """One line: the metric, its values and the status of its threshold."""
         if self.metric == DIGEST:
             return f"{self.metric}: {self.words}"
-        parts = [f"{self.metric}:"]
-        if self.value is not None or self.reference is not None:
-            parts.append(self.values)
-            parts += [f"[{self.change}]"] if self.reference is not None else []
-        verb = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}.get(self.status)
-        if self.threshold is None:
-            parts.append("has no threshold")
-        else:
-            parts.append(f"{verb or 'was not checked against'} {self.threshold.text}")
-        return " ".join([*parts, *([f"({self.words})"] if self.words else [])])
+        verbs = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}
+        verb = verbs.get(self.status, "was not checked against")
+        standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
+        change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
+        return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
 
 
 def unit_of(metric: str) -> str:
@@ -167,43 +193,12 @@ def decimals(numbers: list[float], ends: list[float | None]) -> int:
     return places
 
 
-@dataclass(frozen=True, slots=True)
-class PendingResult:
-    """A result whose status depends on how many intervals the whole check has.
-
-    A result that has a status already keeps it. Its words are the reason to give if it stays
-    undecided, instead of how many more trials it takes. trials: the number behind the evidence.
-    counted: what the trials are called.
-    """
-
-    result: CheckResult
-    evidence: Evidence
-    trials: int
-    counted: str
-
-    def settled(self, factor: float) -> CheckResult:
-        """The result with its status; `factor` is that of `interval_factor`."""
-        if self.result.status:
-            return self.result
-        status = status_of(self.evidence, factor)
-        if status != UNDECIDED or self.result.words:
-            words = self.result.words if status == UNDECIDED else ""
-            return replace(self.result, status=status, words=words)
-        more = more_trials(self.evidence, self.trials, factor)
-        if more is None or more > _TRIALS_MAX:
-            return replace(self.result, status=status)
-        also = ", in the baseline too," if self.result.reference is not None else ""
-        # Rounded up to two digits: with fewer trials it might still be undecided.
-        step = 10 ** max(0, len(str(more)) - 2)
-        words = f"about {-(-more // step) * step:,} more {self.counted}{also} would settle it"
-        return replace(self.result, status=status, words=words, more_trials=more)
-
-
-def comparisons(pending: Sequence[PendingResult]) -> int:
+def comparisons(pending: Sequence[CheckResult]) -> int:
     """How many of the results depend on a confidence interval."""
     return sum(not one.evidence.exact for one in pending)
 
 
+@dataclass
 class _Evaluation(ABC):
     """The results of thresholds.
 
@@ -211,22 +206,12 @@ class _Evaluation(ABC):
     whether nothing differs from it.
     """
 
+    name: str
+    thresholds: Sequence[Threshold]
+    trials: int
+    is_compared: bool
+    same: bool = False
     counted = "trials"
-
-    def __init__(
-        self,
-        name: str,
-        thresholds: Sequence[Threshold],
-        trials: int,
-        *,
-        is_compared: bool,
-        same: bool = False,
-    ) -> None:
-        self.name = name
-        self.thresholds = thresholds
-        self.trials = trials
-        self.is_compared = is_compared
-        self.same = same
 
     @abstractmethod
     def _find(self, metric: str) -> Difference | None:
@@ -236,10 +221,10 @@ class _Evaluation(ABC):
     def _estimate(self, metric: str) -> Estimate:
         """The value and its interval."""
 
-    def _digest(self, threshold: Threshold) -> PendingResult:
+    def _digest(self, threshold: Threshold) -> CheckResult:
         raise NotImplementedError
 
-    def _others(self) -> Iterator[PendingResult]:
+    def _others(self) -> Iterator[CheckResult]:
         """The metrics without a threshold of their own."""
         yield from ()
 
@@ -249,7 +234,7 @@ class _Evaluation(ABC):
         """Both values, as exactly as they are known."""
         return found.reference, found.value
 
-    def results(self) -> Iterator[PendingResult]:
+    def results(self) -> Iterator[CheckResult]:
         """One result for every threshold except those of throughput, in their order, and then the
         metrics that changed without a threshold."""
         for threshold in self.thresholds:
@@ -274,20 +259,20 @@ class _Evaluation(ABC):
 
     def _pending(
         self, threshold: Threshold | None, evidence: Evidence = NO_EVIDENCE, **known: Any
-    ) -> PendingResult:
+    ) -> CheckResult:
         """A result with the fields that are known; without a status, the evidence decides."""
-        metric = "" if threshold is None else threshold.metric
-        known = {"metric": metric, "status": "", "threshold": threshold, **known}
-        return PendingResult(CheckResult(self.name, **known), evidence, self.trials, self.counted)
+        known = {"metric": "" if threshold is None else threshold.metric, **known}
+        known |= {"trials": self.trials, "counted": self.counted}
+        return CheckResult(self.name, threshold=threshold, evidence=evidence, **known)
 
-    def _value(self, threshold: Threshold) -> PendingResult:
+    def _value(self, threshold: Threshold) -> CheckResult:
         """A threshold of a value, which needs no baseline."""
         found = self._estimate(threshold.metric)
         evidence = Evidence(found.value, found.ends, threshold.low, threshold.high, found.exact)
         reason = _why_undecided(threshold, found, self.trials, self.counted)
         return self._pending(threshold, evidence, value=found.value, ends=found.ends, words=reason)
 
-    def _unchanged(self, threshold: Threshold) -> PendingResult:
+    def _unchanged(self, threshold: Threshold) -> CheckResult:
         """A relative threshold where nothing changed: it holds unless it demands a change."""
         metric = threshold.metric
         value = AGAINST.get(metric, self._estimate(metric).value)
@@ -297,7 +282,7 @@ class _Evaluation(ABC):
 
     def _change(
         self, threshold: Threshold, metric: str, found: Difference | Comparison
-    ) -> PendingResult:
+    ) -> CheckResult:
         """A relative threshold, given the difference from the baseline."""
         low, high = threshold.bounds(found.reference)
         if threshold.of == "value":  # The difference of a metric in AGAINST is from its reference.
@@ -329,24 +314,22 @@ class Evaluation(_Evaluation):
         self.reference = reference
         same = reference is not None and reference.digest == record.digest
         is_compared = reference is not None
-        super().__init__(
-            entry.name, entry.thresholds, result.trials, is_compared=is_compared, same=same
-        )
+        super().__init__(entry.name, entry.thresholds, result.trials, is_compared, same)
 
     def _find(self, metric: str) -> Difference | None:
         return self._sides.find(metric)
 
-    def _digest(self, threshold: Threshold) -> PendingResult:
+    def _digest(self, threshold: Threshold) -> CheckResult:
         assert self.reference is not None
         if self.same:
             return self._pending(threshold, status=OK, words="equal to the baseline's")
         words = f"{self.record.digest[:16]}, in the baseline {self.reference.digest[:16]}"
         return self._pending(threshold, status=BREACHED, words=words)
 
-    def _others(self) -> Iterator[PendingResult]:
-        named = {plain(threshold.metric) for threshold in self.entry.thresholds}
+    def _others(self) -> Iterator[CheckResult]:
+        named = {plain(threshold.metric) for threshold in self.thresholds}
         off = {plain(metric) for metric in self.entry.off}
-        for_all = [threshold for threshold in self.entry.thresholds if threshold.metric == ALL]
+        for_all = [threshold for threshold in self.thresholds if threshold.metric == ALL]
         for row in compare(*self._sides.both, paired=False):
             if plain(row.metric) in named:
                 continue
@@ -468,10 +451,8 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> Estimat
     horizon_ms = trials.stop.horizon_ms
     if statistic in PERCENTILES:
         limit = horizon_ms if time.limited and time.watched else math.inf
-        sample = Sample.of(time.values, limit)
-        return Estimate(
-            sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
-        )
+        sample, share = Sample.of(time.values, limit), PERCENTILES[statistic]
+        return Estimate(sample.quantile(share), sample.interval(share))
     if not time.limited:
         entry = summary["metrics"][column]
         if entry["mean"] is None:
@@ -487,31 +468,25 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> Estimat
 
 
 def throughput_result(
-    scenario: str,
-    threshold: Threshold | None,
-    now: Throughput,
-    before: Throughput | None,
-    factor: float,
+    scenario: str, threshold: Threshold | None, now: Throughput, before: Throughput | None
 ) -> CheckResult:
     """The result of a threshold of throughput, or without one a result for information.
 
-    before: the baseline's throughput, if any. factor: that of `interval_factor`.
+    before: the baseline's throughput, if any.
     """
     is_relative = before is not None if threshold is None else threshold.is_relative
     if not is_relative:
         reference, estimated, ends = None, now.value, (now.low, now.high)
     elif before is None:
-        words = "there is no baseline"
-        return CheckResult(scenario, THROUGHPUT, UNCHECKED, threshold, words=words)
+        return CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED, words="there is no baseline")
     else:
         reference, estimated = before.value, now.value - before.value
         ends = _throughput_change(before, now)
-    result = CheckResult(scenario, THROUGHPUT, OK, threshold, reference, now.value, ends)
+    result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, ends)
     if threshold is None:
         return result
-    status = status_of(Evidence(estimated, ends, *threshold.bounds(reference)), factor)
-    words = "another run may settle it" if status == UNDECIDED else ""
-    return replace(result, status=status, words=words)
+    evidence = Evidence(estimated, ends, *threshold.bounds(reference))
+    return replace(result, status="", evidence=evidence, words="another run may settle it")
 
 
 def _throughput_change(before: Throughput, now: Throughput) -> tuple[float, float]:

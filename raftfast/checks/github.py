@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 from ..statistics.intervals import PERCENTILES
+from ..statistics.summary import RATES
+from .checking import CheckedElections, CheckedScenario, Report
 from .evaluate import number_text, unit_of
-from .thresholds import MEASURED
-
-if TYPE_CHECKING:
-    from .checking import CheckedElections, CheckedScenario, Report
 
 _STATISTICS = ("mean", "p50", "p99", "p99.9")
-_RATES = ("split_first_term", "contested_first_term", "multi_term", "censored")
+
+_Values = Iterator[tuple[str, str, float | None, Any]]
+"""Metrics, each with its unit, value and interval."""
 
 
 def benchmarks(report: Report) -> list[dict[str, Any]]:
@@ -20,39 +21,32 @@ def benchmarks(report: Report) -> list[dict[str, Any]]:
     range, extra}. They are election_ms, messages, the rates, every metric with a threshold of its
     own and the time of a trial in yardsticks, as far as they have a value; then those of measured
     elections."""
-    measured = [] if report.measured is None else _measured(report.measured)
-    return [*(one for checked in report.checked for one in _benchmarks(checked)), *measured]
-
-
-def _measured(checked: CheckedElections) -> list[dict[str, Any]]:
     rows = []
-    for statistic in ("p50", "p99"):
-        value = checked.sample.quantile(PERCENTILES[statistic])
-        if value is None:
-            continue
-        metric = f"election_ms.{statistic}"
-        row = {"name": f"{MEASURED}: {metric}", "unit": "ms", "value": value}
-        low, high = checked.sample.interval(PERCENTILES[statistic])
-        if low is not None and high is not None:
-            row["range"] = f"{number_text(low)} to {number_text(high)}"
-        about = [str(one) for one in checked.results if one.metric == metric]
-        rows.append({**row, "extra": "\n".join([*about, f"{checked.sample.size} elections"])})
+    for part in report.parts:
+        if isinstance(part, CheckedElections):
+            values, extra = _of_elections(part), f"{part.sample.size} elections"
+        else:
+            values, record = _of_scenario(part), part.record
+            extra = f"{record.trials} trials, seed {record.seed}\ndigest {record.digest}"
+        for metric, unit, value, ends in values:
+            if value is None:
+                continue
+            row = {"name": f"{part.name}: {metric}", "unit": unit, "value": value}
+            if ends is not None and None not in ends:
+                row["range"] = " to ".join(map(number_text, ends))
+            about = [str(one) for one in part.results if one.metric == metric]
+            rows.append({**row, "extra": "\n".join([*about, extra])})
     return rows
 
 
-def _benchmarks(checked: CheckedScenario) -> list[dict[str, Any]]:
-    record, rows = checked.record, []
-    extra = [f"{record.trials} trials, seed {record.seed}", f"digest {record.digest}"]
+def _of_elections(checked: CheckedElections) -> _Values:
+    for name in ("p50", "p99"):
+        sample, share = checked.sample, PERCENTILES[name]
+        yield f"election_ms.{name}", "ms", sample.quantile(share), sample.interval(share)
 
-    def add(metric: str, unit: str, value: float | None, ends: Any) -> None:
-        if value is None:
-            return
-        about = [str(one) for one in checked.results if one.metric == metric]
-        row = {"name": f"{checked.name}: {metric}", "unit": unit, "value": value}
-        if ends is not None and None not in ends:
-            row["range"] = f"{number_text(ends[0])} to {number_text(ends[1])}"
-        rows.append({**row, "extra": "\n".join([*about, *extra])})
 
+def _of_scenario(checked: CheckedScenario) -> _Values:
+    record = checked.record
     wanted = [f"election_ms.{name}" for name in _STATISTICS] + ["messages.mean"]
     wanted += [
         one.metric for one in checked.results
@@ -64,13 +58,12 @@ def _benchmarks(checked: CheckedScenario) -> list[dict[str, Any]]:
         if entry.get(name) is None and name == "mean":
             name = "restricted_mean"
         unit = unit_of(metric).strip() or "per trial"
-        add(f"{column}.{name}", unit, entry.get(name), entry["ci95"].get(name))
-    for name in _RATES:
+        yield f"{column}.{name}", unit, entry.get(name), entry["ci95"].get(name)
+    for name in RATES:
         rate = record.rates[name]
-        add(f"rate.{name}", "of trials", rate["value"], rate["ci95"])
+        yield f"rate.{name}", "of trials", rate["value"], rate["ci95"]
     if "availability" in record.rates:
         value, ends = record.rates["availability"]["value"], record.rates["availability"]["ci95"]
-        add("unavailability", "of the time", 1 - value, [1 - end for end in reversed(ends)])
+        yield "unavailability", "of the time", 1 - value, [1 - end for end in reversed(ends)]
     speed = record.throughput
-    add("time", "yardsticks/trial", 1 / speed.value, [1 / speed.high, 1 / speed.low])
-    return rows
+    yield "time", "yardsticks/trial", 1 / speed.value, [1 / speed.high, 1 / speed.low]

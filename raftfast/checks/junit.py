@@ -3,17 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
 from xml.etree import ElementTree
+from xml.etree.ElementTree import Element
 
-from .evaluate import CHANGED
-from .thresholds import BREACHED, MEASURED, UNCHECKED
-
-if TYPE_CHECKING:
-    from xml.etree.ElementTree import Element
-
-    from .checking import CheckedScenario, Report
-    from .evaluate import CheckResult
+from .checking import CheckedScenario, Report
+from .evaluate import CHANGED, CheckResult
+from .thresholds import BREACHED, UNCHECKED
 
 _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
@@ -26,33 +21,28 @@ def document(report: Report) -> bytes:
     skipped. Undecided thresholds and changed metrics pass, with a message.
     """
     root = ElementTree.Element("testsuites", name="raftfast check")
-    for checked in report.checked:
-        _suite(root, checked)
-    if report.measured is not None:
-        suite = ElementTree.SubElement(root, "testsuite", name=MEASURED)
-        for result in report.measured.results:
+    for part in report.parts:
+        suite = ElementTree.SubElement(root, "testsuite", name=_text(part.name))
+        if isinstance(part, CheckedScenario):
+            _add_run(suite, part)
+        for result in part.results:
             _add_result(suite, result)
-        _count(suite, suite)
-    _count(root, root)
+        _count(suite)
+    _count(root)
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)
     return text + b"\n"
 
 
-def _suite(root: Element, checked: CheckedScenario) -> None:
-    suite = ElementTree.SubElement(root, "testsuite", name=_text(checked.name))
+def _add_run(suite: Element, checked: CheckedScenario) -> None:
     safety = _case(suite, checked.name, "safety")
     if checked.record.violations:
-        broken = ", ".join(checked.broken) or "an invariant"
-        message = f"{checked.record.violations} violations of safety: {broken}"
+        message = f"{checked.record.violations} violations of safety: {checked.broken}"
         _add_outcome(safety, "error", message)
     if checked.reference is not None:
         digest = _case(suite, checked.name, "digest equals the baseline's")
         words = "nothing changed" if checked.same else "it differs; see the other cases"
         ElementTree.SubElement(digest, "system-out").text = words
-    for result in checked.results:
-        _add_result(suite, result)
-    _count(suite, suite)
 
 
 def _add_result(suite: Element, result: CheckResult) -> None:
@@ -83,9 +73,9 @@ def _case(suite: Element, scenario: str, name: str) -> Element:
     )
 
 
-def _count(within: Element, element: Element) -> None:
-    """Set the attributes of an element that count the cases in `within` by their outcome."""
-    cases = list(within.iter("testcase"))
+def _count(element: Element) -> None:
+    """Set the attributes of an element that count its cases by their outcome."""
+    cases = list(element.iter("testcase"))
     element.set("tests", str(len(cases)))
     for name, child in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         element.set(name, str(sum(case.find(child) is not None for case in cases)))

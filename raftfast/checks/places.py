@@ -129,7 +129,7 @@ def _statements(text: str) -> Iterator[_Statement]:
             scenarios += header == [_SCENARIO] and statement.lstrip().startswith("[[")
         inside = scenarios > 0 and header[:1] == [_SCENARIO]
         table = ".".join(header[inside:])
-        keys = [table] if is_header else [*_names(tables, table)]
+        keys = [table] if is_header else [key for key, _ in dotted_items(tables, table)]
         if keys:
             number = scenarios - 1 if inside else None
             yield _Statement(line, frozenset(map(whole_key, keys)), number)
@@ -147,10 +147,10 @@ def _path(tables: Any) -> list[str]:
     return names
 
 
-def _names(tables: Mapping[str, Any], start: str) -> Iterator[str]:
-    """The dotted keys of nested tables."""
+def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[str, Any]]:
+    """The dotted keys of nested tables, also those of the tables, with their values."""
     for name, value in tables.items():
         key = dotted(start, name)
-        yield key
+        yield key, value
         if isinstance(value, Mapping):
-            yield from _names(value, key)
+            yield from dotted_items(value, key)

@@ -12,7 +12,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from statistics import NormalDist
-from typing import Any
 
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
@@ -22,6 +21,7 @@ from ..scenarios.schema import mismatch, show, suggestion
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.intervals import PERCENTILES, Z
+from .places import dotted_items
 
 THROUGHPUT, DIGEST, ALL = "throughput", "digest", "*"
 
@@ -128,20 +128,13 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
         problem = mismatch(table, "a table of thresholds")
         raise InputError(problem, key="thresholds", source=source)
     thresholds: dict[str, tuple[Threshold, ...]] = {}
-    for metric, value in _flatten(table, ""):
+    for metric, value in dotted_items(table):
+        if isinstance(value, Mapping):  # `election_ms.p99` without quotes is a table in a table.
+            continue
         texts = value if isinstance(value, list) and value else [value]
         parsed = [_parse(metric, text, source, alone=len(texts) == 1) for text in texts]
         thresholds[metric] = tuple(one for one in parsed if one is not None)
     return thresholds
-
-
-def _flatten(table: Mapping[str, Any], prefix: str) -> list[tuple[str, Any]]:
-    """Metrics and their thresholds. `election_ms.p99` without quotes is a table within a table."""
-    pairs: list[tuple[str, Any]] = []
-    for name, value in table.items():
-        metric = f"{prefix}.{name}" if prefix else name
-        pairs += _flatten(value, metric) if isinstance(value, Mapping) else [(metric, value)]
-    return pairs
 
 
 def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Threshold | None:

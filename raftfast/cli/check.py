@@ -127,7 +127,7 @@ def command(
                 jobs=settings.jobs, progress=progress,
             )  # fmt: skip
     if save is not None:
-        report.new_baseline.save(save)
+        report.save(save)
     if junit is not None:
         from ..checks.junit import document
 
@@ -228,24 +228,21 @@ def _write_summary(shown: CheckReport) -> None:
 
 def _report_exit_code(report: Report, against: str | None) -> None:
     """Write on stderr the reason for the exit code, and which scenarios were not checked."""
-    from ..checks.thresholds import BREACHED, MEASURED
+    from ..checks.thresholds import MEASURED
 
     for one in report.checked:
         where = f"scenario {one.name}"
         if one.record.violations:
-            broken = ", ".join(one.broken) or "an invariant"
-            tell(f"{where}: safety violated: {broken}; violations: {one.record.violations:,}")
+            tell(f"{where}: safety violated: {one.broken}; violations: {one.record.violations:,}")
         metrics = list(dict.fromkeys(result.metric for result in one.breaches))
         if metrics:
             more = f" and {len(metrics) - _SHOWN} more" if metrics[_SHOWN:] else ""
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
-    if report.measured is not None:
-        metrics = [one.metric for one in report.measured.results if one.status == BREACHED]
-        if metrics:
-            tell(f"{MEASURED}: breached: {', '.join(metrics)}")
+    if report.measured is not None and report.measured.breaches:
+        tell(f"{MEASURED}: breached: {', '.join(one.metric for one in report.measured.breaches)}")
     if report.baseline is not None:
         names = {one.name for one in report.checked}
-        left = [name for name in report.baseline.records if name not in names]
+        left = [name for name in report.baseline.scenarios if name not in names]
         if report.baseline.measured_ms and report.measured is None:
             advise(f"{against} has {MEASURED}; to check some, add --measured")
         if left:

@@ -11,7 +11,7 @@ from ..checks import places
 from ..checks.baseline import StaleError
 from ..checks.evaluate import CHANGED, unit_of
 from ..checks.places import Place
-from ..checks.thresholds import BREACHED, DIGEST, MEASURED, THROUGHPUT, UNDECIDED
+from ..checks.thresholds import DIGEST, MEASURED, THROUGHPUT, UNDECIDED
 from ..comparisons.metrics import is_rate
 from ..errors import InputError, RaftfastError
 from ..scenarios.layers import Layer, merge_layers
@@ -22,7 +22,6 @@ from .tuning_words import DAYS, often
 if TYPE_CHECKING:
     from ..checks.baseline import Baseline, Record
     from ..checks.checking import CheckedScenario, Report
-    from ..checks.checklist import Entry
     from ..checks.evaluate import CheckResult
     from ..scenarios.scenario import Scenario
 
@@ -46,17 +45,15 @@ def of_report(report: Report) -> list[str]:
     so are changes that breach none: the baseline lacks them.
     """
     found: dict[tuple[bool, _Cause], list[tuple[str, str]]] = {}
-    for entry, checked in zip(report.checklist.entries, report.checked, strict=True):
-        bad, effects = _effects(entry, checked, report.baseline)
+    for checked in report.checked:
+        bad, effects = _effects(checked, report.baseline)
         if effects:
-            cause = _cause(entry, checked, report)
+            cause = _cause(checked, report)
             found.setdefault((bad, cause), []).append((checked.name, "; ".join(effects)))
-    if report.measured is not None:
-        breached = [one for one in report.measured.results if one.status == BREACHED]
-        if breached:
-            source = report.checklist.source
-            cause = _Cause(Place(source) if os.path.isfile(source) else None, "")
-            found[True, cause] = [(MEASURED, "; ".join(_breaches(breached)))]
+    if report.measured is not None and report.measured.breaches:
+        source = report.checklist.source
+        cause = _Cause(Place(source) if os.path.isfile(source) else None, "")
+        found[True, cause] = [(MEASURED, "; ".join(_breaches(report.measured.breaches)))]
     commands = [
         _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
         for (bad, cause), effects in sorted(found.items(), key=lambda one: not one[0][0])
@@ -79,15 +76,12 @@ def of_error(error: RaftfastError, checklist: str) -> str:
     return _command(True, place, "raftfast check", str(error))
 
 
-def _effects(
-    entry: Entry, checked: CheckedScenario, baseline: Baseline | None
-) -> tuple[bool, list[str]]:
+def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool, list[str]]:
     """Whether a scenario fails the check, and what is wrong; nothing if all is well."""
     if checked.record.violations:
-        broken = ", ".join(checked.broken) or "an invariant"
-        return True, [f"safety violated: {broken}"]
+        return True, [f"safety violated: {checked.broken}"]
     if checked.breaches:
-        return True, _breaches(checked.breaches, entry.scenario.stop.lasting_ms)
+        return True, _breaches(checked.breaches, checked.entry.scenario.stop.lasting_ms)
     undecided = [str(one) for one in checked.results if _is_notable(one)]
     # On another platform, digests can differ although no metric does.
     is_other = checked.changes or any(one.status == CHANGED for one in checked.results)
@@ -104,12 +98,13 @@ def _is_notable(one: CheckResult) -> bool:
 def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) -> list[str]:
     """What the first breached metrics are now, and were."""
     first = {one.metric: one for one in reversed([*breached])}
-    metrics = [*reversed(first.values())]
-    more = len(metrics) - _SHOWN
-    return [
-        *(_effect(one, lasting_ms) for one in metrics[:_SHOWN]),
-        *([f"{more} more metrics"] if more > 0 else []),
-    ]
+    return _first([_effect(one, lasting_ms) for one in reversed(first.values())], "metrics")
+
+
+def _first(texts: list[str], what: str) -> list[str]:
+    """The first texts, and how many more of `what` there are."""
+    more = len(texts) - _SHOWN
+    return [*texts[:_SHOWN], f"{more} more {what}"] if more > 0 else texts
 
 
 def _effect(one: CheckResult, lasting_ms: float | None) -> str:
@@ -128,16 +123,14 @@ def _effect(one: CheckResult, lasting_ms: float | None) -> str:
     return f"{now} instead of {before}" if before else f"{now}, must be {one.threshold.text}"
 
 
-def _cause(entry: Entry, checked: CheckedScenario, report: Report) -> _Cause:
+def _cause(checked: CheckedScenario, report: Report) -> _Cause:
     """Why a scenario is not as before: its changed keys, in the words of its system."""
-    source, scenario = report.checklist.source, entry.scenario
+    source, scenario = report.checklist.source, checked.entry.scenario
     if checked.reference is None or (checked.same and not checked.changes):
         metric = next((one.metric for one in checked.breaches), "")
         return _Cause(places.of_key(source, scenario, f"thresholds.{metric}"), "")
     changes = [*described(scenario, checked.reference, checked.changes)]
-    words = [text for _, text in changes[:_SHOWN]]
-    if changes[_SHOWN:]:
-        words.append(f"{len(changes) - _SHOWN} more keys")
+    words = _first([text for _, text in changes], "keys")
     if not changes or changes[0][0] == "raftfast":
         baseline = Place(str(report.baseline and report.baseline.source))
         return _Cause(baseline, ", ".join(words) or "other results, although no key changed")
@@ -169,10 +162,8 @@ def described(
 def _message(cause: str, effects: Sequence[tuple[str, str]]) -> str:
     """The cause and its effect, with the names of the scenarios if there are several."""
     several = len(effects) > 1
-    shown = [f"{effect} ({name})" if several else effect for name, effect in effects[:_SHOWN]]
-    if effects[_SHOWN:]:
-        shown.append(f"{len(effects) - _SHOWN} more scenarios")
-    return ": ".join(filter(None, [cause, "; ".join(shown)]))
+    texts = [f"{effect} ({name})" if several else effect for name, effect in effects]
+    return ": ".join(filter(None, [cause, "; ".join(_first(texts, "scenarios"))]))
 
 
 def _command(is_error: bool, place: Place | None, title: str, words: str) -> str:

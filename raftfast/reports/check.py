@@ -9,7 +9,7 @@ from typing import Any
 
 from ..checks.checking import CheckedElections, CheckedScenario
 from ..checks.checking import Report as Checked
-from ..checks.evaluate import CHANGED, CheckResult
+from ..checks.evaluate import ADVICE, CHANGED, CheckResult
 from ..checks.github import benchmarks
 from ..checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from .document import Aside, Code, Document, Item, Lines, Report, Strong, Table
@@ -21,8 +21,7 @@ _CSV_HEADER = (
 )  # fmt: skip
 
 _DIGEST_SHOWN = 16
-_ADVICE = "advice"
-_STATUS = 2 + max(map(len, (OK, BREACHED, UNDECIDED, UNCHECKED, CHANGED, _ADVICE)))
+_STATUS = 2 + max(map(len, (OK, BREACHED, UNDECIDED, UNCHECKED, CHANGED, ADVICE)))
 _ORDER = (BREACHED, UNDECIDED, OK, UNCHECKED, CHANGED)
 
 
@@ -61,11 +60,9 @@ class CheckReport(Report):
         for checked in self.report.checked:
             reference = None if checked.reference is None else checked.reference.digest
             digests = [checked.record.digest, reference]
-            rows += [_cells(one, one.status, digests) for one in checked.results]
-            if checked.advice is not None:
-                rows.append(_cells(checked.advice, _ADVICE, digests))
+            rows += [_cells(one, digests) for one in (*checked.results, *checked.advice)]
         if self.report.measured is not None:
-            rows += [_cells(one, one.status, [None, None]) for one in self.report.measured.results]
+            rows += [_cells(one, [None, None]) for one in self.report.measured.results]
         return _CSV_HEADER, rows
 
     def _groups(self) -> Iterator[tuple[str, Results, Results, CheckedScenario | None]]:
@@ -80,10 +77,10 @@ class CheckReport(Report):
         """The results of each scenario, a line each if it fits."""
         for heading, shown, rest, checked in self._groups():
             lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
-            lines += (line for one in shown for line in _result_lines(one, one.status))
+            lines += (line for one in shown for line in _result_lines(one))
             lines += [f"  {OK:<{_STATUS}}{_rest_words(rest)}"] if rest else []
-            if checked is not None and checked.advice is not None:
-                lines += map(Aside, _result_lines(checked.advice, _ADVICE))
+            for advice in checked.advice if checked else ():
+                lines += map(Aside, _result_lines(advice))
             yield [Strong(heading), Lines(lines, indent=0)]
 
     def _table(self) -> Table:
@@ -103,14 +100,12 @@ class CheckReport(Report):
 
     def _headline(self) -> str:
         """The most important result in one sentence."""
-        size = len(self.report.checked)
+        size, standing = len(self.report.checked), self._standing()
         if not size:
-            standing = self._standing()
             return f"{standing[:1].upper()}{standing[1:]}."
         scenarios = "1 scenario" if size == 1 else f"{size} scenarios"
         if self.report.violations:
             return f"Safety violated {self.report.violations:,} times in {scenarios}."
-        standing = self._standing()
         if self.report.baseline is None:
             return f"{scenarios} run; {standing}."
         same = sum(one.same for one in self.report.checked)
@@ -145,8 +140,8 @@ class CheckReport(Report):
             facts = MEASURED.capitalize()
         if self.report.baseline is None:
             return facts
-        made = f"raftfast {self.report.baseline.version}, {self.report.baseline.backend}"
-        return f"{facts} against {self.report.baseline.source} ({made})"
+        source, made = self.report.baseline.source, self.report.baseline.raftfast
+        return f"{facts} against {source} (raftfast {made.version}, {made.backend})"
 
     def _saved(self, path: str) -> str:
         size = len(self.report.checked)
@@ -156,10 +151,10 @@ class CheckReport(Report):
         return f"Baseline saved in {path}: {' and '.join(parts)}"
 
 
-def _cells(one: CheckResult, status: str, digests: Sequence[str | None]) -> list[Any]:
+def _cells(one: CheckResult, digests: Sequence[str | None]) -> list[Any]:
     text = None if one.threshold is None else one.threshold.text
     values = [one.reference, one.value, *one.ends, one.more_trials]
-    return [one.scenario, one.metric, text, status, *values, *digests]
+    return [one.scenario, one.metric, text, one.status, *values, *digests]
 
 
 def _elections(measured: CheckedElections) -> str:
@@ -205,16 +200,11 @@ def _rest_words(rest: Sequence[CheckResult]) -> str:
     return f"{line}, {undecided} undecided (too few trials)" if undecided else line
 
 
-def _result_lines(one: CheckResult, status: str) -> list[str]:
+def _result_lines(one: CheckResult) -> list[str]:
     """The status, metric and threshold, then the numbers, on another line if they do not fit."""
     threshold = "" if one.threshold is None else f" {one.threshold.text}"
-    first = f"  {status:<{_STATUS}}{one.metric}{threshold}"
-    facts = []
-    if one.value is not None or one.reference is not None:
-        facts.append(one.values)
-        if one.reference is not None:
-            facts.append(one.change)
-    text = ", ".join(filter(None, [*facts, one.words]))
+    first = f"  {one.status:<{_STATUS}}{one.metric}{threshold}"
+    text = ", ".join(filter(None, [one.values, one.change, one.words]))
     if not text:
         return [first]
     if len(first) + len(text) + 2 <= WIDTH:
@@ -225,7 +215,6 @@ def _result_lines(one: CheckResult, status: str) -> list[str]:
 
 def _row(one: CheckResult) -> list[str]:
     threshold = "" if one.threshold is None else Code(one.threshold.text)
-    known = one.value is not None or one.reference is not None
     words = ": ".join(filter(None, [one.status, one.words]))
     status = Strong(words) if one.status == BREACHED else words
-    return [Code(one.metric), one.values if known else "", one.change, threshold, status]
+    return [Code(one.metric), one.values, one.change, threshold, status]

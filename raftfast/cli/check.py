@@ -168,12 +168,9 @@ def _elections(paths: Sequence[str], column: str | None) -> Sample:
     """The elections in all files together. Raises InputError for one that cannot be read."""
     import numpy as np
 
-    from ..comparisons.measured import elections, read_measured
+    from ..comparisons.measured import elections, read_files
 
-    for path in paths:
-        if paths.count(path) > 1:
-            raise InputError(f"{path} is given twice", key="--measured")
-    return elections(np.concatenate([read_measured(path, column=column) for path in paths]))
+    return elections(np.concatenate([*read_files(paths, "--measured", column).values()]))
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:

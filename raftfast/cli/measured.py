@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..comparisons.measured import compare_elections, compare_measured, elections, read_measured
+from ..comparisons.measured import (
+    compare_measured,
+    compare_samples,
+    elections,
+    read_files,
+    read_measured,
+)
 from ..errors import InputError
 from ..files import is_special
 from ..scenarios.preset import names
@@ -50,19 +56,10 @@ def compare_files(paths: Sequence[str], column: str | None, band: float) -> None
     column: the heading of the times; None if the file tells. Raises InputError for a file that
     cannot be read.
     """
-    from ..reports.measured import FilesReport, Measured
+    from ..reports.measured import FilesReport
 
-    for path in paths:
-        if paths.count(path) > 1:
-            raise InputError(f"{path} is given twice", key="compare")
-    first, *samples = [
-        elections(read_measured(path, key="compare", column=column)) for path in paths
-    ]
-    others = [
-        Measured(path, sample, compare_elections(first, sample, band=band))
-        for path, sample in zip(paths[1:], samples, strict=True)
-    ]
-    show(FilesReport([Measured(paths[0], first), *others]))
+    samples = {path: elections(x) for path, x in read_files(paths, "compare", column).items()}
+    show(FilesReport(compare_samples(samples, paths[0], band)))
 
 
 def compare_with_measured(

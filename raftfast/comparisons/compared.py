@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +14,7 @@ from ..statistics.corrections import CORRECTIONS
 from ..statistics.differences import ALPHA
 from ..version import VERSION
 from . import metrics as known
-from .comparison import Comparison, Differences, Trials, find
+from .comparison import Comparison, Differences, Trials, find, judge
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -199,13 +199,32 @@ def check_options(band: float, correction: str, until: str | None) -> None:
 
 
 def compare_with_first(
-    sides: Sequence[Trials],
-    chosen: known.Chosen | None,
-    alpha: float = ALPHA,
-    paired: bool | None = None,
+    sides: Sequence[Trials], chosen: known.Chosen | None, alpha: float = ALPHA
 ) -> list[Differences]:
     """The differences of each side from the first."""
-    return [find(sides[0], side, paired=paired, chosen=chosen, alpha=alpha) for side in sides[1:]]
+    return [find(sides[0], side, chosen=chosen, alpha=alpha) for side in sides[1:]]
+
+
+Unjudged = tuple[str, Mapping[str, Any], Differences]
+"""The name of a side, its group, and its differences from the reference."""
+
+
+def judged(
+    found: Sequence[Unjudged], band: float, correction: str, looks: int = 1
+) -> tuple[PairwiseResult, ...]:
+    """The results of sides that are read together; `judge` describes the arguments."""
+    rows_of_each = judge([one for *_, one in found], band=band, correction=correction, looks=looks)
+    return tuple(
+        PairwiseResult(name, group, one.trials, one.paired, tuple(rows))
+        for (name, group, one), rows in zip(found, rows_of_each, strict=True)
+    )
+
+
+def by_metric(rows_of_each: Iterable[Sequence[Comparison]]) -> dict[str, list[Comparison | None]]:
+    """For each metric, the row of each side; None if it has none."""
+    sides = [{row.metric: row for row in rows} for rows in rows_of_each]
+    metrics = dict.fromkeys(metric for side in sides for metric in side)
+    return {metric: [side.get(metric) for side in sides] for metric in metrics}
 
 
 _STOP_KEYS = {"stable": ("stable_ms",), "duration": ("duration_ms",)}

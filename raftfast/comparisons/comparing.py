@@ -23,14 +23,15 @@ from . import metrics as known
 from .compared import (
     DECIDED,
     Compared,
-    PairwiseResult,
     Side,
+    Unjudged,
     check_options,
     check_stops,
     compare_with_first,
+    judged,
 )
-from .comparison import BAND, Trials, judge
-from .measured import compare_elections, elections
+from .comparison import BAND, Trials
+from .measured import compare_samples, elections
 
 if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
@@ -95,7 +96,10 @@ def compare(
     if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple)]:
         if len(times) < len(sides):
             raise InputError("measured times can only be compared with each other", key="compare")
-        return _compare_times(times, names, reference, band)
+        labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
+        reference = labels[_reference_index(labels, reference)]
+        samples = {name: _elections(name, one) for name, one in zip(labels, times, strict=True)}
+        return compare_samples(samples, reference, band)
     found: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
     ]
@@ -140,34 +144,6 @@ def compare(
     )
 
 
-def _compare_times(
-    times: Sequence[Times], names: Sequence[str], reference: str | None, band: float
-) -> Compared:
-    """Compare measured elections with those of the reference."""
-    labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
-    first = _reference_index(labels, reference)
-    samples = [_elections(name, one) for name, one in zip(labels, times, strict=True)]
-    sides = [
-        Side(name, one.size, None, one.size - one.seen, 0, times=one)
-        for name, one in zip(labels, samples, strict=True)
-    ]
-    pairs = [
-        PairwiseResult(
-            side.name, {}, min(one.size, samples[first].size), False,
-            tuple(sorted(
-                compare_elections(samples[first], one, band=band),
-                key=lambda row: row.metric != "election_ms.p50",  # The median decides.
-            )),
-        )
-        for i, (side, one) in enumerate(zip(sides, samples, strict=True)) if i != first
-    ]  # fmt: skip
-    sides.insert(0, sides.pop(first))
-    tests = len(pairs)
-    return Compared(
-        sides[0].name, tuple(sides), tuple(pairs), band, "none", tests, asked=("election_ms",)
-    )
-
-
 def _elections(name: str, times: Times) -> Sample:
     """The sample of some measured elections."""
     try:
@@ -203,14 +179,11 @@ def _run_looks(
             more = runs.extend_to(size)
             trials = [Trials.of(result) for result in more]
             found = interruptible(partial(compare_with_first, trials, chosen, ALPHA / planned))
-            rows_of_each = judge(found, band=band, correction=correction, looks=planned)
-            if not any(rows_of_each):
-                raise known.no_metrics_error(metrics)
             first, *others = runs.names
-            pairs = tuple(
-                PairwiseResult(name, {}, one.trials, one.paired, tuple(rows))
-                for name, one, rows in zip(others, found, rows_of_each, strict=True)
-            )
+            named: list[Unjudged] = [(name, {}, x) for name, x in zip(others, found, strict=True)]
+            pairs = judged(named, band, correction, planned)
+            if not any(pair.rows for pair in pairs):
+                raise known.no_metrics_error(metrics)
             tests = sum(one.tests for one in found)
             settings = (band, correction, tests, look, planned, tuple(metrics))
             compared, results = Compared(first, (), pairs, *settings), more
@@ -261,13 +234,12 @@ class _Runs:
         done = sum(side.trials for side in self.sides if isinstance(side, Result))
         total = sum(max(size, _scenario(side).trials) if isinstance(side, Result) else size
                     for side in self.sides)  # fmt: skip
+
+        def report(more: int, _: int) -> None:
+            self.report(done + more, total)
+
         grown: list[Result] = []
         for i, side in enumerate(self.sides):
-            before = done
-
-            def report(more: int, _: int, before: int = before) -> None:
-                self.report(before + more, total)
-
             if isinstance(side, Scenario):
                 grown.append(run(side, size, self.seed, self.jobs, report))
                 done += size

@@ -4,12 +4,13 @@ the scenario."""
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
+from ..errors import InputError
 from ..printable import number
 from ..scenarios.readers import read_samples
 from ..statistics.differences import Difference, Ends, rate_difference
@@ -17,6 +18,7 @@ from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
 from ..statistics.quantiles import Sample, median_difference, quantile_difference
 from ..statistics.summary import Floats
+from .compared import Compared, PairwiseResult, Side
 from .comparison import BAND, Comparison, Differences, judge
 from .verdicts import SIGNIFICANT
 
@@ -76,12 +78,33 @@ def read_measured(
     return np.array(read_samples(path, key=key, folder=Path(), source=None, columns=columns))
 
 
+def read_files(paths: Sequence[str], key: str, column: str | None) -> dict[str, Floats]:
+    """The times of `read_measured` by file. Raises InputError also for one that is given twice."""
+    for path in paths:
+        if paths.count(path) > 1:
+            raise InputError(f"{path} is given twice", key=key)
+    return {path: read_measured(path, key=key, column=column) for path in paths}
+
+
 def elections(times_ms: Sequence[float] | Floats) -> Sample:
     """The sample of measured elections, of which some have a time: the others took at least as long
     as the longest of these."""
     times = np.asarray(times_ms, dtype=np.float64)
     seen = np.isfinite(times)
     return Sample.of(np.where(seen, times, np.nan), float(times[seen].max()))
+
+
+def compare_samples(samples: Mapping[str, Sample], reference: str, band: float) -> Compared:
+    """Compare measured elections with those of the reference."""
+    first, sides, pairs = samples[reference], [], []
+    for name, one in {reference: first, **samples}.items():
+        sides.append(Side(name, one.size, None, one.size - one.seen, 0, times=one))
+        if name != reference:
+            rows = compare_elections(first, one, band=band)
+            rows.sort(key=lambda row: row.metric != "election_ms.p50")  # The median decides.
+            pairs.append(PairwiseResult(name, {}, min(one.size, first.size), False, tuple(rows)))
+    asked = ("election_ms",)
+    return Compared(reference, tuple(sides), tuple(pairs), band, "none", len(pairs), asked=asked)
 
 
 def compare_elections(before: Sample, after: Sample, *, band: float = BAND) -> list[Comparison]:
@@ -197,10 +220,8 @@ def _words(
         return [f"the times differ; {few} are too few to say how"]
     body = [[row.measured, row.simulated] for row in rows[:3]]
     sentences = _shape(measured, simulated, np.array(body, dtype=np.float64), median)
-    tail = _tail(rows)
-    if tail and sentences:
-        return [*sentences, tail]
-    return sentences or [tail or "the quantiles agree, but the distributions between them differ"]
+    sentences += [f"the slowest 1 % are {how}" for how in _tail(rows)]
+    return sentences or ["the quantiles agree, but the distributions between them differ"]
 
 
 def _hidden(measured: Sample, simulated: Sample, rows: Sequence[MeasuredQuantile]) -> str | None:
@@ -225,20 +246,17 @@ def _shape(
     rng = np.random.default_rng(_SEED)
     here, there = (_drawn(sample, rng) for sample in (measured, simulated))
     wide, narrow = body[2] - body[0]
+    moved = [_moved(median)] if _is_apart(median) else []
     if not narrow or not body[0].all():
-        return [_moved(median)] if _is_apart(median) else []
+        return moved
     spread = _Ratio.of(wide / narrow, (here[2] - here[0]) / (there[2] - there[0]))
     if spread.is_one:
-        if not _is_apart(median):
-            return []
-        return [
-            f"{_moved(median)} at equal spread, {spread}: a constant is "
-            + (
-                "missing, such as the time until clients notice or reconnect"
-                if (median.difference or 0.0) > 0
-                else "too much: the cluster waits for less than the scenario does"
-            )
-        ]
+        constant = (
+            "missing, such as the time until clients notice or reconnect"
+            if (median.difference or 0.0) > 0
+            else "too much: the cluster waits for less than the scenario does"
+        )
+        return [f"{text} at equal spread, {spread}: a constant is {constant}" for text in moved]
     ratios = body[:, 0] / body[:, 1]
     tilt = _Ratio.of(ratios[2] / ratios[0], here[2] * there[0] / (there[2] * here[0]))
     factor = _Ratio.of(ratios[1], here[1] / there[1])
@@ -249,8 +267,7 @@ def _shape(
         if spread.value > 1
         else "a narrower range of timeouts, latencies that vary less, or fewer split votes"
     )
-    first = f"the measured spread from p10 to p90 is {spread} the simulated one: {cause}"
-    return [first, _moved(median)] if _is_apart(median) else [first]
+    return [f"the measured spread from p10 to p90 is {spread} the simulated one: {cause}", *moved]
 
 
 def _drawn(sample: Sample, rng: np.random.Generator) -> Floats:
@@ -278,19 +295,15 @@ def _moved(row: MeasuredQuantile) -> str:
     return f"the measured median is {'later' if by > 0 else 'earlier'} by {_ms(abs(by))}{within}"
 
 
-def _tail(rows: Sequence[MeasuredQuantile]) -> str | None:
-    """A sentence on the slowest 1 % if they differ by more than the others."""
+def _tail(rows: Sequence[MeasuredQuantile]) -> list[str]:
+    """How the slowest 1 % are, if they differ by more than the others."""
     body, top = rows[2], rows[3]
     (low, high), (floor, roof) = body.difference_ci95, top.difference_ci95
     if floor is not None and high is not None and floor > max(0.0, high):
-        return (
-            "the slowest 1 % are later than that: rare failures are missing, such as lost messages"
-        )
+        return ["later than that: rare failures are missing, such as lost messages"]
     if roof is not None and low is not None and roof < min(0.0, low):
-        return (
-            "the slowest 1 % are earlier than that: the scenario fails more often than the cluster"
-        )
-    return None
+        return ["earlier than that: the scenario fails more often than the cluster"]
+    return []
 
 
 def _ms(value: float) -> str:

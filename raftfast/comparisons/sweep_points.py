@@ -22,22 +22,22 @@ from ..specs.axes import canonical
 from ..statistics.columns import COLUMNS
 from ..statistics.differences import Difference, quotient
 from ..statistics.intervals import Z
+from ..statistics.summary import Floats
 from ..toml import inline
 from . import metrics as known
 from .compared import (
     Compared,
     PairwiseResult,
     Side,
+    Unjudged,
     check_options,
     check_stops,
     compare_with_first,
+    judged,
 )
-from .comparison import BAND, Comparison, Differences, Trials, judge
+from .comparison import BAND, Comparison, Differences, Trials
 
 if TYPE_CHECKING:
-    import numpy as np
-    from numpy.typing import NDArray
-
     from ..sweeps.results import SweepResult
 
 _TRIALS_MAX = 5_000_000
@@ -45,14 +45,14 @@ _TRIALS_MAX = 5_000_000
 number."""
 
 
-class HistogramColumns(Mapping[str, "NDArray[np.float64]"]):
+class HistogramColumns(Mapping[str, Floats]):
     """The columns of a stored distribution, each made when it is needed (see
     `Histograms.column`)."""
 
     def __init__(self, stored: Histograms) -> None:
         self._stored = stored
 
-    def __getitem__(self, name: str) -> NDArray[np.float64]:
+    def __getitem__(self, name: str) -> Floats:
         return self._stored.column(name)
 
     def __iter__(self) -> Iterator[str]:
@@ -67,7 +67,7 @@ class _Group:
     """Finished points that differ in one key only: `points` by the text of its value."""
 
     common: Mapping[str, Any]
-    points: Mapping[str, int]
+    points: dict[str, int]
 
 
 def compare_points(
@@ -101,32 +101,20 @@ def compare_points(
         raise _no_pairs_error(result, by)
     digests = {row["point"]: row["digest"] for row in result.rows(["point", "digest"])}
     sides: list[Side] = []
-    found: list[tuple[str, _Group, Differences]] = []
+    found: list[Unjudged] = []
     for done, group in enumerate(comparable, 1):
         names = [first, *(name for name in group.points if name != first)]
         mine, other = _compared(result, group, names, chosen)
         sides += [replace(side, digest=digests[side.point]) for side in mine]
-        found += [(name, group, one) for name, one in zip(names[1:], other, strict=True)]
+        found += [(name, group.common, one) for name, one in zip(names[1:], other, strict=True)]
         if progress is not None:
             progress(done, len(comparable))
-    rows_of_each = judge([one for *_, one in found], band=band, correction=correction)
-    if not any(rows_of_each):
+    pairs = judged(found, band, correction)
+    if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
-    pairs = tuple(
-        PairwiseResult(name, group.common, one.trials, one.paired, tuple(rows))
-        for (name, group, one), rows in zip(found, rows_of_each, strict=True)
-    )
-    return Compared(
-        first,
-        tuple(sides),
-        pairs,
-        band,
-        correction,
-        sum(one.tests for *_, one in found),
-        asked=tuple(metrics),
-        by=by,
-        skipped=len(groups) - len(comparable),
-    )
+    tests = sum(one.tests for *_, one in found)
+    compared = Compared(first, tuple(sides), pairs, band, correction, tests, asked=tuple(metrics))
+    return replace(compared, by=by, skipped=len(groups) - len(comparable))
 
 
 def _check_key(result: SweepResult, by: str) -> None:
@@ -155,7 +143,7 @@ def _groups(result: SweepResult, by: str) -> list[_Group]:
             continue
         name = text_of(values.pop(by))
         group = found.setdefault(canonical(values), _Group(values, {}))
-        group.points.setdefault(name, point)  # type: ignore[attr-defined]
+        group.points.setdefault(name, point)
     return list(found.values())
 
 
@@ -206,7 +194,7 @@ def _compared(
         Side(name, one.trials, x.seed, one.censored, one.total("violations"), point=point)
         for name, point, one, x in zip(names, points, stored, scenarios, strict=True)
     ]
-    return sides, compare_with_first(trials, chosen, paired=paired)
+    return sides, compare_with_first(trials, chosen)
 
 
 def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
@@ -217,24 +205,20 @@ def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
         return None
 
 
-def averages(compared: Compared) -> list[PairwiseResult]:
+def averages(compared: Compared) -> Sequence[PairwiseResult]:
     """The mean difference of each value of the key from the reference, over all groups of points.
 
     Metrics that compare trial with trial have no mean. As points share their random numbers, the
     mean over many groups may be as uncertain as one of them: the intervals assume that.
     """
     names = dict.fromkeys(pair.name for pair in compared.pairs)
-    found = []
+    found: list[Unjudged] = []
     for name in names:
         pairs = [pair for pair in compared.pairs if pair.name == name]
         trials = min(pair.trials for pair in pairs)
         means = tuple(_means([row for pair in pairs for row in pair.rows]))
-        found.append(Differences(trials, all(pair.paired for pair in pairs), means))
-    rows_of_each = judge(found, band=compared.band, correction=compared.correction)
-    return [
-        PairwiseResult(name, {}, one.trials, one.paired, tuple(rows))
-        for name, one, rows in zip(names, found, rows_of_each, strict=True)
-    ]
+        found.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))
+    return judged(found, compared.band, compared.correction)
 
 
 def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:

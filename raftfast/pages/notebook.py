@@ -7,12 +7,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
+import numpy as np
 
 from ..comparisons.compared import Compared
 from ..errors import RaftfastError
 from ..formats import table
 from ..reports.comparison import ComparisonReport
-from ..reports.measured import of_times
+from ..reports.measured import FilesReport
 from ..reports.ranking import RankingReport, rank
 from ..reports.run import RunReport
 from ..reports.tuning import TuningReport
@@ -21,7 +22,6 @@ from ..sweeps.results import SweepResult
 from .html import fragment
 
 if TYPE_CHECKING:
-    import numpy as np
     from matplotlib.axes import Axes
     from numpy.typing import NDArray
 
@@ -33,7 +33,7 @@ def report(result: Any) -> Report:
     if isinstance(result, Result):
         return RunReport(result)
     if isinstance(result, Compared):
-        return of_times(result) or ComparisonReport(result)
+        return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
     if isinstance(result, SweepResult):
         return RankingReport(result, rank(result))
     return TuningReport(result)
@@ -63,8 +63,4 @@ def plot(result: Any) -> Axes | NDArray[np.object_]:
         for axes in figure.axes
         if axes.axison and axes.get_visible() and axes.get_label() != "<colorbar>"
     ]
-    if len(shown) == 1:
-        return shown[0]
-    import numpy as np
-
-    return np.array(shown, dtype=object)
+    return shown[0] if len(shown) == 1 else np.array(shown, dtype=object)

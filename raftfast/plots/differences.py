@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..comparisons.compared import Compared, PairwiseResult
+from ..comparisons.compared import Compared, PairwiseResult, by_metric
 from ..comparisons.comparison import Comparison
 from ..comparisons.metrics import AGAINST, is_rate
 from ..printable import number
@@ -76,8 +76,8 @@ def draw_effects(
     title, facts: those of `new_figure`. label: returns the short name of a value.
     """
     shown = means[:_VALUES_MAX]
-    rows = [{row.metric: row for row in compared.shown_rows(pair)} for pair in shown]
-    metrics = [*dict.fromkeys(metric for found in rows for metric in found)][:_METRICS_MAX]
+    rows = by_metric(map(compared.shown_rows, shown))
+    metrics = [*rows][:_METRICS_MAX]
     facts += f"; difference from {shorten(compared.reference, 40)} with 95 % intervals"
     if len(compared.pairs) > len(means):
         facts += "; dots: each group of points that differ only in this key"
@@ -98,8 +98,7 @@ def draw_effects(
             for row in pair.rows
             if row.metric == metric and row.difference is not None
         ]
-        found = [one.get(metric) for one in rows]
-        draw_differences(axes, metric, found, names, [0] * len(names), dots)
+        draw_differences(axes, metric, rows[metric], names, [0] * len(names), dots)
         axes.set_yticks(range(len(shown)), names)
     return figure
 
@@ -122,12 +121,8 @@ def draw_comparison(
     """
     results = [side.result for side in compared.sides if side.result is not None][:SIDES_MAX]
     pairs = compared.pairs[: SIDES_MAX - 1]
-    rows = [{row.metric: row for row in compared.shown_rows(pair)} for pair in pairs]
-    metrics = [
-        metric
-        for metric in dict.fromkeys(metric for found in rows for metric in found)
-        if metric not in AGAINST
-    ]
+    rows = by_metric(map(compared.shown_rows, pairs))
+    metrics = [metric for metric in rows if metric not in AGAINST]
     metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # The least certain comes last.
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
     names = [shorten(label(side.name), _LINE_CHARACTERS) for side in compared.sides[:SIDES_MAX]]
@@ -152,7 +147,7 @@ def draw_comparison(
     mark_limits(axes, samples)
     for k, metric in enumerate(metrics):
         beside = figure.add_subplot(grid[k + 1, 1])
-        found = [one.get(metric) for one in rows]
+        found = rows[metric]
         draw_differences(beside, metric, found, names[1:], range(1, len(names)), margin=0.08)
         beside.set_yticks([])
         beside.spines.left.set_visible(False)

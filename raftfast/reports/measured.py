@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from ..comparisons.measured import QUANTILES
 from ..statistics.intervals import PERCENTILES, trials_for
 from ..statistics.summary import histogram
 from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
@@ -61,8 +62,13 @@ class Measured:
 class FilesReport(Report):
     """How the elections in other files differ from those in the first one."""
 
-    def __init__(self, files: Sequence[Measured]) -> None:
-        self.first, *self.others = files
+    def __init__(self, compared: Compared) -> None:
+        rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
+        self.first, *self.others = (
+            Measured(side.name, side.times, rows.get(side.name, ()))
+            for side in compared.sides
+            if side.times is not None
+        )
 
     def document(self, width: int | None = None) -> Document:
         sections: list[Sequence[Item]] = []
@@ -138,20 +144,9 @@ class FilesReport(Report):
         return texts
 
 
-def of_times(compared: Compared) -> FilesReport | None:
-    """The report of a comparison of measured times; None for another one."""
-    rows = {pair.name: pair.rows for pair in compared.pairs}
-    sides = [
-        Measured(side.name, side.times, sorted(rows.get(side.name, ()), key=_order))
-        for side in compared.sides
-        if side.times is not None
-    ]
-    return FilesReport(sides) if sides else None
-
-
 def _order(row: Comparison) -> int:
     """The place of a statistic; a comparison begins with the median, which decides."""
-    return ("p10", "p50", "p90", "p99", "mean").index(row.metric.partition(".")[2])
+    return (*QUANTILES, "mean").index(row.metric.partition(".")[2])
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence
 
-from ..comparisons.compared import PairwiseResult
+from ..comparisons.compared import PairwiseResult, by_metric
 from ..comparisons.comparison import Comparison
 from ..comparisons.metrics import AGAINST, is_rate
 from .document import Aside, Code, Item, Strong, Table
@@ -172,16 +172,15 @@ class SideTable:
         shown: Callable[[PairwiseResult], Sequence[Comparison]],
         label: Callable[[str], str] = str,
     ) -> None:
-        rows = {pair.name: {row.metric: row for row in shown(pair)} for pair in pairs}
-        metrics = dict.fromkeys(metric for found in rows.values() for metric in found)
-        self.metrics = [metric for metric in metrics if metric not in AGAINST]
-        self.names = [label(name) for name in (reference, *rows)]
+        rows = by_metric(map(shown, pairs))
+        self.metrics = [metric for metric in rows if metric not in AGAINST]
+        self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()
         self.best: dict[str, list[str]] = {}
         self.unclear: list[str] = []
         for metric in self.metrics:
-            column = [found.get(metric) for found in rows.values()]
+            column = rows[metric]
             # A row is left out where both scenarios are equal: its value is the reference's.
             known = next(row for row in column if row is not None)
             values = [known.reference, *(row.value if row else known.reference for row in column)]

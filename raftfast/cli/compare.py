@@ -22,29 +22,21 @@ from .options import (
     option,
     preset_option,
     run_options,
-    tell,
     whole,
 )  # fmt: skip
-from .output import picture_options, show
+from .output import check_safety, picture_options, show
 from .values import lengths_ms, rate
 
 if TYPE_CHECKING:
     from .variants import Variant
 
-_POINTS_SHOWN = 5
-
+_ALWAYS = {"words", "form", "mode", "quiet"}
+_SIMULATION = {"lists", "file", "preset", "builtin", "overrides", "trials", "seed", "jobs"}
 _ALLOWED = {
-    "by": {
-        "words", "by", "reference", "metrics", "band", "correction", "plot", "report", "form",
-        "mode", "quiet",
-    },
-    "measured": {
-        "words", "lists", "measured", "column", "file", "preset", "builtin", "overrides", "trials",
-        "seed",
-        "jobs", "form", "mode", "quiet",
-    },
-    "files": {"words", "measured", "column", "band", "plot", "report", "form", "mode", "quiet"},
-}  # fmt: skip
+    "--by": {"by", "reference", "metrics", "band", "correction", "plot", "report"},
+    "--measured": {"measured", "column", *_SIMULATION},
+    "files of measured times": {"measured", "column", "band", "plot", "report"},
+}
 """The parameters that can be combined with --by, with --measured and a scenario, and with files of
 measured times alone."""
 
@@ -122,7 +114,6 @@ def _complete_side(
 def command(
     words: tuple[str, ...],
     lists: tuple[str, ...],
-    reference: str | None,
     file: str | None,
     preset: str | None,
     builtin: str | None,
@@ -132,12 +123,12 @@ def command(
     column: str | None,
     metrics: str | None,
     band: float,
-    correction: str,
     stalls: float | str | None,
     stall_ms: tuple[float, float] | None,
     until: str | None,
     most: int | None,
     settings: Settings,
+    **options: Any,
 ) -> None:
     """Compare presets and scenario files with the first one, using the same random numbers.
 
@@ -150,7 +141,7 @@ def command(
     """
     common = Source(file, preset, overrides, builtin)
     if by is not None:
-        _refuse_others("by", "--by")
+        _refuse_others("--by")
     else:
         from .measured import compare_files, compare_with_measured, is_measured
 
@@ -162,32 +153,29 @@ def command(
             raise InputError(problem, key="compare")
         measured += files
         if alone and len(measured) > 1:
-            _refuse_others("files", "files of measured times")
+            _refuse_others("files of measured times")
             compare_files(measured, column, band / 100)
             return
         if measured:
-            _refuse_others("measured", "--measured")
+            _refuse_others("--measured")
         elif column is not None:
             raise InputError("needs files of measured times", key="--column")
     if isinstance(stalls, float) != (stall_ms is not None):
         raise click.UsageError("--stalls RATE and --stall-ms need each other")
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
-    options = {"metrics": _names(metrics), "band": band / 100, "correction": correction}
+    options |= {"metrics": _names(metrics), "band": band / 100}
     if measured:
-        unsafe = compare_with_measured(words, common, lists, measured, column, settings)
+        compare_with_measured(words, common, lists, measured, column, settings)
     elif by is not None:
-        options["reference"] = reference
-        unsafe = _compare_points(words, by, options)
+        _compare_points(words, by, options)
     else:
         from .variants import named, variants
 
         sides = variants(words, common, lists)
-        options |= {"reference": named(reference, sides), "until": until, "max_trials": most}
+        options["reference"] = named(options["reference"], sides)
         options["stalls"] = (stalls, stall_ms) if stall_ms else stalls
-        unsafe = _compare_scenarios(sides, options, settings)
-    if unsafe:
-        raise click.exceptions.Exit(1)
+        _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
 
 
 def _names(metrics: str | None) -> list[str]:
@@ -200,18 +188,18 @@ def _names(metrics: str | None) -> list[str]:
     return names
 
 
-def _refuse_others(name: str, what: str) -> None:
+def _refuse_others(what: str) -> None:
     """Raise InputError for an option that cannot be combined with `what`, a key of _ALLOWED."""
     for param in click.get_current_context().command.params:
         other = param.name or ""
-        if other not in _ALLOWED[name] and is_given(other):
+        if other not in _ALWAYS | _ALLOWED[what] and is_given(other):
             raise InputError(f"cannot be combined with {what}", key=param.opts[0])
 
 
 def _compare_scenarios(
     sides: Sequence[Variant], options: dict[str, Any], settings: Settings
-) -> bool:
-    """Compare scenarios, write the result, and return whether safety was violated.
+) -> None:
+    """Compare scenarios and write the result; violated safety ends with exit code 1.
 
     options: those of `raftfast.compare`. After an interrupt, the result is that of the rounds of
     trials that were complete, and KeyboardInterrupt is raised.
@@ -238,11 +226,8 @@ def _compare_scenarios(
             )  # fmt: skip
         except Interrupted as error:
             compared, interrupted = error.compared, True
-    report = ComparisonReport(
-        compared,
-        varied=sides[0].keys,
-        labels={side.name: side.label for side in sides if side.label},
-    )
+    labels = {side.name: side.label for side in sides if side.label}
+    report = ComparisonReport(compared, varied=sides[0].keys, labels=labels)
     show(report, begin, compared.sides[0].seed)
     sources = {side.name: side.source for side in sides}
     for one in compared.sides:
@@ -250,11 +235,12 @@ def _compare_scenarios(
             report_violations(one.result, sources[one.name], one.name)
     if interrupted:
         raise KeyboardInterrupt
-    return bool(compared.violations)
+    if compared.violations:
+        raise click.exceptions.Exit(1)
 
 
-def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> bool:
-    """Compare points of a sweep, write the result, and return whether safety was violated."""
+def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
+    """Compare points of a sweep and write the result; violated safety ends with exit code 1."""
     from ..comparisons.sweep_points import compare_points
     from ..reports.comparison import ComparisonReport
     from ..sweeps.results import SweepResult
@@ -262,15 +248,8 @@ def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> b
 
     if len(words) != 1:
         raise InputError("takes the results file of one sweep, such as results.db", key="--by")
-    with (
-        SweepResult.open(words[0]) as result,
-        reporting(0, "groups") as progress,
-    ):
+    with SweepResult.open(words[0]) as result, reporting(0, "groups") as progress:
         compared = compare_points(result, by, progress=progress, **options)
         source = ": ".join(filter(None, [words[0], result.spec.name]))
     show(ComparisonReport(compared, source))
-    if compared.violations:
-        broken = [str(side.point) for side in compared.sides if side.violations]
-        some = ", ".join(broken[:_POINTS_SHOWN])
-        tell(f"safety violated; violations: {compared.violations:,}, in points {some}")
-    return bool(compared.violations)
+    check_safety((side.point, side.violations) for side in compared.sides)

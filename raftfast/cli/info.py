@@ -17,7 +17,7 @@ from ..version import VERSION
 from .options import format_option
 from .output import show
 
-_BUILDERS = (rb"GCC: \([^)\0]*\) ([\w.+-]+)", rb"clang version ([\w.+-]+)")
+_BUILDERS = {"GCC": rb"GCC: \([^)\0]*\) ([\w.+-]+)", "clang": rb"clang version ([\w.+-]+)"}
 _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
 
 
@@ -62,7 +62,7 @@ def _built_with() -> str | None:
 
     binary = Path(str(engine.load(engine.COMPILED).__file__)).read_bytes()
     found = []
-    for name, pattern in zip(("GCC", "clang"), _BUILDERS, strict=True):
+    for name, pattern in _BUILDERS.items():
         if match := re.search(pattern, binary):
             found.append(f"{name} {match[1].decode()}")
     if match := re.search(_CYTHON, binary):

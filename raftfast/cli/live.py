@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .options import Source, option, scenario_options, seconds, seed_option, tell
+from ..errors import RunError
+from .options import Source, option, scenario_options, seconds, seed_option
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -41,8 +42,7 @@ def command(
     seed = scenario.seed if seed is None else seed
     outcome = live(scenario, duration_s, kill_leader_every_s, click.echo, seed)
     if outcome["violations"]:
-        tell(f"safety violated; violations: {outcome['violations']:,}")
-        raise click.exceptions.Exit(1)
+        raise RunError(f"safety violated; violations: {outcome['violations']:,}")
 
 
 def _default(source: Source) -> Scenario:

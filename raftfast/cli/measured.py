@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import click
 import numpy as np
 
 from ..comparisons.measured import (
@@ -69,9 +70,9 @@ def compare_with_measured(
     paths: Sequence[str],
     column: str | None,
     settings: Settings,
-) -> bool:
+) -> None:
     """Simulate scenarios, write which of them fits the times in each file best and how it differs,
-    and return whether safety was violated.
+    and end with exit code 1 if safety was violated.
 
     words, common, lists: as for `variants.variants`, but one scenario is enough. column: the
     heading of the times; None if the file tells. Raises InputError for a scenario without a
@@ -97,7 +98,8 @@ def compare_with_measured(
     unsafe = [(side, result) for side, result in results if result.violations]
     for side, result in unsafe:
         report_violations(result, side.source)
-    return bool(unsafe)
+    if unsafe:
+        raise click.exceptions.Exit(1)
 
 
 def _with_time(path: str, column: str | None) -> Floats:

@@ -307,8 +307,7 @@ class Settings:
     jobs: int | None
 
 
-# Eager: parsed before --progress, whose callback needs it.
-quiet_option = option("-q, --quiet", _QUIET, is_eager=True, kept=True)
+quiet_option = option("-q, --quiet", _QUIET, kept=True)
 seed_option = option(
     "-s, --seed S", "Random seed.  [default: from the scenario]", whole(0, SEED_MAX)
 )
@@ -324,12 +323,8 @@ def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command
         "-j, --jobs J", "Number of workers; does not change the result.  [default: all cores]",
         whole(1, _JOBS_MAX),
     )  # fmt: skip
-    progress = click.option(
-        "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
-        callback=lambda ctx, own, value: keep(ctx, own, "none" if asked("quiet") else value),
-        expose_value=False,
-        help="Progress on stderr; auto is a bar on a terminal, else a line every 5 s.",
-    )  # fmt: skip
+    about = "Progress on stderr; auto is a bar on a terminal, else a line every 5 s."
+    progress = option("--progress", about, click.Choice(MODES), MODES[0], to="mode", kept=True)
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
     return combined("settings", Settings, *options)(command)
 

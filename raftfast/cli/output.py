@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import importlib.util
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 import click
 
 from .. import formats
-from ..errors import InputError
+from ..errors import InputError, RunError
 from ..files import check_name
 from .options import asked, keep, option, repeat, together
 
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
     from ..plots.heat_map import Layout
     from ..reports.document import Report
     from ..specs.spec import Spec
+
+_POINTS_SHOWN = 5
 
 
 def show(
@@ -48,6 +51,13 @@ def draw(report: Report) -> None:
         from ..pages.page import write_page
 
         write_page(page, report, figure)
+
+
+def check_safety(violations: Iterable[tuple[int | None, int]]) -> None:
+    """Raise RunError if safety was violated; `violations` has points, each with their number."""
+    if broken := {point: count for point, count in violations if count}:
+        some = ", ".join(map(str, [*broken][:_POINTS_SHOWN]))
+        raise RunError(f"safety violated; violations: {sum(broken.values()):,}, in points {some}")
 
 
 def layout(spec: Spec) -> Layout | None:

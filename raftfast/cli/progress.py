@@ -100,13 +100,13 @@ def reporting(
     total: int, unit: str = "trials", mode: str | None = None
 ) -> Iterator[Reporter | None]:
     """The `progress` callback for a run, for one of `options.MODES`, by default that of --progress;
-    None for "none".
+    None for "none", and always with -q or --progress none.
 
     Without a terminal that can move its cursor, lines replace the bar. With "auto", short runs show
     nothing.
     """
-    mode = mode or asked("mode") or ("none" if asked("quiet") else "auto")
-    if mode == "none":
+    mode = mode or asked("mode") or "auto"
+    if asked("quiet") or "none" in (mode, asked("mode")):
         yield None
         return
     terminal = sys.stderr is not None and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"

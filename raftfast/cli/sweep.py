@@ -28,7 +28,7 @@ from .options import (
     run_options,
     tell,
 )
-from .output import axes_options, draw, layout, picture_options
+from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
     from ..reports.ranking import SweepReport
@@ -143,15 +143,8 @@ def command(
     if out == "":
         raise InputError("must be the name of a file", key="--out")
     with _warned(path), reporting(len(points), "points") as progress:
-        result = sweep(
-            resolved,
-            path,
-            jobs=settings.jobs,
-            shard=shard,
-            samples=samples,
-            progress=_counting(progress),
-            **how,
-        )
+        how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
+        result = sweep(resolved, path, progress=_counting(progress), **how)
     with result:
         seed = None if "seed" in resolved.keys else resolved.seed
         report = SweepReport.of(result, path, places)
@@ -160,8 +153,7 @@ def command(
             draw(report)
         finally:
             _write(report, asked("form"))
-        if _report_failures(result):
-            raise click.exceptions.Exit(1)
+        _report_failures(result)
 
 
 @contextmanager
@@ -186,8 +178,7 @@ def _checked(spec: Spec, *, leave_out: bool) -> Spec:
     """
     from .progress import reporting
 
-    mode = "none" if asked("mode") == "none" else "auto"
-    with reporting(spec.size, "points checked", mode) as report:
+    with reporting(spec.size, "points checked", "auto") as report:
         if not leave_out:
             spec.validate(report)
             return spec
@@ -248,14 +239,11 @@ def _write(report: SweepReport, form: str) -> None:
         formats.write(report, form)
 
 
-def _report_failures(result: SweepResult) -> bool:
-    """Write on stderr which points failed or violated safety; return whether any did."""
+def _report_failures(result: SweepResult) -> None:
+    """Write on stderr which points failed or violated safety; if any did, end with exit code 1."""
     failures = result.failures
     for point, error in islice(failures.items(), _SHOWN):
         tell(f"point {point}: {error}")
-    broken = [row for row in result.rows(["point", "violations"]) if row["violations"]]
-    if broken:
-        some = ", ".join(str(row["point"]) for row in broken[:_SHOWN])
-        times = sum(row["violations"] for row in broken)
-        tell(f"safety violated; violations: {times:,}, in points {some}")
-    return bool(failures or broken)
+    check_safety((row["point"], row["violations"]) for row in result.rows(["point", "violations"]))
+    if failures:
+        raise click.exceptions.Exit(1)

@@ -8,17 +8,9 @@ from functools import partial
 import click
 
 from .. import formats
+from ..errors import RunError
 from ..limits import INT64_MAX
-from .options import (
-    Settings,
-    Source,
-    examples,
-    option,
-    run_options,
-    scenario_options,
-    tell,
-    whole,
-)
+from .options import Settings, Source, examples, option, run_options, scenario_options, whole
 from .output import picture_options, show
 from .run import simulate
 
@@ -72,5 +64,4 @@ def command(source: Source, settings: Settings, trial: int | str, summary: bool)
     page = TraceReport(transcript)
     show(TraceReport(transcript, summary), transcript.slowest_of, transcript.seed, page)
     if transcript.outcome["violations"]:
-        tell(f"safety violated in trial {transcript.trial}")
-        raise click.exceptions.Exit(1)
+        raise RunError(f"safety violated in trial {transcript.trial}")

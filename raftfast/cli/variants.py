@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ..errors import InputError
 from ..files import is_special
 from ..scenarios.preset import is_file
+from ..toml import inline
 from .options import Source
 
 if TYPE_CHECKING:
@@ -126,8 +127,6 @@ def _check(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> None:
 
 
 def _variant(common: Source, values: dict[str, Any]) -> Variant:
-    from ..toml import inline
-
     source = common
     for key, value in values.items():
         if key in _FIELDS:

@@ -92,15 +92,17 @@ class Column(GridColumn):
         margin = 0.06 * (high - low) or 0.1 * abs(high) or 1.0
         return low - margin, high + margin
 
+    def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
+        """A value and the ends of its interval with so many digits; "?" for what is not known."""
+        columns = (self.value, digits), (self.low, end_digits), (self.high, end_digits)
+        return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
+
     def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
         """Say in words which point is at each position."""
         shown = np.flatnonzero(np.isin(self.point, self.ranked[:_EXPLAINED_MAX]))
         texts = []
         for i in shown:
-            value, low, high = (
-                "?" if math.isnan(numbers[i]) else number(numbers[i], 4)
-                for numbers in (self.value, self.low, self.high)
-            )
+            value, low, high = self.texts(i, 4, 4)
             interval = f"\n95 % interval {low} to {high}" if low != high else ""
             point = self.spec.point(int(self.point[i]))
             keys = [f"{key} = {label_of(one)}" for key, one in point.values.items()]

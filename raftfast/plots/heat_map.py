@@ -153,15 +153,14 @@ def draw_heat_maps(
         if i not in (across, up, *others)
     ]
     held = f"Held fixed: {', '.join(fixed)}." if fixed else ""
-    facts += "".join(
-        f"; only {one}" for one in fixed
-    )  # A page shows the picture without its title.
+    # A page shows the picture without its title.
+    facts += "".join(f"; only {one}" for one in fixed)
 
     panels = list(itertools.product(*(range(shape[i]) for i in others)))
     columns = 2 if len(panels) == 4 else min(3, len(panels))
     rows = math.ceil(len(panels) / columns)
     height_in = max(3.2 if rows == 1 else 1.6, 0.3 * min(shape[up], _TICKS_MAX))
-    label_in = _CHARACTER_IN * max(map(len, dimensions[up].labels))
+    label_in = _CHARACTER_IN * widths[up]
     width_in = (WIDTH_IN - _AROUND_IN - label_in) / columns
     cells = _Cells(column, width_in / shape[across], height_in / shape[up])
     facts += cells.explanation
@@ -237,14 +236,7 @@ class _Cells:
     def _write(self, axes: Axes, x: float, y: float, place: Any, colour: str) -> None:
         """Write a value and its interval."""
         how: dict[str, Any] = {"ha": "center", "va": "center", "color": colour, "in_layout": False}
-        value, *ends = (
-            "?" if math.isnan(numbers[place]) else number(numbers[place], digits)
-            for numbers, digits in (
-                (self.column.value, 3),
-                (self.column.low, 2),
-                (self.column.high, 2),
-            )
-        )
+        value, *ends = self.column.texts(place, 3, 2)
         unsure = _UNSURE * bool(self.unsure[place] and place != self.best)
         axes.text(x, y, f"{unsure}{value}", fontsize=9, **how)
         if self.has_intervals and ends[0] != ends[1]:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
+from .words import shell
+
 if TYPE_CHECKING:
     from matplotlib import figure
 
@@ -119,8 +121,6 @@ class Report:
 
     def repeat(self) -> list[Item]:
         """How to get the result again."""
-        from .words import shell
-
         return ["To repeat:", Lines(shell(self.command))] if self.command else []
 
 

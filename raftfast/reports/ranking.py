@@ -188,11 +188,8 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
         texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
         columns.append((Code(ranking.by), texts))
         columns.append(("95 % interval", [between(ends, places, unit) for ends in intervals]))
-    else:
-        columns.append((Code(ranking.by), [text(row[ranking.by], ranking.by) for row in rows]))
-    return columns + [
-        (Code(name), [text(row[name], name) for row in rows]) for name in ranking.more
-    ]
+    others = ranking.more if ranking.ends else [ranking.by, *ranking.more]
+    return columns + [(Code(name), [text(row[name], name) for row in rows]) for name in others]
 
 
 def text(value: Any, column: str = "") -> str:
@@ -335,10 +332,7 @@ class SweepReport(RankingReport):
             return super().document()
         status = self.result.status()
         text = f"{status['done']:,} of {status['points']:,} points"
-        if status["left"]:
-            text += f", {status['left']:,} left"
-        if status["failed"]:
-            text += f", {status['failed']:,} failed"
+        text += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
         text += f"; {status['trials']:,} trials, {amount(status['trials_per_s'])}/s"
         best = rank(self.result, count=_BEST)
         parts = sections(best, width)

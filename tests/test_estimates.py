@@ -13,6 +13,7 @@ import pytest
 from raftfast import Result, Scenario, run
 from raftfast.checks.evaluate import Estimate, estimate
 from raftfast.checks.throughput import Meter
+from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.intervals import PERCENTILES
@@ -125,3 +126,10 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
         return time.monotonic() - began
 
     assert is_within(1, interrupted)
+
+
+def test_columns_on_request_are_not_read_without_one() -> None:
+    result = run(Scenario.preset("paper"), 50)
+    samples = {name: values for name, values in result.samples.items() if name not in ON_REQUEST}
+    side = Trials(samples, result.scenario.stop)
+    assert "messages.mean" in dict(TwoSides(side, side, paired=True).metrics())

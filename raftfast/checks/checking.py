@@ -24,7 +24,7 @@ SPEED_ATTEMPTS = 3
 
 
 @dataclass
-class Checked:
+class CheckedPart:
     """A part of a check. results: of every threshold, and of metrics that CHANGED without one."""
 
     name: str
@@ -37,7 +37,7 @@ class Checked:
 
 
 @dataclass
-class CheckedScenario(Checked):
+class CheckedScenario(CheckedPart):
     """A scenario after its run.
 
     reference: the baseline's record, if any. changes: how the scenario differs from the baseline's,
@@ -88,7 +88,7 @@ class CheckedScenario(Checked):
 
 
 @dataclass
-class CheckedElections(Checked):
+class CheckedElections(CheckedPart):
     """Measured elections, those of the baseline if it was compared, and their results."""
 
     sample: Sample

@@ -64,7 +64,8 @@ class Checklist:
         tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
         given = {"trials": trials, "seed": seed}
-        reader = _Reader(tables, source, {x: y for x, y in given.items() if y is not None})
+        fixed = {key: value for key, value in given.items() if value is not None}
+        reader = _Reader(tables, source, fixed)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
 

@@ -73,10 +73,15 @@ def test_the_json_has_them_only_if_asked_for():
     assert [price["name"] for price in priced.to_dict()["prices"]] == ["fast", "slow"]
 
 
-def test_every_strategy_has_its_price():
+def test_every_price_is_of_a_strategy():
     names = {"default", *(entry.name for entry in strategies.entries())}
     for prices_there in strategies.costs().values():
-        assert prices_there.keys() == names, "run this: python validation/strategy_prices.py"
+        assert prices_there.keys() <= names, "run this: python validation/strategy_prices.py"
+
+
+def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
+    monkeypatch.setattr(strategies, "costs", lambda: {"here": {"default": (1000, 1)}})
+    assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
 
 def test_the_stored_prices_are_those_of_today(capsys):

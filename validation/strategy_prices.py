@@ -46,11 +46,11 @@ def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, fl
 
 def main() -> None:
     """Print the table."""
-    print(HEAD)
-    for place in SITUATIONS:
-        print(f'\n["{place}"]')
-        for name, (failover_ms, needless) in prices(place).items():
-            print(f"{json.dumps(name)} = [{failover_ms:.0f}, {needless:.1f}]")
+    found = [prices(place) for place in SITUATIONS]
+    print(f"{HEAD}\nsituations = {json.dumps([*SITUATIONS])}\n\n[prices]")
+    for name in found[0]:
+        costs = [[round(there[name][0]), round(there[name][1], 1)] for there in found]
+        print(f"{json.dumps(name)} = {costs}")
 
 
 if __name__ == "__main__":

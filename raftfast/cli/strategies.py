@@ -91,14 +91,16 @@ def _best() -> list[Item]:
     from ..scenarios.strategies import costs
 
     known = costs()
-    best = {
-        name: [not any(beats(other, cost) for other in known[place].values()) for place in known]
-        for name, cost in next(iter(known.values())).items()
+    beaten = {
+        name
+        for there in known.values()
+        for name, cost in there.items()
+        if any(beats(other, cost) for other in there.values())
     }
     rows = [
         [name.rpartition(".")[2], *(_cost(known[place][name]) for place in known)]
-        for name, wins in best.items()
-        if all(wins) and name != "default"
+        for name in next(iter(known.values()))
+        if name not in {*beaten, "default"}
     ]
     rows.append(["all others, about", *(_cost(known[place]["default"]) for place in known)])
     return [
@@ -121,8 +123,9 @@ def _costs(entry: Strategy) -> str:
     parts = (
         f"{place}: {_cost(cost[entry.name])} (default {_cost(cost['default'])})"
         for place, cost in costs().items()
+        if entry.name in cost
     )
-    return f"{'; '.join(parts)}. {_CONDITIONS}"
+    return f"{'; '.join(parts) or 'not simulated yet'}. {_CONDITIONS}"
 
 
 def _toml(found: Sequence[Strategy]) -> Lines:

@@ -94,14 +94,22 @@ def load(name: str) -> dict[str, Any]:
 
 
 def earlier_values(name: str) -> list[dict[str, Any]]:
-    """Return what was replaced each time when a preset was corrected, the latest first: tables with
-    the values from before."""
+    """Return what was replaced each time when a preset was corrected, the latest first: dotted keys
+    with the values from before, None for those that were unset."""
     import tomllib
     from importlib import resources
 
     source = resources.files(__package__) / "earlier_presets.toml"
-    changes: dict[str, list[dict[str, Any]]] = tomllib.loads(source.read_text(encoding="utf-8"))
-    return changes.get(name, [])
+    changes = [
+        {
+            key: None if value == "unset" else value
+            for key, replaced in corrected.items()
+            for value, *presets in replaced
+            if name in presets
+        }
+        for corrected in tomllib.loads(source.read_text(encoding="utf-8"))["corrected"]
+    ]
+    return [values for values in changes if values]
 
 
 def describe(name: str) -> About:

@@ -177,9 +177,7 @@ class Scenario(Simulated):
                 continue
             below = layers[:end]
             for replaced in earlier_values(str(layer.source).removeprefix(_PRESET)):
-                values = flatten(replaced, layer.source)
-                unset = {key: None for key, value in values.items() if value == "unset"}
-                below = (*below, Layer(layer.source, Path(), {**values, **unset}))
+                below = (*below, Layer(layer.source, Path(), replaced))
                 # A value of today's may be impossible with those of then.
                 with suppress(InputError):
                     yield self.from_layers((*below, *layers[end:]), like=self)

@@ -78,7 +78,9 @@ def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
 def costs() -> dict[str, dict[str, tuple[float, float]]]:
     """Return by situation what each strategy, by name, and the "default" cost there: the ms until
     there is a new leader after a crash, and needless elections a month."""
-    return tomllib.loads(_COSTS.read_text(encoding="utf-8"))
+    file = tomllib.loads(_COSTS.read_text(encoding="utf-8"))
+    places = enumerate(file["situations"])
+    return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
 
 
 def find(name: str) -> tuple[Strategy, ...]:

@@ -190,9 +190,7 @@ class Dynatune:
         """Set the timeout and interval of `server`, if there are enough measurements."""
         if self.round_trip_count[server] < LIST_MIN or self.heartbeat_count[server] < LIST_MIN:
             return
-        count = (
-            self.round_trip_count[server] if self.round_trip_count[server] < LIST_MAX else LIST_MAX
-        )
+        count = min(self.round_trip_count[server], LIST_MAX)
         mean = self.total[server] * 1.0 / count
         variance = self.squares[server] / count - mean * mean
         deviation = sqrt(variance) if variance > 0.0 else 0.0
@@ -250,12 +248,7 @@ class Dynatune:
 
         `pair` is leader * nodes + follower; `rate` is `Clock.rate_of` the leader.
         """
-        requested = (
-            self.requested_interval[pair]
-            if self.requested_interval[pair] > 0
-            else self.heartbeat_ns
-        )
-        return to_int(requested * rate)
+        return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
 
     def send_due(self, server: int, rate: float, now: int) -> int:
         """Mark the followers that get a heartbeat at `now`, and return when the next one is due."""

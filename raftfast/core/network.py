@@ -321,19 +321,13 @@ class Network:
         link = link_key(packet)
         sender = sender_of(packet)
         pair = sender * self.nodes + receiver_of(packet)
-        loss = self.loss
-        duplicate = self.duplicate
-        latency = self.latency
-        extra_delay = 0
-        if self.dynamic:
-            if self.blocked[pair] > 0:
-                self.lose(pair, packet, term, at, ordinal)
-                return
-            extra_delay = self.extra_delay[pair]
-        if self.per_link:
-            loss = self.link_loss[pair]
-            duplicate = self.link_duplicate[pair]
-            latency = self.link_latency[pair]
+        if self.dynamic and self.blocked[pair] > 0:
+            self.lose(pair, packet, term, at, ordinal)
+            return
+        loss = self.link_loss[pair] if self.per_link else self.loss
+        duplicate = self.link_duplicate[pair] if self.per_link else self.duplicate
+        latency = self.link_latency[pair] if self.per_link else self.latency
+        extra_delay = self.extra_delay[pair] if self.dynamic else 0
         if self.idle_timeout_ns > 0 and self.is_idle(sender, receiver_of(packet), at):
             self.drop(packet, term, at)
             return

@@ -65,8 +65,6 @@ class Parts:
         self.uses_dynatune = self.dynatune.enabled
         self.raft = RaftServers(nodes, config.quorum, config.pre_vote, 0)
         self.raft.configure(config)
-        if self.uses_dynatune:
-            self.raft.set_heartbeat_targets(HEARTBEAT_DUE)
         self.leases = Leases(self.clock, self.dynatune, self.raft)
         self.leases.configure(config)
         self.uses_leases = self.leases.enabled
@@ -137,7 +135,6 @@ class Parts:
 
     def configure_start(self, config: EngineConfig) -> None:
         """Set how trials start: which servers run, their logs, and whether one of them leads."""
-        self.up = integers(config.up)
         self.eligible = integers(config.eligible)
         self.logs = integers(config.logs)
         self.distinct_logs = config.distinct_logs

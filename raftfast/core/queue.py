@@ -79,9 +79,15 @@ class Queue:
         self.window_at[i] = self.window_at[last]
         self.window_packet[i] = self.window_packet[last]
         self.window_tag[i] = self.window_tag[last]
+        self.find_in_window()
+        return packet
+
+    @inline
+    def find_in_window(self) -> None:
+        """Find the next delivery of the window."""
         first = 0
         earliest = NEVER
-        for i in range(last):
+        for i in range(self.window_size):
             at = self.window_at[i]
             if unlikely(at == earliest) and self.window_tag[i] < self.window_tag[first]:
                 first = i
@@ -89,7 +95,6 @@ class Queue:
             earliest = at if at < earliest else earliest
         self.first = first
         self.next_at = earliest
-        return packet
 
     def remove(self, server: int, cancelled: array[int], link: int) -> None:
         """Remove the work in progress of a crashed server, or, if `server` is NONE, the faults
@@ -114,14 +119,7 @@ class Queue:
         if self.size > 0:
             self.next_at = self.heap_at[0]
             return
-        self.next_at = NEVER
-        for i in range(self.window_size):
-            if self.window_at[i] < self.next_at or (
-                self.window_at[i] == self.next_at
-                and self.window_tag[i] < self.window_tag[self.first]
-            ):
-                self.first = i
-                self.next_at = self.window_at[i]
+        self.find_in_window()
 
     def deliver_waiting(self, link: int, at: int) -> None:
         """Deliver at `at` the lost messages of a link that wait to be sent again.

@@ -109,10 +109,7 @@ class RaftServers:
         self.voter = integers([1] * nodes)
 
         # What the last handler left for the caller: see the module's docstring.
-        self.now = 0
-        self.timer_events = 0
-        self.to_persist = 0
-        self.has_message = 0
+        self.clear_outputs(0)
         self.out_packet = 0
         self.out_to = 0
         self.out_term = 0
@@ -171,11 +168,7 @@ class RaftServers:
     def reset(self) -> None:
         """Make every server a follower in term 0, with contact at time 0. Logs are kept."""
         for i in range(self.nodes):
-            self.role[i] = FOLLOWER
-            self.term[i] = 0
-            self.voted_for[i] = NONE
-            self.leader[i] = NONE
-            self.contact[i] = 0
+            self.become_follower(i, 0, NONE, NONE, 0)
 
     def set_log(self, server: int, log: int) -> None:
         """Set the length of a server's log. Only the order of the lengths matters."""
@@ -222,6 +215,8 @@ class RaftServers:
         """Apply the voting rules of a scenario."""
         voting = config.voting
         self.set_voters(voting.voters)
+        if config.detector == DETECTOR_DYNATUNE:  # Each follower has an interval of its own.
+            self.heartbeat_targets = HEARTBEAT_DUE
         self.sticky = voting.sticky
         self.silent_refusals = voting.silent_refusals
         self.refuses_new_term = voting.refuses_new_term
@@ -241,7 +236,8 @@ class RaftServers:
             self.sticky_ns[i] = voting.sticky_ns[i]
             self.check_quorum_ns[i] = voting.check_quorum_ns[i]
             self.heartbeats_per_check[i] = voting.heartbeats_per_check[i]
-            self.set_priority(i, voting.priorities[i], voting.term_steps[i])
+            self.priority[i] = voting.priorities[i]
+            self.term_step[i] = voting.term_steps[i]
         self.tie_break = voting.tie_break
         self.extra_vote_rules = int(
             self.tie_break > 0
@@ -274,15 +270,6 @@ class RaftServers:
         """
         self.checks_quorum = kind
         self.last_response = integers(self.nodes * self.nodes)
-
-    def set_heartbeat_targets(self, targets: int) -> None:
-        """Set who gets heartbeats: ALL_PEERS, or HEARTBEAT_DUE for one interval per follower."""
-        self.heartbeat_targets = targets
-
-    def set_priority(self, server: int, priority: int, step: int) -> None:
-        """Set the priority of `server`, and by how much its term rises when it campaigns."""
-        self.priority[server] = priority
-        self.term_step[server] = step
 
     # Handlers.
 
@@ -715,13 +702,8 @@ class RaftServers:
         if self.votes_granted[server] >= self.quorum:
             self.become_candidate(server)
         else:
-            self.send(
-                PRE_VOTE_REQUEST,
-                server,
-                self.vote_targets,
-                self.term[server] + self.term_step[server],
-                self.log[server],
-            )
+            term = self.term[server] + self.term_step[server]
+            self.send(PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
 
     def become_candidate(self, server: int) -> None:
         """Enter the next term, vote for itself and ask the voters for their votes."""

@@ -39,9 +39,6 @@ class Safety:
         self.close_check_limit = nodes
         self.terms = terms
         self.keeps_votes = 0
-        self.overflowed = 0
-        self.violations = 0
-        self.broken = 0
         self.highest_term = 0
         self.role = [0] * SERVERS_SIZE
         self.term = [0] * SERVERS_SIZE
@@ -53,6 +50,7 @@ class Safety:
         self.last_vote_term = 0
         self.votes_cast = array("h", bytes(2))
         self.votes_received = array("h", bytes(2))
+        self.clear()
 
     def configure(self, voters: list[int], loses_state: int) -> None:
         """Set which servers vote (1 or 0 each), and whether servers can lose their vote.
@@ -96,10 +94,7 @@ class Safety:
     def reset(self) -> None:
         """Make every server a follower in term 0 that has not voted, without checks."""
         for i in range(self.nodes):
-            self.role[i] = FOLLOWER
-            self.term[i] = 0
-            self.voted_for[i] = NONE
-            self.vote_term[i] = NO_TERM
+            self.set_follower(i, 0, NONE)
 
     def set_leader(self, server: int, term: int) -> None:
         """Set the initial state of the leader of `term`, without checks."""

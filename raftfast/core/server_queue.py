@@ -43,9 +43,6 @@ class ServerQueue:
         self.writes_block = config.writes.blocks  # see disks.py
         self.has_writes = int(max(rows[1:6]) >= 0)
         self.can_be_busy = config.can_be_busy
-        self.overflowed = 0
-        self.slots_used = 0
-        self.free_slot = NONE
         self.head = integers(nodes)
         self.tail = integers(nodes)
         self.processing = integers(nodes)
@@ -59,6 +56,7 @@ class ServerQueue:
         self.packets = integers(slots)
         self.terms = integers(slots)
         self.next_slot = integers(slots)
+        self.clear()
 
     def clear(self) -> None:
         """Start a trial in which every server is free and nothing waits."""
@@ -68,12 +66,9 @@ class ServerQueue:
         for i in range(self.nodes):
             self.head[i] = NONE
             self.tail[i] = NONE
-            self.processing[i] = 0
-            self.free_at[i] = 0
-            self.writing_until[i] = 0
             self.process_count[i] = 0
             self.write_count[i] = 0
-            self.paused[i] = 0
+            self.clear_server(i)
 
     def is_free(self, server: int, now: int) -> int:
         """Return whether `server` can run a handler at once, at `now` (ns)."""
@@ -109,6 +104,14 @@ class ServerQueue:
             self.next_slot[self.tail[server]] = slot
         self.tail[server] = slot
 
+    def dequeue(self, server: int) -> int:
+        """Free the first slot in the queue of `server`, and return it."""
+        slot = self.head[server]
+        self.head[server] = self.next_slot[slot]
+        self.next_slot[slot] = self.free_slot
+        self.free_slot = slot
+        return slot
+
     def process_next(self, server: int, now: int, timer_start: int) -> None:
         """Start processing the next delivery in the queue of `server`, if the server is idle.
 
@@ -118,19 +121,14 @@ class ServerQueue:
         of a candidacy that has ended.
         """
         while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
-            slot = self.head[server]
-            self.head[server] = self.next_slot[slot]
-            self.next_slot[slot] = self.free_slot
-            self.free_slot = slot
+            slot = self.dequeue(server)
             packet = self.packets[slot]
             if kind_of(packet) == TIMER and payload_of(packet) != timer_start:
                 continue
             if kind_of(packet) == REPOLL and payload_of(packet) != self.candidacy_numbers[server]:
                 continue
             self.processing[server] = 1
-            at = now
-            if self.free_at[server] > at:
-                at = self.free_at[server]
+            at = max(now, self.free_at[server])
             if self.process >= 0:
                 ordinal = self.process_count[server]
                 self.process_count[server] = ordinal + 1
@@ -142,10 +140,7 @@ class ServerQueue:
     def clear_server(self, server: int) -> None:
         """Empty the queue of a crashed server, and end what it was doing."""
         while self.head[server] != NONE:
-            slot = self.head[server]
-            self.head[server] = self.next_slot[slot]
-            self.next_slot[slot] = self.free_slot
-            self.free_slot = slot
+            self.dequeue(server)
         self.processing[server] = 0
         self.free_at[server] = 0
         self.writing_until[server] = 0
@@ -160,9 +155,7 @@ class ServerQueue:
 
         Returns when the last write is done, in ns. `Disks.write` then lets the server wait for it.
         """
-        at = now
-        if self.writing_until[server] > at:
-            at = self.writing_until[server]
+        at = max(now, self.writing_until[server])
         if self.write >= 0 and to_persist & (PERSIST_CANDIDACY | PERSIST_TERM | PERSIST_VOTE):
             at += self.draw_write_time(server, self.write)
         if self.candidate >= 0 and to_persist & PERSIST_CANDIDACY:

@@ -127,32 +127,26 @@ class Timeouts(TimerSettings):
     def boot(self, server: int, now: int) -> None:
         """Start the timer of a server that restarts after a crash."""
         self.forget_suspended(server)
-        self.election_draws[server] += 1
-        self.timeout_kind[server] = DRAW_ELECTION
-        self.draw_pending[server] = 1
+        self.request_draw(server, 0)
         at = self.start_special(server, now, 1)
         self.set_due(server, at if at > now else now)
 
     def start_leader(self, server: int, at: int) -> None:
         """Start the timer of a leader whose next heartbeat is due at `at`, by an exact clock."""
-        self.election_draws[server] = 0
-        self.candidacy_draws[server] = 0
+        self.start_stopped(server)
         self.timeout_kind[server] = DRAW_ELECTION
-        self.draw_pending[server] = 0
         self.start_number[server] = server
         due = self.clock.next_heartbeat(server, self.heartbeat_ns, 1, at - self.heartbeat_ns)
         self.due[server] = due if due > 0 else 0
         # A free-running timer needs the last contact if the leader steps down.
         self.last_contact[server] = at - self.heartbeat_ns
         self.slow_until[server] = 0
-        if self.detector.kind > 0:
-            self.detector.start(server, 0)
         if self.dynatune.enabled and self.nodes > 1:
             at = self.dynatune.schedule(server, self.clock.rate_of(server))
             self.due[server] = at if at > 0 else 0
 
     def start_stopped(self, server: int) -> None:
-        """Begin a trial with the timer of `server` stopped, because it is down."""
+        """Begin a trial with the timer of `server` stopped, as if it were down."""
         if unlikely(self.detector.kind > 0):
             self.detector.start(server, 0)
         self.due[server] = NEVER
@@ -198,12 +192,7 @@ class Timeouts(TimerSettings):
             low = self.election_low[server]
             if timer_events & (CAMPAIGN | PRE_CAMPAIGN):
                 low = self.candidate_low[server]
-                self.candidacy_draws[server] += 1
-                self.timeout_kind[server] = DRAW_CANDIDACY
-            else:
-                self.election_draws[server] += 1
-                self.timeout_kind[server] = DRAW_ELECTION
-            self.draw_pending[server] = 1
+            self.request_draw(server, timer_events & (CAMPAIGN | PRE_CAMPAIGN))
             if unlikely(not self.fast_restart):
                 self.restart_by_clock(server, timer_events, now)
             else:
@@ -275,8 +264,12 @@ class Timeouts(TimerSettings):
         window_end = self.clock.expires_at(
             server, self.election_span[server], 0, self.drawn_at[server]
         )
-        if now < window_end and not range_changes:
-            return
+        if now >= window_end or range_changes:
+            self.request_draw(server, campaigns)
+
+    @inline
+    def request_draw(self, server: int, campaigns: int) -> None:
+        """Let `server` need a new timeout: that of a candidate if it `campaigns`."""
         self.draw_pending[server] = 1
         if campaigns:
             self.candidacy_draws[server] += 1
@@ -309,9 +302,7 @@ class Timeouts(TimerSettings):
             age_min = to_int(age_min * self.start_factor)
         if now >= self.clock.expires_at(server, age_min, 0, self.last_contact[server]):
             return 1
-        self.election_draws[server] += 1
-        self.timeout_kind[server] = DRAW_ELECTION
-        self.draw_pending[server] = 1
+        self.request_draw(server, 0)
         self.restart_by_clock(server, TIMER_EXPIRED, now)
         if now < self.slow_until[server]:
             self.set_due(server, self.slow_expiry(server, now))
@@ -447,8 +438,7 @@ class Timeouts(TimerSettings):
         later, `first` becomes NONE, and `find_first` searches for the first one when it is needed.
         """
         self.due[server] = at
-        self.start_number[server] = self.starts
-        self.starts += 1
+        self.renumber(server)
         first = self.first
         earliest = self.first_at
         first = NONE if first == server else first

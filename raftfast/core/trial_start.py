@@ -97,10 +97,10 @@ class TrialStart(Parts):
             if not self.synchronised and i != leader:
                 contact += self.network.broadcast_delay(leader, i)
             self.enter(i, 1, leader, leader, contact)
-            self.network.set_alive(i, self.up[i])
+            self.network.set_alive(i, self.network.up[i])
             if self.uses_leases and (self.steady or i != leader):
                 self.leases.renew(i, contact)
-            if self.up[i] and i != leader:
+            if self.network.up[i] and i != leader:
                 self.timeouts.start(i, contact, 0)
             else:
                 self.timeouts.start_stopped(i)
@@ -173,7 +173,7 @@ class TrialStart(Parts):
     def warm_up_follower(self, leader: int, server: int) -> None:
         """Tune `server` by the heartbeats that `leader` sent before the trial."""
         self.dynatune.reset_follower(server)
-        if not self.up[server]:
+        if not self.network.up[server]:
             return
         for ago in range(LIST_MAX - 1, -1, -1):
             round_trip = self.network.past_round_trip(

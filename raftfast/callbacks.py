@@ -72,7 +72,7 @@ def in_python(strategy: object) -> Callback:
             times = (now / NS_PER_MS, low / NS_PER_MS, high / NS_PER_MS)
             wait_ms = callback.timeout_ms(Draw(server, bool(campaigning), lost, *times, u))
             try:
-                return round(wait_ms * 1e6)
+                return round(wait_ms * NS_PER_MS)
             except (TypeError, ValueError, OverflowError):  # None, nan or infinite.
                 raise refusal(name_of(callback), wait_ms) from None
 

@@ -3,3 +3,10 @@
 NS_PER_MS = 10**6
 INT64_MAX = 2**63 - 1
 SEED_MAX = 2**64 - 1
+NODES_MAX = 1023
+"""The largest cluster: the engine packs ids into ten bits."""
+
+
+def ns(ms: float) -> int:
+    """Convert milliseconds to whole nanoseconds."""
+    return round(ms * NS_PER_MS)

@@ -20,7 +20,8 @@ import raftfast
 from raftfast import Scenario
 from raftfast.scenarios import preset
 from raftfast.tuning.expectation import EXACT, TRIAL_MS, Stalling
-from raftfast.tuning.stall_rates import DAY_MS, of_scenario
+from raftfast.tuning.stall_rates import of_scenario
+from raftfast.units import DAY_MS
 
 STALLS = {"pauses": "pause", "disks": "disk-stall", "cut networks": "isolate"}
 MEMBERS = (3, 5)

@@ -41,7 +41,8 @@ from raftfast.clusters.cluster_data import ClusterData
 from raftfast.clusters.reading import read_cluster
 from raftfast.tuning.decision import MONTH_DAYS
 from raftfast.tuning.expectation import Stalling
-from raftfast.tuning.stall_rates import DAY_MS, of_scenario
+from raftfast.tuning.stall_rates import of_scenario
+from raftfast.units import DAY_MS
 
 HEARTBEATS = 10
 """In an election timeout, as etcd's defaults have."""

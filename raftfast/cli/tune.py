@@ -13,6 +13,7 @@ from .. import formats
 from ..files import whole_file
 from ..printable import in_line
 from ..reports.tuning_words import DAYS
+from ..units import DAY_S
 from .options import (
     FILE,
     as_argument,
@@ -122,7 +123,7 @@ def command(
     if clients:
         overrides = (f"clients.lease={clients}", *overrides)
     given = None if stalls is None or stall_ms is None else (stalls, stall_ms)
-    cluster = clusters.read(files, preset, overrides, given, prometheus, since / 86_400)
+    cluster = clusters.read(files, preset, overrides, given, prometheus, since / DAY_S)
     if lost_leases is not None and cluster.scenario.clients.lease == "none":
         cluster = replace(
             cluster, scenario=cluster.scenario.overridden(["clients.lease=kubernetes"])

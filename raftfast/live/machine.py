@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from ..core import constants
 from ..engine import load
-from ..limits import NS_PER_MS, SEED_MAX
+from ..limits import NODES_MAX, SEED_MAX, ns
 from ..scenarios.timer_policies import SIMPLE_POLICIES, masks, ranges
 from .messages import (
     FORMATS,
@@ -46,9 +46,6 @@ __all__ = [
     "VoteRequest",
     "VoteResponse",
 ]
-
-NODES_MAX = 1023
-"""The largest cluster."""
 
 NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""
@@ -155,18 +152,18 @@ class Raft:
         self._now_ns = whole("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX)
         election = bounds("election_ms", election_ms)
         candidate = None if candidate_ms is None else bounds("candidate_ms", candidate_ms)
-        heartbeat_ns = _ns(milliseconds("heartbeat_ms", heartbeat_ms))
+        heartbeat_ns = ns(milliseconds("heartbeat_ms", heartbeat_ms))
         asks = flag("pre_vote", pre_vote)
         classes = masks(timer, step_down_timer)
         if timer not in SIMPLE_POLICIES:
             raise ValueError(f"timer: must be one of {', '.join(SIMPLE_POLICIES)}, not {timer!r}")
-        drawn = [_ns(end) for pair in ranges(timer, election, candidate) for end in pair]
+        drawn = [ns(end) for pair in ranges(timer, election, candidate) for end in pair]
         if engine not in (None, "compiled", "python"):
             raise ValueError(f"engine: must be 'compiled', 'python' or None, not {engine!r}")
         chosen = load(engine)
         rng = chosen.Rng()
         rng.start_trial(whole("seed", seed, 0, SEED_MAX), 0)
-        self._raft = chosen.RaftServers(self._nodes, needed, int(asks), _ns(election[0]))
+        self._raft = chosen.RaftServers(self._nodes, needed, int(asks), ns(election[0]))
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         self._timeouts = chosen.Timeouts(
@@ -379,7 +376,3 @@ class Raft:
 
 def _server_or_none(server: int) -> int | None:
     return None if server == constants.NONE else int(server)
-
-
-def _ns(ms: float) -> int:
-    return round(ms * NS_PER_MS)

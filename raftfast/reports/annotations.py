@@ -16,6 +16,7 @@ from ..comparisons.metrics import is_rate
 from ..errors import InputError, RaftfastError
 from ..scenarios.layers import Layer, merge_layers
 from ..scenarios.settings import SETTINGS, in_force
+from ..units import DAY_MS
 from .metrics import listed, value
 from .tuning_words import DAYS, often
 
@@ -29,7 +30,6 @@ ANNOTATIONS_MAX = 10
 """GitHub shows no more annotations per step and level."""
 
 _BEFORE = " in the baseline, "
-_DAY_MS = 86_400_000
 _SHOWN = 3
 
 
@@ -111,7 +111,7 @@ def _effect(one: CheckResult, lasting_ms: float | None) -> str:
     if one.metric == DIGEST or one.value is None or one.threshold is None:
         return str(one)
     if one.metric == "leader_changes.mean" and lasting_ms:
-        months = lasting_ms / _DAY_MS / DAYS["month"]
+        months = lasting_ms / DAY_MS / DAYS["month"]
         now = often(one.value / months, "leader change")
         before = "" if one.reference is None else often(one.reference / months)
         before = before.removesuffix(now[now.rindex(" a") :])

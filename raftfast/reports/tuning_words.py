@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from ..tuning.decision import MONTH_DAYS, VOUCHING_DAYS
+from ..units import DAY_MS, DAY_S
 from .document import Lines
 from .words import duration
 
@@ -339,7 +340,7 @@ def basis(found: Recommendation, data: ClusterData) -> list[str]:
 def days(found: Recommendation) -> str:
     """For how long the logs are there."""
     number = (found.data and found.data.leader_days) or 0.0
-    return duration(86_400 * number) if number < _DAY else _count(round(number), "day")
+    return duration(DAY_S * number) if number < _DAY else _count(round(number), "day")
 
 
 def recorded(found: Recommendation) -> str:
@@ -385,7 +386,7 @@ def yearly(per_month: float, noun: str = "") -> str:
 
 def without_leader(ms_per_month: float) -> str:
     """How long there is no leader: 32 s/month, or 2 % of time."""
-    share = ms_per_month / (DAYS["month"] * 86_400_000)
+    share = ms_per_month / (DAYS["month"] * DAY_MS)
     return f"{time(ms_per_month)}/month" if share < _MUCH else f"{100 * share:.0f} % of time"
 
 
@@ -393,7 +394,7 @@ def time(ms: float) -> str:
     return duration(ms / 1000)
 
 
-_RHYTHMS = ((86_400, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
+_RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
 """A period in seconds, how close together stalls must be in it, its name, and how times in it are
 written."""
 _LONG = 1 / 3

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from ..core import constants
 from ..core.config import DistributionRow
-from ..limits import NS_PER_MS
+from ..limits import NS_PER_MS, ns
 from ..scenarios.distributions import Distribution
 
 _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
@@ -116,8 +116,3 @@ def _normal_above(x: float) -> float:
 def _below_zero(mean: float, sigma: float) -> float:
     """P(x < 0) of a normal distribution; 0 if sigma is 0."""
     return 0.5 * math.erfc(mean / (sigma * math.sqrt(2.0))) if sigma > 0.0 else 0.0
-
-
-def ns(ms: float) -> int:
-    """Convert milliseconds to whole nanoseconds."""
-    return round(ms * NS_PER_MS)

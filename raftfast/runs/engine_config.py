@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from .. import engine
 from ..core import constants
 from ..core.config import BackoffConfig, EngineConfig, LeaseConfig, VotingConfig, WritesConfig
+from ..limits import ns
 from ..scenarios import fault_events
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Simulated
@@ -32,7 +33,7 @@ from ..scenarios.schema import (
     Timeouts,
 )
 from ..scenarios.timer_policies import masks, ranges
-from .distribution_table import DistributionTable, ns, share_above
+from .distribution_table import DistributionTable, share_above
 
 T = TypeVar("T")
 

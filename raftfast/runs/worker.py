@@ -13,6 +13,7 @@ from ..callbacks import refusal
 from ..core import constants
 from ..core.config import EngineConfig, fixed_fields
 from ..errors import RunError
+from ..limits import NS_PER_MS
 from ..statistics.columns import COLUMNS
 
 QUEUE_LIMIT = 1 << 22
@@ -118,10 +119,12 @@ class Worker:
             what = "events to trace; reduce stop.duration_ms or stop.limit_ms"
             self.trace_capacity = larger(self.trace_capacity, TRACE_LIMIT, what)
         elif status == constants.DELAY_FULL:
-            max_ms = constants.DELAY_MAX / 1e6
+            max_ms = constants.DELAY_MAX / NS_PER_MS
             raise RunError(f"trial {trial}: events slow a link by more than {max_ms:g} ms in total")
         elif status == constants.TIMEOUT_REFUSED:
-            raise refusal(self.config.strategy_name, self.ensemble.timeouts.invalid_timeout / 1e6)
+            raise refusal(
+                self.config.strategy_name, self.ensemble.timeouts.invalid_timeout / NS_PER_MS
+            )
         elif status == constants.UNKNOWN_EVENT:
             raise RunError(f"trial {trial}: an event of an unknown kind; this is a bug in raftfast")
         else:

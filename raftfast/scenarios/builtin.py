@@ -10,12 +10,11 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import InputError
+from ..units import DAY_MS
 from .messages import join_or, show, suggestions
 from .values import TIME_MS_MAX
 
 Tables = Mapping[str, Any]
-
-_DAY_MS = 86_400_000.0
 
 
 def names() -> list[str]:
@@ -158,9 +157,9 @@ def _member_down(nodes: int, timeout_ms: float) -> Tables:
     """One server is down for a day, and the leader stalls once an hour for up to two timeouts."""
     stall = {"uniform": [0, 2 * timeout_ms]}
     return _steady(
-        _DAY_MS,
-        {"do": "crash", "who": nodes - 1, "at_ms": 0, "for_ms": _DAY_MS},
-        {"do": "pause", "who": "leader", "every_ms": _DAY_MS / 24, "for_ms": stall},
+        DAY_MS,
+        {"do": "crash", "who": nodes - 1, "at_ms": 0, "for_ms": DAY_MS},
+        {"do": "pause", "who": "leader", "every_ms": DAY_MS / 24, "for_ms": stall},
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from ..core import constants
-from ..limits import NS_PER_MS
+from ..limits import ns
 from .distributions import Distribution
 from .layers import Given
 from .schema import EVENTS, Cluster, Event, directed, show
@@ -115,12 +115,12 @@ def rows(
     groups: list[int] = []
     for entry, event in enumerate(events):
         low, high = event.at_ms or (0.0, 0.0)
-        at = (round(low * NS_PER_MS), round(high * NS_PER_MS) - round(low * NS_PER_MS))
+        at = (ns(low), ns(high) - ns(low))
         every = constants.NONE
         if event.every_ms is not None:
             every = add_distribution(Distribution("exponential", (event.every_ms,)))
         duration = constants.NONE if event.for_ms is None else add_distribution(event.for_ms)
-        amount = round((event.add_ms or 0.0) * NS_PER_MS)
+        amount = ns(event.add_ms or 0.0)
         ends = [(server, 0) for server in _ids(event.who)] or [(constants.NONE, 0)]
         if event.do == "partition":
             amount = len(groups)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Literal, get_args
 import msgspec
 from msgspec import Meta, Struct
 
-from ..limits import INT64_MAX
+from ..limits import INT64_MAX, NODES_MAX
 from .clients import Clients as Clients
 from .distributions import Distribution
 from .messages import join_or as join_or
@@ -26,7 +26,6 @@ from .messages import suggestions as suggestions
 from .messages import unknown_key as unknown_key
 from .timer_policies import POLICIES
 from .values import (
-    NODES_MAX,
     DurationMs,
     File,
     Flag,

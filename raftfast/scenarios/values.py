@@ -10,13 +10,10 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ..errors import InputError
-from ..limits import SEED_MAX
+from ..limits import NODES_MAX, SEED_MAX
 from ..units import MS_MAX
 from .distributions import Distribution
 from .messages import Origin, join_or, mismatch, show
-
-NODES_MAX = 1023
-"""The largest cluster: the engine packs ids into ten bits."""
 
 TIME_MS_MAX = MS_MAX
 """The longest time in a scenario (eleven and a half days)."""

@@ -16,10 +16,11 @@ from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..scenarios import pings
 from ..scenarios.scenario import Scenario
+from ..units import DAY_MS
 from .choices import election_setting
 from .decision import MONTH_DAYS, Evidence
 from .expectation import TRIAL_MS, steady
-from .stall_rates import DAY_MS, SHORTEST, StallRate, Stalls, is_stall, of_cluster, of_scenario
+from .stall_rates import SHORTEST, StallRate, Stalls, is_stall, of_cluster, of_scenario
 
 _ROUND_TRIPS = 10
 """The shortest election timeout in round trips, as etcd's documentation advises. It also advises a

@@ -19,8 +19,9 @@ from ..runs.batch import run_batch
 from ..runs.engine_config import engine_config
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import Columns
+from ..units import DAY_MS
 from .decision import MONTH_DAYS
-from .stall_rates import DAY_MS, StallRate
+from .stall_rates import StallRate
 
 Configure = Callable[[Scenario], EngineConfig]
 

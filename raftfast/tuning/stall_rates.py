@@ -16,8 +16,7 @@ from ..runs.distribution_table import share_above
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Event
-
-DAY_MS = 86_400_000
+from ..units import DAY_MS
 
 _STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3

@@ -18,6 +18,12 @@ preset = "paper"
 """
 
 
+def shorten_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let throughput be measured in milliseconds. Other processes keep the real yardstick."""
+    monkeypatch.setattr(throughput, "TURN_S", 2e-4)
+    monkeypatch.setattr(throughput, "_reference_work", lambda: lambda: sum(range(5000)))
+
+
 class Done(NamedTuple):
     """The result of a command."""
 
@@ -35,7 +41,7 @@ class Folder:
         self.path = path
         self.capsys = capsys
         monkeypatch.chdir(path)
-        monkeypatch.setattr(throughput, "TURN_S", 2e-4)
+        shorten_turns(monkeypatch)
         for name in ("GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE", "NO_COLOR"):
             monkeypatch.delenv(name, raising=False)
 

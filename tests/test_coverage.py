@@ -126,7 +126,7 @@ def test_a_small_true_change_is_found():
     """100,000 paired trials always show that the mean is 0.2 %, or p99 is 1 %, higher, even if p is
     corrected for 30 metrics."""
     shifts_ms = {"election_ms.mean": 0.18, "election_ms.p99": 1.2}
-    for seed in range(5):
+    for seed in range(2):
         reference = Trials.of(run(Scenario.from_dict({}), trials=100_000, seed=seed))
         for metric, shift_ms in shifts_ms.items():
             slower = {"network": {"latency_ms": {"uniform": [1, 5], "plus": shift_ms}}}

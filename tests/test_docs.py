@@ -41,6 +41,7 @@ from PIL import Image
 import raftfast
 from raftfast.scenarios import schema
 
+from .checks import shorten_turns
 from .command import ROOT, environment
 from .command import raftfast as run
 from .key_reference import default_file, entries
@@ -123,7 +124,7 @@ def shown(output: str, before: str) -> str:
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
 def test_commands_print_what_is_shown(document, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("raftfast.checks.throughput.TURN_S", 2e-4)  # No document shows its result.
+    shorten_turns(monkeypatch)
     text = document.read_text(encoding="utf-8")
     session = Session()
     renewed = BLOCK.sub(session.renew, text)

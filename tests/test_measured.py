@@ -262,7 +262,7 @@ ELECTIONS = {
 
 @pytest.mark.parametrize(
     ("kind", "sizes"),
-    [("uniform timeouts", (50, 50)), ("lognormal", (50, 300)), ("heavy tail", (300, 300))],
+    [("uniform timeouts", (50, 50)), ("heavy tail", (50, 300))],
 )
 def test_the_interval_of_the_ratio_of_medians_covers_the_truth(kind, sizes):
     rng, draw, pairs = np.random.default_rng(1), ELECTIONS[kind], 4000

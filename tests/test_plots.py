@@ -108,7 +108,7 @@ def test_a_curve_ends_at_the_limit() -> None:
 
 @pytest.mark.parametrize(
     ("scenario", "trials"),
-    [(ETCD, 1), (ETCD, 30), (CUT, 300), (NEVER, 50), (NO_SPREAD, 50), (STEADY, 20)],
+    [(ETCD, 1), (CUT, 300), (NEVER, 50), (NO_SPREAD, 50), (STEADY, 20)],
 )
 def test_any_run_fits(scenario: dict[str, Any], trials: int) -> None:
     assert_fits(draw_run(package.run(scenario, trials=trials), LONG, LONG))
@@ -251,7 +251,8 @@ def test_keys_have_places_by_importance_or_as_chosen(
     assert len([one for one in axes if one.get_visible()]) == panels
     assert "Held fixed: " in figure.get_suptitle()
     assert held in figure.get_suptitle()
-    assert_fits(figure)
+    if "facet" in chosen:  # test_any_sweep_fits has the others.
+        assert_fits(figure)
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.errors import Notice
 from raftfast.sweeps import store
 
+from .checks import shorten_turns
 from .command import raftfast as run
 from .conftest import HAS_COMPILED
 from .released import record
@@ -57,6 +58,7 @@ def read(release: str, name: str) -> Any:
 @pytest.fixture
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
+    shorten_turns(monkeypatch)
     record.write_files(tmp_path)
     return tmp_path
 

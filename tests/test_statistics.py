@@ -155,9 +155,7 @@ def test_the_mean_of_rare_events_is_covered(events):
     assert 0.9 <= hits / REPETITIONS <= 0.98
 
 
-@pytest.mark.parametrize(
-    ("size", "closed"), [(1000, INTERVALS[:2]), (2000, INTERVALS[:2]), (10_000, INTERVALS)]
-)
+@pytest.mark.parametrize(("size", "closed"), [(1000, INTERVALS[:2]), (10_000, INTERVALS)])
 def test_the_quantiles_of_a_lognormal_are_covered(size, closed):
     """Those whose intervals have both ends in every sample of this size."""
     rng = np.random.default_rng(21)

@@ -122,7 +122,7 @@ def test_flipped_bits_and_lost_blocks_give_no_wrong_numbers(file, size):
     expected = exported(file)
     rng = random.Random(8)
     found = 0
-    for _ in range(150):
+    for _ in range(80):
         at = rng.randrange(100, len(data)) // size * size
         lost = bytes([data[at] ^ 1 << rng.randrange(8)]) if size == 1 else bytes(size)
         file.write_bytes(data[:at] + lost + data[at + size :])

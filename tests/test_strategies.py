@@ -51,12 +51,13 @@ def test_the_value_changes_the_results(entry: Strategy) -> None:
     # A latency that is long for the range of timeouts causes split votes and step-downs.
     rough = f"network.latency_ms={{uniform=[0, {(high - low) / 2}]}}"
 
-    def digests(tables: dict[str, Any]) -> list[str]:
-        scenarios = [Scenario.from_dict(tables, overrides=[rough, *base]) for base in BASES]
-        return [raftfast.run(scenario, trials=100, seed=1).digest for scenario in scenarios]
+    def digest(tables: dict[str, Any], base: list[str]) -> str:
+        scenario = Scenario.from_dict(tables, overrides=[rough, *base])
+        return raftfast.run(scenario, trials=100, seed=1).digest
 
+    is_same = all(digest(_tables(entry), base) == digest(_without(entry), base) for base in BASES)
     is_default = entry.name == "timeouts.timer=redraw"
-    assert (digests(_tables(entry)) == digests(_without(entry))) == is_default
+    assert is_same == is_default
 
 
 @every_entry

@@ -324,7 +324,7 @@ def test_the_commands_from_init_to_export(tmp_path):
     assert not out.exists()
     done = run("sweep", str(spec), "-j", "2")
     assert done.returncode == 0, done.stderr
-    assert "12 of 12 points" in done.stdout
+    assert "12 of 12 points" in " ".join(done.stdout.split())
     status = run("status", str(out), "--format", "json")
     assert json.loads(status.stdout)["done"] == 12
     top = run("top", str(out), "--by", "election_ms.mean", "-n", "2", "--format", "csv")

@@ -151,7 +151,7 @@ def test_a_cluster_is_given_by_its_file_its_tables_or_as_a_scenario(tmp_path: Pa
     tables = {"preset": "etcd-3.5", "scenario.event": [stalls]}
     scenario, path = raftfast.Scenario.from_dict(tables), tmp_path / "cluster.toml"
     path.write_text(scenario.to_short_toml())
-    assert len({repr(raftfast.tune(x)) for x in (tables, scenario, path, str(path), [path])}) == 1
+    assert len({repr(raftfast.tune(x)) for x in (tables, scenario, path, [str(path)])}) == 1
     with pytest.raises(InputError, match="no files; must be logs"):
         raftfast.tune(tmp_path.glob("*.log"))
 

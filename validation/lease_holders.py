@@ -27,6 +27,7 @@ import sys
 import tempfile
 import threading
 import time
+import tomllib
 from collections.abc import Sequence
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
@@ -35,10 +36,13 @@ from typing import Any
 if __package__ in (None, ""):
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from validation.members import LOOPBACK, MEMBERS, Etcd, wait
+from validation.members import call as ask
 
 LEASE_S, RETRY_S, REQUEST_S = 15.0, 2.0, 5.0
 PD_LEASE_S = 5
 PROBE_S = 0.1
+WARM_UP_S = 65
+"""Until members have measured their round trips and disks."""
 SERIES = 1000
 """So often, all that was measured is simulated."""
 KEY = base64.b64encode(b"lease").decode()
@@ -133,7 +137,10 @@ def call(
     """Ask any member that listens, as the client of an API server does; None without an answer."""
     until = min(until, time.monotonic() + REQUEST_S)
     for i in random.sample(members, len(members)):
-        link = HTTPConnection(LOOPBACK, Etcd.port(i), timeout=max(0.01, until - time.monotonic()))
+        left_s = until - time.monotonic()
+        if left_s <= 0:  # A request after the deadline would save a lease that client-go gives up.
+            return None
+        link = HTTPConnection(LOOPBACK, Etcd.port(i), timeout=left_s)
         try:
             link.request("POST", f"/v3/{what}", json.dumps(body))
             answer = link.getresponse()
@@ -145,8 +152,6 @@ def call(
             pass
         finally:
             link.close()
-        if time.monotonic() >= until:
-            return None
     return None
 
 
@@ -183,12 +188,7 @@ def crash_with_lease(cluster: Etcd) -> tuple[float, float]:
 
 def is_healthy(i: int) -> bool:
     """Whether a member has a leader."""
-    link = HTTPConnection(LOOPBACK, Etcd.port(i), timeout=2)
-    try:
-        link.request("GET", "/health")
-        return b'"true"' in link.getresponse().read()
-    finally:
-        link.close()
+    return ask(Etcd.port(i), "GET", "/health")[0] == 200
 
 
 def outcome(log: list[tuple[float, str, str]], since: float) -> tuple[int, float]:
@@ -210,6 +210,9 @@ def measure(folder: Path, options: argparse.Namespace) -> None:
             Controller(name, log, options.deadline / 1000).start()
         wait(lambda: log, 120, "holder of the lease")
     probe = Probe()
+    time.sleep(WARM_UP_S)
+    for i in MEMBERS:
+        (folder / f"m{i}.txt").write_text(ask(Etcd.port(i), "GET", "/metrics")[1])
     kinds = ["crash"] * options.crashes + ["restart"] * options.restarts
     with (folder / "measured.csv").open("w", buffering=1) as file:
         print("what,new_leader_ms,longest_gap_s,lost_leases,away_s", file=file)
@@ -279,11 +282,21 @@ def main() -> None:
             finally:
                 process.kill()
         text = (Path(name) / "measured.csv").read_text()
+        scenario = {**tables(options), **network_and_disks(Path(name))}
     if options.csv:
         options.csv.write_text(text)
     print(f"{'':38} measured  99 % of simulations")
-    for what, (measured, low, high) in compare(text, tables(options)).items():
+    for what, (measured, low, high) in compare(text, scenario).items():
         print(f"{what:38} {measured:8.4g}  {low:.4g} to {high:.4g}")
+
+
+def network_and_disks(folder: Path) -> dict[str, Any]:
+    """The tables that `raftfast tune` reads from the /metrics pages: they decide a handover."""
+    from raftfast.clusters.reading import read_cluster
+    from raftfast.clusters.scenario_file import to_scenario
+
+    found = tomllib.loads(to_scenario(read_cluster(sorted(folder.glob("m?.txt")))))
+    return {name: found[name] for name in ("network", "node")}
 
 
 def compare(text: str, scenario: dict[str, Any]) -> dict[str, tuple[float, float, float]]:

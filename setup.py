@@ -121,6 +121,7 @@ DIRECTIVES = {
     "infer_types": True,
     "annotation_typing": False,
     "boundscheck": DEBUG,
+    "show_performance_hints": not DEBUG,  # Thousands of lines would hide an error.
     "wraparound": False,
     "cdivision": True,
     "initializedcheck": False,

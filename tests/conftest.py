@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from raftfast import RaftfastError
 from raftfast import engine as engines
 
 # Otherwise each process that the tests start compiles all its modules again.
@@ -37,6 +38,10 @@ def _has_compiled() -> bool:
     try:
         engines.load("compiled")
     except ImportError:
+        return False
+    except RaftfastError:  # It is stale.
+        if os.environ.get("RAFTFAST_PURE") != "1":
+            raise
         return False
     return True
 

@@ -13,6 +13,7 @@ import socket
 import subprocess
 import threading
 import time
+import tomllib
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -23,6 +24,7 @@ import pytest
 from raftfast import InputError
 from raftfast.clusters.cluster_data import ClusterData
 from raftfast.clusters.reading import read_cluster
+from raftfast.clusters.scenario_file import to_scenario
 
 from .command import raftfast as command
 
@@ -66,7 +68,7 @@ def series(
         for other in {*MEMBERS} - {id_}:
             for limit in ("0.0001", "0.0016", "+Inf"):
                 bucket = {**labels, "To": prefix + other, "le": limit}
-                values = [(END_S, 0.0 if limit == "0.0001" else total)]
+                values = [(at_s, n * (limit != "0.0001")) for at_s, n in counts["total"][-24:]]
                 yield "etcd_network_peer_round_trip_time_seconds_bucket", bucket, values
 
 
@@ -135,6 +137,15 @@ def assert_history(data: ClusterData) -> None:
 
 def test_months_of_a_cluster(prometheus: str) -> None:
     assert_history(read_cluster(prometheus=f"{prometheus}/?job=prod"))
+
+
+def test_a_cluster_that_is_not_scraped_any_more(prometheus, monkeypatch):
+    before = read_cluster(prometheus=f"{prometheus}/?job=prod")
+    monkeypatch.setattr(time, "time", lambda: END_S + 86_400)
+    data = read_cluster(prometheus=f"{prometheus}/?job=prod")
+    assert_history(data)
+    tables, expected = (tomllib.loads(to_scenario(one)) for one in (data, before))
+    assert (tables["network"], tables["node"]) == (expected["network"], expected["node"])
 
 
 def test_since(prometheus: str) -> None:

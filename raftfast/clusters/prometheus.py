@@ -62,6 +62,10 @@ def ask(address: str, since_s: float) -> list[Page]:
     server = _Server(address)
     end_s = time.time()
     series = server.ask("query", _NOW, time=end_s)
+    # A cluster that is down has no present values, and would lack its round trips and disks.
+    if not series and (times_s := _scraped_s(server, end_s, since_s)):
+        since_s, end_s = since_s - (end_s - max(times_s)), max(times_s)
+        series = server.ask("query", _NOW, time=end_s)
     if series:
         since_s = _known_s(server, end_s, since_s)
     for query in _OVER_TIME:
@@ -81,15 +85,15 @@ def ask(address: str, since_s: float) -> list[Page]:
     return pages
 
 
+def _scraped_s(server: _Server, end_s: float, since_s: float) -> list[float]:
+    """Return the times at which there are metrics of some member."""
+    return [at_s for one in server.ask_range(_MEMBERS, end_s, since_s) for at_s, _ in one.points]
+
+
 def _known_s(server: _Server, end_s: float, since_s: float) -> float:
     """Return for how long there are metrics, at most `since_s`: the shorter, the finer they are."""
     while since_s > _POINTS * _STEP_S:
-        points = [
-            point
-            for series in server.ask_range(_MEMBERS, end_s, since_s)
-            for point in series.points
-        ]
-        known_s = end_s - min(at_s for at_s, _ in points) if points else 0.0
+        known_s = end_s - min(_scraped_s(server, end_s, since_s), default=end_s)
         if known_s > since_s / 2:
             break
         since_s = max(known_s + _step_s(since_s), since_s / _POINTS)

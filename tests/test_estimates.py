@@ -130,6 +130,7 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
 
 def test_columns_on_request_are_not_read_without_one() -> None:
     result = run(Scenario.preset("paper"), 50)
-    samples = {name: values for name, values in result.samples.items() if name not in ON_REQUEST}
+    unread = set(ON_REQUEST) - {"lost_leases"}  # Those are shown if there are any.
+    samples = {name: values for name, values in result.samples.items() if name not in unread}
     side = Trials(samples, result.scenario.stop)
     assert "messages.mean" in dict(TwoSides(side, side, paired=True).metrics())

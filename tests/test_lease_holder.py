@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import csv
 import json
 import re
 from pathlib import Path
 
 import numpy as np
 import pytest
-from scipy.stats import binom
 
 import raftfast
 from raftfast.scenarios.clients import LEASES
+from validation.lease_holders import compare
 
+from .checks import LAN, Folder
 from .command import raftfast as run_command
 
 DATA = Path(__file__).parent / "data"
@@ -23,6 +23,7 @@ CRASH = {
     "settings": {"election-timeout": 7500},
     "clients": {"lease": "kubernetes"},
 }
+ONE_REQUEST = {"lease": "kubernetes", "deadline_ms": 5000, "request_ms": 5000}
 
 
 def test_crashes_cost_as_many_leases_as_the_distribution_of_failovers_says():
@@ -37,6 +38,19 @@ def test_crashes_cost_as_many_leases_as_the_distribution_of_failovers_says():
     away_ms = result.samples["leaseless_ms"]
     assert ((away_ms > 0) == (lost > 0)).all()
     assert away_ms[lost > 0].min() >= 3000
+
+
+@pytest.mark.parametrize("contenders", [1, 2, 3])
+def test_who_has_not_seen_the_last_renewal_waits_for_a_whole_lease(contenders):
+    """It was up to 2 s before the outage, and each of the others looks once in 3.2 s."""
+    stall = {"do": "disk-stall", "who": [0, 1, 2], "for_ms": 30_000}
+    hiccup = {**stall, "at_ms": 50_000, "for_ms": 200}
+    keys = {"clients.contenders": contenders, "scenario.writes_per_s": 50}
+    scenario = running("nomad", "kubernetes", stall, hiccup, **keys)
+    away_s = raftfast.run(scenario, trials=1000).samples["leaseless_ms"] / 1000
+    share = np.mean((1 - np.linspace(0, 2, 100) / 3.2) ** (contenders - 1))
+    assert (away_s > 30 - 12 + 14).mean() == pytest.approx(share, abs=0.05)
+    assert away_s.max() < 30 - 10 + 15 + 3.3
 
 
 def test_short_outages_cost_no_lease():
@@ -62,7 +76,7 @@ def test_each_outage_of_a_running_cluster_counts():
     # From 10 to 12 s after the beginning of the outage until another one has taken the lease.
     away_s = result.samples["leaseless_ms"] / 1000
     assert (away_s > 2 * 48).all()
-    assert (away_s < 2 * 60).all()
+    assert (away_s < 2 * (60 + 15)).all()
 
 
 def test_patroni_returns_when_the_cluster_does():
@@ -103,11 +117,11 @@ def running(preset, lease, *events, **keys):
     [
         # etcd replaces a leader whose disk hangs; one of hashicorp/raft goes on sending heartbeats.
         ("etcd-3.5", "kubernetes", {"do": "disk-stall", "for_ms": 20_000}, 0, None),
-        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000}, 1, (8, 13.2)),
-        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 11_000}, 0.5, (3, 6.2)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000}, 1, (8, 28.2)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 11_000}, 0.5, (3, 19.2)),
         # Only as the leader is one of three servers needed.
-        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": 0}, 1 / 3, (8, 13.2)),
-        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": [0, 1]}, 1, (7, 14)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": 0}, 1 / 3, (8, 28.2)),
+        ("nomad", "kubernetes", {"do": "disk-stall", "for_ms": 20_000, "who": [0, 1]}, 1, (7, 29)),
         # A leader that was replaced gives the lease back when it resumes.
         ("etcd-3.5", "pd", {"do": "pause", "for_ms": 500}, 0, None),
         ("etcd-3.5", "pd", {"do": "pause", "for_ms": 6000}, 1, (6, 6.5)),
@@ -231,12 +245,52 @@ def test_run_says_what_outages_cost_a_client():
     assert "lease" not in run_command(*command).stdout
 
 
-@pytest.mark.parametrize("timeout_ms", [1000, 7500])
-def test_a_real_cluster_costs_as_many_leases(timeout_ms):
-    """45 crashes of etcd 3.5.1, measured by validation/lease_holders.py."""
-    with (DATA / f"etcd-leases-{timeout_ms}.csv").open() as file:
-        lost = [row["lost_leases"] != "0" for row in csv.DictReader(file) if row["what"] == "crash"]
-    tables = {**CRASH, "settings": {"election-timeout": timeout_ms}}
-    share = raftfast.run(tables, trials=20_000).samples["lost_leases"].mean()
-    low, high = binom.interval(0.99, len(lost), share)
-    assert low <= sum(lost) <= high
+@pytest.mark.parametrize(
+    ("options", "says"),
+    [
+        (["-p", 'scenario.event=[{do="pause", who="leader", every_ms=1e8}]'], "% of crashes"),
+        (["-p", "stop.limit_ms=9000"], "raise stop.limit_ms"),
+        (["-p", "clients.lease=pd"], "--preset pd"),
+    ],
+)  # fmt: skip
+def test_run_says_what_its_leases_are_of(options, says):
+    command = ["run", "--preset", "etcd-3.5", "-p", "election-timeout=7500", "-n", "200"]
+    found = run_command(*command, "--clients", "kubernetes", *options)
+    assert says in " ".join(found.stdout.split())
+
+
+def test_comparisons_show_lost_leases_if_there_are_any():
+    command = ["compare", "etcd-3.5", "-L", "election-timeout=5000,7500", "-n", "500"]
+    assert "lost_leases" in run_command(*command, "-p", "clients.lease=kubernetes").stdout
+    assert "lost_leases" not in run_command(*command).stdout
+
+
+def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, capsys):
+    here = Folder(tmp_path, monkeypatch, capsys)
+    text = LAN.replace('"paper"', '"etcd-3.5"\nelection-timeout = 7500')
+    here.write(text + 'thresholds."lost_leases.mean" = "<= 0.01"')
+    assert "needs clients.lease" in here.check().out
+    text += 'thresholds."lost_leases.mean" = "<= +10%"\nclients.lease = "kubernetes"\n'
+    here.save(text)
+    assert here.check("--against", "b.json").code == 0
+    here.write(text + "clients.deadline_ms = 8000")
+    done = here.check("--against", "b.json", "--allow-changed")
+    assert done.code == 3, done
+    assert "lan: leases changed" in done.out
+
+
+@pytest.mark.parametrize(
+    ("name", "tables"),
+    [
+        ("1000", {"settings": {"election-timeout": 1000}}),
+        ("7500", {}),
+        ("one-request", {"settings": {}, "clients": ONE_REQUEST}),
+        ("pd", {"preset": "pd", "settings": {}, "clients": {}}),
+    ],
+)
+def test_a_real_cluster_costs_as_much(name, tables):
+    """Crashes of etcd 3.5.1, measured by validation/lease_holders.py."""
+    found = compare((DATA / f"etcd-leases-{name}.csv").read_text(), {**CRASH, **tables})
+    assert len(found) == 4
+    for what, (measured, low, high) in found.items():
+        assert low <= measured <= high, what

@@ -141,6 +141,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         (LONG, ["success"]),
         ({**PD, "clients.holder": "client"}, ["renewal"]),
     ],
+    "clients.contenders": [(LONG, [0, 1, 3])],
     "clients.request_ms": [(LONG, [10_000])],
     "clients.new_leader": [(LONG, ["renews", "extends"]), (PD, ["nothing"])],
     "clients.renew_ms": [(LONG, [0, 4000])],

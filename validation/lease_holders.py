@@ -3,7 +3,7 @@
     python validation/lease_holders.py --election-timeout 7500 --crashes 40 --restarts 10
     python validation/lease_holders.py --lease pd --heartbeat-interval 500 --election-timeout 3000
 
-With --lease kubernetes, two controllers elect their leader as client-go does: a lease of 15 s is
+With --lease kubernetes, controllers elect their leader as client-go does: a lease of 15 s is
 renewed every 2 s, and given up when a renewal takes 10 s. With --lease pd, a lease of etcd is last
 renewed shortly before the crash, as if its holder had crashed with the leader.
 
@@ -69,6 +69,8 @@ class Controller(threading.Thread):
             while self.hold():
                 time.sleep(RETRY_S)
             self.log.append((time.time(), "lost", self.name))
+            # A controller exits then, and starts with a new identity and no memory.
+            self.name, self.record = f"{random.getrandbits(64):016x}", ""
 
     def hold(self) -> bool:
         """Renew the lease once, trying until the deadline."""
@@ -206,8 +208,8 @@ def measure(folder: Path, options: argparse.Namespace) -> None:
     cluster.run()
     log: list[tuple[float, str, str]] = []
     if options.lease == "kubernetes":
-        for name in ("a", "b"):
-            Controller(name, log, options.deadline / 1000).start()
+        for number in range(options.contenders):
+            Controller(f"{number:016x}", log, options.deadline / 1000).start()
         wait(lambda: log, 120, "holder of the lease")
     probe = Probe()
     time.sleep(WARM_UP_S)
@@ -237,6 +239,7 @@ def measure(folder: Path, options: argparse.Namespace) -> None:
 def tables(options: argparse.Namespace) -> dict[str, Any]:
     """The scenario of the cluster that is measured."""
     times = {"deadline_ms": options.deadline, "request_ms": 1000 * REQUEST_S}
+    times["contenders"] = options.contenders
     return {
         "preset": "etcd-3.5",
         "cluster": {"nodes": 3},
@@ -255,6 +258,7 @@ def main() -> None:
     )
     add = parser.add_argument
     add("--lease", choices=("kubernetes", "pd"), default="kubernetes", help="%(default)s")
+    add("--contenders", type=int, default=2, metavar="N", help="controllers (%(default)s)")
     add("--deadline", type=int, default=10_000, metavar="MS", help="of controllers (%(default)s)")
     add("--heartbeat-interval", type=int, default=100, metavar="MS", help="%(default)s")
     add("--election-timeout", type=int, default=1000, metavar="MS", help="%(default)s")

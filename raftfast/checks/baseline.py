@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import msgspec
 
 from ..comparisons.measured import elections
+from ..comparisons.metrics import OF_LEASES
 from ..comparisons.sides import Trials
 from ..errors import BaselineError, InputError
 from ..files import read_text, whole_file
@@ -97,6 +98,14 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
         stop_values = {key: self.scenario.get(f"stop.{key}") for key in Stop.__struct_fields__}
         stop = Stop(**{key: value for key, value in stop_values.items() if value is not None})
         return Trials(self.histograms().samples(), stop)
+
+    def repeats(self, before: Record) -> bool:
+        """Whether the results are those of `before`: the digest, and leases, which it omits."""
+        return self.digest == before.digest and all(
+            self.metrics[name].get(key) == before.metrics[name].get(key)
+            for name in before.metrics.keys() & OF_LEASES
+            for key in ("mean", "restricted_mean", "max")
+        )
 
 
 class Reference(NamedTuple):

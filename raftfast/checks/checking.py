@@ -53,8 +53,8 @@ class CheckedScenario(CheckedPart):
 
     @property
     def same(self) -> bool:
-        """Whether the digest equals the baseline's: nothing changed."""
-        return self.reference is not None and self.reference.digest == self.record.digest
+        """Whether the results equal the baseline's: nothing changed."""
+        return self.reference is not None and self.record.repeats(self.reference)
 
     @property
     def limits(self) -> list[Threshold]:

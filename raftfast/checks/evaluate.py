@@ -19,7 +19,7 @@ import numpy as np
 
 from ..comparisons.comparison import compare
 from ..comparisons.measured import election_difference
-from ..comparisons.metrics import AGAINST, plain
+from ..comparisons.metrics import AGAINST, OF_LEASES, plain
 from ..comparisons.sides import Column, Trials, TwoSides
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Ends
@@ -312,16 +312,21 @@ class Evaluation(_Evaluation):
         self.result = result
         self.record = record
         self.reference = reference
-        same = reference is not None and reference.digest == record.digest
+        same = reference is not None and record.repeats(reference)
         is_compared = reference is not None
         super().__init__(entry.name, entry.thresholds, result.trials, is_compared, same)
 
     def _find(self, metric: str) -> Difference | None:
         return self._sides.find(metric)
 
+    def _value(self, threshold: Threshold) -> CheckResult:
+        if threshold.metric.startswith(OF_LEASES) and self.entry.scenario.clients.lease == "none":
+            return self._pending(threshold, status=UNCHECKED, words="needs clients.lease")
+        return super()._value(threshold)
+
     def _digest(self, threshold: Threshold) -> CheckResult:
         assert self.reference is not None
-        if self.same:
+        if self.record.digest == self.reference.digest:
             return self._pending(threshold, status=OK, words="equal to the baseline's")
         words = f"{self.record.digest[:16]}, in the baseline {self.reference.digest[:16]}"
         return self._pending(threshold, status=BREACHED, words=words)

@@ -74,5 +74,5 @@ def _keys_called(option: str) -> list[str]:
 
     if (name := option.lstrip("-")) in known():
         return [name]
-    name = name.replace("-", "_")
+    name = "clients.lease" if name == "clients" else name.replace("-", "_")
     return [key for key in KEYS if name in (key, key.rpartition(".")[2])]

@@ -18,9 +18,10 @@ QUANTILES = ("p50", "p99", "p99.9")
 COUNTS = tuple(x for x in COLUMNS if x not in (*TIMES, *FLAGS, "leader", "violations"))
 """Columns whose means are compared."""
 
-ON_REQUEST = ("longest_outage_ms", "lost_leases", "leaseless_ms")
+OF_LEASES = ("lost_leases", "leaseless_ms")
+ON_REQUEST = ("longest_outage_ms", *OF_LEASES)
 """Columns that are compared only if they are asked for: the more metrics there are, the larger is
-the corrected p of each, and older results lack them."""
+the corrected p of each, and older results lack them. Lost leases are compared if there are any."""
 
 AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
 """Metrics that compare both sides, so that neither has a value of its own, with their values if
@@ -38,6 +39,7 @@ _FIRST = (
     *(f"messages.{x}" for x in _MEANS),
     *(f"leader_changes.{x}" for x in _MEANS),
     *(f"needless_campaigns.{x}" for x in _MEANS),
+    *(f"lost_leases.{x}" for x in _MEANS),
     "rate.censored",
 )
 

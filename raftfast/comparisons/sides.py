@@ -92,6 +92,8 @@ class TwoSides:
         for metric in names():
             column = metric.partition(".")[0]
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
+            if chosen is None and column == "lost_leases":
+                is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
             if not is_chosen or (column == "unavailable_ms" and self._repeats_elections):
                 continue
             if (found := self._difference(metric)) is not None:

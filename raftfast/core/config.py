@@ -86,6 +86,7 @@ class LeaseConfig(Struct, frozen=True):
     `retries` is 1 if a request without an answer is repeated before. A new leader lets the lease
     last `renewed_ns`, unless that is 0. An election that begins only when it has expired takes as
     long as the simulated one, but at most `election_ns`: that one may have waited for a quorum.
+    `contenders` clients, the holder among them, measure its age themselves; 0 if none does.
     """
 
     holder: int = 0
@@ -96,6 +97,7 @@ class LeaseConfig(Struct, frozen=True):
     renewed_ns: int = 0
     election_ns: int = 0
     retry_ns: int = 0
+    contenders: int = 0
 
 
 class EngineConfig(Struct, frozen=True):

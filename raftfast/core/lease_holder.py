@@ -26,6 +26,7 @@ class LeaseHolder:
         self.renewed_ns = config.renewed_ns
         self.election_ns = config.election_ns
         self.retry_ns = config.retry_ns
+        self.contenders = config.contenders
         self.enabled = int(self.deadline_ns > 0)
         self.start(NONE, NO_TERM)
 
@@ -44,6 +45,7 @@ class LeaseHolder:
         self.is_pending = 1  # its cost is not counted yet
         self.since = now
         self.until = now
+        self.first_until = NEVER  # the end of its first part, once that is past
         self.elected_at = NEVER  # the last new leader
         self.former = self.leader  # NONE once it has crashed
         self.back_at = NEVER  # from when on that one is in touch with a quorum again
@@ -58,6 +60,8 @@ class LeaseHolder:
         is_new = leader != NONE and term != self.term
         if not self.is_pending and (commits_at > now or (is_new and self.holder == HOLDER_LEADER)):
             self.begin_outage(now)
+        if self.until < now:  # Or every later hiccup would make contenders count anew.
+            self.first_until = min(self.first_until, self.until)
         if commits_at > now or self.until > now:
             self.until = commits_at
         if is_new:
@@ -104,11 +108,31 @@ class LeaseHolder:
         free_at = self.renewal_at - self.renew_ns + self.expires_ns
         if self.renewed_ns > 0 and self.elected_at != NEVER:
             free_at = self.elected_at + self.renewed_ns
+        elif self.contenders > 0 and self.holder == HOLDER_CLIENT:
+            return self.taken_at()
         if self.holder == HOLDER_REPLICA:
             free_at += min(self.elected_at - self.since, self.election_ns)
         if self.holder == HOLDER_CLIENT:
             free_at = max(free_at, self.renewal_at + self.deadline_ns)
         else:
             free_at = min(free_at, self.back_at)  # It gives the lease back.
-        wait = self.rng.below(random_key(DRAW_TAKEOVER, 0), self.outages, self.retry_ns)
-        return max(free_at, self.until) + wait
+        return max(free_at, self.until) + self.next_look(0)
+
+    def taken_at(self) -> int:
+        """Return when the first contender has watched a lost lease expire, and takes it."""
+        readable_at = min(self.first_until, self.until)
+        gives_up_at = self.renewal_at + self.deadline_ns
+        # The holder starts again, and remembers nothing.
+        free_at = max(readable_at, gives_up_at) + self.expires_ns
+        first = max(free_at, self.until) + self.next_look(0)
+        for other in range(1, self.contenders):
+            seen_at = self.renewal_at - self.renew_ns + self.next_look(2 * other)
+            if seen_at > self.since:
+                seen_at = max(seen_at, readable_at)
+            free_at = max(seen_at + self.expires_ns, gives_up_at)
+            first = min(first, max(free_at, self.until) + self.next_look(2 * other + 1))
+        return first
+
+    def next_look(self, draw: int) -> int:
+        """Return a time (ns) until somebody looks at the lease; the same for the same `draw`."""
+        return self.rng.below(random_key(DRAW_TAKEOVER, draw), self.outages, self.retry_ns)

@@ -175,7 +175,7 @@ def _how(checked: CheckedScenario) -> str:
     if checked.same:
         return f"nothing changed, digest {digest}"
     was = checked.reference.digest[:_DIGEST_SHOWN]
-    return f"changed, digest {digest} was {was}"
+    return "leases changed" if digest == was else f"changed, digest {digest} was {was}"
 
 
 def _split_rest(checked: CheckedScenario) -> tuple[list[CheckResult], list[CheckResult]]:

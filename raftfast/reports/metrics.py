@@ -29,6 +29,7 @@ _PHRASES = {
     "rate.split_first_term": "split votes {}",
     "messages.mean": "{} messages",
     "messages.restricted_mean": "{} messages",
+    "lost_leases.mean": "{} lost leases",
     "leader_changes.mean": "{} changes of leader",
     "needless_campaigns.mean": "{} needless campaigns",
     "rate.censored": "censored trials {}",
@@ -38,6 +39,7 @@ _PHRASES = {
 _NAMES = {
     "election_ms": "election time",
     "unavailable_ms": "unavailable time",
+    "lost_leases": "lost leases",
     "leader_changes": "changes of leader",
     "needless_campaigns": "needless campaigns",
     "split_first_term": "split votes",

@@ -37,6 +37,10 @@ _NOT_STEADY = ("contested_first_term", "multi_term", "censored")
 _STEADY = ("leader_changes", "needless_campaigns")
 """Counts that are shown for such a cluster even if they are always 0."""
 
+_WAITS = {
+    "disk-stall": "A leader that waits for its disk counts as available; writes wait, too.",
+    "transfer": "A write that arrives during a handover can be lost, and waits for its timeout.",
+}
 _LEADERS = {"followed": "leader followed by all", "stable": "stable leader"}
 _LABEL = max(map(len, _TIMES))
 _CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
@@ -65,7 +69,7 @@ class RunReport(Report):
         sections: list[list[Item]] = [
             [Strong(self._partly() + self._headline())],
             [note] if note else [],
-            self._worst(),
+            [*self._worst(), *self._leases()],
             self._quantiles(width),
             [self._shares()],
             [*filter(None, [self._remark()])],
@@ -169,8 +173,8 @@ class RunReport(Report):
         return text
 
     def _worst(self) -> list[Item]:
-        """The longest time without a leader, and what it cost those who hold a lease."""
-        outage, lost = self.metrics["longest_outage_ms"], self.metrics["lost_leases"]
+        """The longest time without a leader, and what that leaves out."""
+        outage = self.metrics["longest_outage_ms"]
         texts: list[Item] = []
         if self.is_steady and outage["max"]:
             usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
@@ -178,31 +182,35 @@ class RunReport(Report):
                 f"The longest time without a leader: {usual} (median), at most {most} in "
                 f"{self.result.trials:,} trials."
             )
-        if any(event.do == "disk-stall" for event in self.result.scenario.scenario.event):
-            texts.append("A leader that waits for its disk counts as available; writes wait, too.")
-        lease = self.result.scenario.clients.lease
-        if lease == "none" or not lost["count"]:
-            return texts
-        whose, start = LEASES[lease].system, self.result.scenario.scenario
-        if not lost["mean"]:
-            return [*texts, f"No outage was long enough to cost a client of {whose} its lease."]
-        away = duration(self.metrics["leaseless_ms"]["mean"] / lost["mean"] / 1000)
-        if any(event.every_ms for event in start.event):
-            lasting_ms = self.result.scenario.stop.duration_ms
-            often = f"once in {duration(lasting_ms / 1000 / lost['mean'])}"
-            longest = ""
-        else:
+        faults = {event.do for event in self.result.scenario.scenario.event}
+        return texts + [text for do, text in _WAITS.items() if do in faults and self.is_steady]
+
+    def _leases(self) -> list[Item]:
+        """What outages cost those who hold a lease."""
+        result, scenario = self.result, self.result.scenario
+        name = scenario.clients.lease
+        if name == "none":
+            return []
+        lease, lost = LEASES[name], result.samples["lost_leases"]
+        text = f"No outage was long enough to cost a client of {lease.system} its lease."
+        if lost.any():
+            away_s = result.samples["leaseless_ms"] / 1000
             # An upgrade, for instance, happens once in a trial: its rate would mean nothing.
-            samples = self.result.samples
-            away_ms = samples["leaseless_ms"][samples["lost_leases"] > 0]
-            longest = f" In the worst trial, that took {duration(away_ms.max() / 1000)}."
-            each = "crashes" if start.kind == "leader-crash" else "trials"
-            often = f"in {percent(rate(away_ms.size, self.result.trials))[0]} of {each}"
-        texts.append(
-            f"{whose}: a lease is lost {often}, and then nobody holds it for {away} on average."
-            + longest
-        )
-        return texts
+            each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
+            often = f"in {percent(rate(int((lost > 0).sum()), result.trials))[0]} of {each}"
+            worst = f" In the worst trial, that took {duration(away_s.max())}."
+            lasting_ms = scenario.stop.lasting_ms
+            if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
+                often, worst = f"once in {duration(lasting_ms / 1000 / lost.mean())}", ""
+            text = (
+                f"{lease.system}: a lease is lost {often}, and then nobody holds it for "
+                f"{duration(away_s.sum() / lost.sum())} on average.{worst}"
+            )
+        if result.censored:
+            text += " But outages count only until the end of a trial: raise stop.limit_ms."
+        if lease.holder != "client" and scenario.system != name:
+            text += f" The elections that go with this lease are --preset {name}."
+        return [text]
 
     def _quantiles(self, width: int | None) -> list[Item]:
         """A row for each time that has values other than 0 and does not repeat another one. The

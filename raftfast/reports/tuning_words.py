@@ -254,13 +254,14 @@ def _lost_leases(found: Recommendation) -> str:
         return ""
     lost = [one.expectation.lost_leases_per_month or 0.0 for one in found.options]
     accepted = found.objective.lost_leases_per_month
+    lease = found.cluster.scenario.clients.in_force
     if not max(lost):
-        return "No outage was long enough to cost a client its lease, with any of these timeouts."
-    texts = []
+        return f"With these timeouts, no outage cost a client of {lease.system} its lease."
+    texts = [f"The leases are those of {lease.system}."]
     if best.lost_leases_per_month > accepted:
         texts.append(f"No election timeout keeps to {yearly(accepted, 'lost lease')}.")
     crashes = 0.0
-    if found.cluster.scenario.clients.in_force.holder != "client":
+    if lease.holder != "client":
         crashes = found.objective.crashes_per_month
         texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(crashes)}).")
     if min(lost) > max(lost) / _SURE and min(lost) > _SURE * crashes and len(lost) > 1:

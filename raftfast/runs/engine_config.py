@@ -100,6 +100,7 @@ def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
         renewed_ns=ns(renewed_ms[lease.new_leader]),
         election_ns=ns(high_ms),
         retry_ns=ns(lease.retry_ms),
+        contenders=lease.contenders,
     )
 
 

@@ -1,8 +1,8 @@
 """The table [clients] of the schema, and the leases of some systems."""
 
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
-from msgspec import Struct, structs
+from msgspec import Meta, Struct, structs
 
 from .values import Ms, MsOrZero
 
@@ -23,6 +23,8 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     new_leader: What a new leader does with leases: `"nothing"`; it `"renews"` them (Consul); or it
         also `"extends"` them by an election timeout (etcd).
     retry_ms: Others look at such intervals whether they can take the lease.
+    contenders: So many clients want the lease, the holder among them, and count `expires_ms` from
+        when they first saw its last renewal (Kubernetes). 0: it counts from the renewal.
     """
 
     lease: Literal["none", "kubernetes", "patroni", "pd", "cockroachdb"] = "none"
@@ -34,6 +36,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     deadline_from: Literal["renewal", "success"] | None = None
     request_ms: Ms | None = None
     new_leader: Literal["nothing", "renews", "extends"] | None = None
+    contenders: Annotated[int, Meta(ge=0, le=100)] | None = None
 
     @property
     def in_force(self) -> "Lease":
@@ -63,6 +66,7 @@ class Lease(Struct, frozen=True):
     deadline_from: str = "renewal"
     new_leader: str = "nothing"
     request_ms: float = 0.0
+    contenders: int = 0
 
     @property
     def patience_ms(self) -> float:
@@ -73,7 +77,7 @@ class Lease(Struct, frozen=True):
 
 LEASES = {
     # client-go, tools/leaderelection: others look every 2 to 4.4 s.
-    "kubernetes": Lease("Kubernetes", 2000, 10_000, 15_000, 3200),
+    "kubernetes": Lease("Kubernetes", 2000, 10_000, 15_000, 3200, contenders=2),
     # loop_wait and retry_timeout. Nobody waits for the ttl: the old primary takes its lock back.
     "patroni": Lease("Patroni", 10_000, 10_000, 0, 10_000),
     # pkg/election/lease.go, server/server.go. etcd looks for expired leases every 500 ms.

@@ -299,9 +299,10 @@ def _check_lease(given: Given, structs: Mapping[str, Any]) -> None:
     if clients.lease == "none":
         return
     lease = clients.in_force
-    if lease.deadline_from == "success" and lease.patience_ms <= 0:
+    if lease.patience_ms <= 0:
         name = "expires_ms" if lease.deadline_ms is None else "deadline_ms"
-        problem = f"{name} must be above renew_ms ({lease.renew_ms:g}), or no renewal is in time"
+        least = f"renew_ms ({lease.renew_ms:g})" if lease.deadline_from == "success" else "0"
+        problem = f"{name} must be above {least}, or no renewal is in time"
         raise given.error(problem, f"clients.{name}", "clients.renew_ms", "clients.deadline_from")
 
 

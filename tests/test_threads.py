@@ -178,10 +178,17 @@ def test_a_leader_is_unavailable_while_it_is_paused_or_has_no_quorum():
 
 @pytest.mark.parametrize("name", builtin.names())
 def test_every_built_in_scenario_works_with_every_preset(name: str):
-    for preset in ("default", "etcd-3.5", "consul", "tikv", "gist-2015", "figure16"):
+    for preset in ("default", "etcd-3.5", "consul", "tikv", "gist-2015", "figure16", "availsim"):
         scenario = Scenario.preset(preset).under(name)
         assert raftfast.run(scenario, 3).samples["election_ms"].shape == (3,)
         assert builtin.describe(name).endswith(".")
+
+
+@pytest.mark.parametrize(("name", "is_elected"), [("rolling-upgrade", False), ("site-loss", True)])
+def test_the_leadership_is_handed_to_no_witness(name, is_elected):
+    tables = {"preset": "etcd-3.5", "cluster": {"witnesses": [0, 4]}}
+    result = raftfast.run(Scenario.from_dict(tables).under(name), 20)
+    assert ((result.samples["longest_outage_ms"] > 500) == is_elected).all()
 
 
 def test_unknown_and_impossible_built_in_scenarios_are_refused():

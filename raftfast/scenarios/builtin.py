@@ -12,9 +12,15 @@ from typing import Any
 from ..errors import InputError
 from ..units import DAY_MS
 from .messages import join_or, show, suggestions
+from .schema import Cluster
 from .values import TIME_MS_MAX
 
 Tables = Mapping[str, Any]
+DECIDING_KEYS = (
+    *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners")),
+    "timeouts.election_ms",
+)
+"""All that `tables` reads of a scenario."""
 
 
 def names() -> list[str]:
@@ -27,8 +33,8 @@ def describe(name: str) -> str:
     return (_BUILTIN[name].__doc__ or "").strip()
 
 
-def tables(name: str, nodes: int, election_ms: float) -> Tables:
-    """Return the tables of a scenario for `nodes` servers; `election_ms` is the longest timeout.
+def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
+    """Return the tables of a scenario for a cluster; `election_ms` is the longest timeout.
 
     Raises InputError for an unknown name, and for too few servers.
     """
@@ -37,10 +43,10 @@ def tables(name: str, nodes: int, election_ms: float) -> Tables:
         meant = f"did you mean {join_or(near)}? " if near else ""
         problem = f"value {show(name)}: unknown scenario; {meant}scenarios: {', '.join(names())}"
         raise InputError(problem, key="scenario")
-    if nodes < 3 and name != "leader-crash":
-        problem = f"value {show(name)}: needs cluster.nodes of 3 or more, not {nodes}"
+    if cluster.nodes < 3 and name != "leader-crash":
+        problem = f"value {show(name)}: needs cluster.nodes of 3 or more, not {cluster.nodes}"
         raise InputError(problem, key="scenario")
-    return _BUILTIN[name](nodes, min(election_ms, TIME_MS_MAX / 1000.0))
+    return _BUILTIN[name](cluster, min(election_ms, TIME_MS_MAX / 1000.0))
 
 
 def _steady(duration_ms: float, *events: Tables) -> Tables:
@@ -51,27 +57,33 @@ def _steady(duration_ms: float, *events: Tables) -> Tables:
     }
 
 
-def _leader_crash(nodes: int, timeout_ms: float) -> Tables:
+def _leaders(cluster: Cluster) -> tuple[int, int]:
+    """The first and the last server that can lead; a cluster without one is refused later."""
+    able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
+    return min(able, default=0), max(able, default=0)
+
+
+def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
     """The leader crashes within one heartbeat interval."""
     return {"scenario": {"kind": "leader-crash"}}
 
 
-def _rolling_restart(nodes: int, timeout_ms: float) -> Tables:
+def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
     """Every ten timeouts the next server is down for three timeouts."""
     # With many servers the spacing shrinks, so that the last restart is before TIME_MS_MAX.
-    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (nodes + 2))
+    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (cluster.nodes + 2))
     return _steady(
-        (nodes + 1) * spacing_ms,
+        (cluster.nodes + 1) * spacing_ms,
         *(
             {"do": "crash", "who": i, "at_ms": (i + 1) * spacing_ms, "for_ms": 0.3 * spacing_ms}
-            for i in range(nodes)
+            for i in range(cluster.nodes)
         ),
     )
 
 
-def _partition_heal(nodes: int, timeout_ms: float) -> Tables:
+def _partition_heal(cluster: Cluster, timeout_ms: float) -> Tables:
     """A partition separates a majority from the other servers for ten timeouts."""
-    majority = list(range(nodes // 2 + 1))
+    majority = list(range(cluster.nodes // 2 + 1))
     return _steady(
         40 * timeout_ms,
         {
@@ -83,25 +95,25 @@ def _partition_heal(nodes: int, timeout_ms: float) -> Tables:
     )
 
 
-def _bridge(nodes: int, timeout_ms: float) -> Tables:
+def _bridge(cluster: Cluster, timeout_ms: float) -> Tables:
     """Two halves of the cluster lose contact; one server still reaches both."""
-    middle = nodes // 2
-    left, right = list(range(middle)), list(range(middle + 1, nodes))
+    middle = cluster.nodes // 2
+    left, right = list(range(middle)), list(range(middle + 1, cluster.nodes))
     return _steady(
         60 * timeout_ms, {"do": "block", "from": left, "to": right, "at_ms": 10 * timeout_ms}
     )
 
 
-def _deaf(nodes: int, timeout_ms: float) -> Tables:
+def _deaf(cluster: Cluster, timeout_ms: float) -> Tables:
     """Server 0 stops receiving messages, but can still send them."""
-    others = list(range(1, nodes))
+    others = list(range(1, cluster.nodes))
     return _steady(
         60 * timeout_ms,
         {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * timeout_ms},
     )
 
 
-def _slow_disk(nodes: int, timeout_ms: float) -> Tables:
+def _slow_disk(cluster: Cluster, timeout_ms: float) -> Tables:
     """The leader crashes, and persisting a term or vote takes a fifth of a timeout on average."""
     return {
         "scenario": {"kind": "leader-crash"},
@@ -109,67 +121,74 @@ def _slow_disk(nodes: int, timeout_ms: float) -> Tables:
     }
 
 
-def _flaky_link(nodes: int, timeout_ms: float) -> Tables:
+def _flaky_link(cluster: Cluster, timeout_ms: float) -> Tables:
     """Half of all messages from and to server 0 are lost."""
-    link = {"from": 0, "to": list(range(1, nodes)), "loss": 0.5}
+    link = {"from": 0, "to": list(range(1, cluster.nodes)), "loss": 0.5}
     return {**_steady(60 * timeout_ms), "network": {"link": [link]}}
 
 
-def _rejoin(nodes: int, timeout_ms: float) -> Tables:
+def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
     """The last server is isolated for twenty timeouts, then reconnects."""
-    alone = [[nodes - 1]]
+    alone = [[cluster.nodes - 1]]
     return _steady(
         60 * timeout_ms,
         {"do": "partition", "groups": alone, "at_ms": 5 * timeout_ms, "for_ms": 20 * timeout_ms},
     )
 
 
-def _rolling_upgrade(nodes: int, timeout_ms: float) -> Tables:
+def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
     """Like rolling-restart, but the leader is last, and hands over its leadership before."""
-    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (nodes + 2))
-    last = nodes - 1
+    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (cluster.nodes + 2))
+    first, last = _leaders(cluster)
+    order = sorted(range(cluster.nodes), key=lambda i: i == last)
     return _steady(
-        (nodes + 1) * spacing_ms,
+        (cluster.nodes + 1) * spacing_ms,
         {"do": "transfer", "who": "leader", "to": last, "at_ms": 0.5 * spacing_ms},
-        {"do": "transfer", "who": "leader", "to": 0, "at_ms": (nodes - 0.1) * spacing_ms},
+        {
+            "do": "transfer",
+            "who": "leader",
+            "to": first,
+            "at_ms": (cluster.nodes - 0.1) * spacing_ms,
+        },
         *(
-            {"do": "crash", "who": i, "at_ms": (i + 1) * spacing_ms, "for_ms": 0.3 * spacing_ms}
-            for i in range(nodes)
+            {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
+            for turn, i in enumerate(order, 1)
         ),
     )
 
 
-def _site_loss(nodes: int, timeout_ms: float) -> Tables:
+def _site_loss(cluster: Cluster, timeout_ms: float) -> Tables:
     """The largest minority, which has the leader, crashes for ten timeouts."""
+    leader, _ = _leaders(cluster)
     return _steady(
         40 * timeout_ms,
-        {"do": "transfer", "who": "leader", "to": 0, "at_ms": 5 * timeout_ms},
+        {"do": "transfer", "who": "leader", "to": leader, "at_ms": 5 * timeout_ms},
         {
             "do": "crash",
-            "who": list(range((nodes - 1) // 2)),
+            "who": [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)],
             "at_ms": 10 * timeout_ms,
             "for_ms": 10 * timeout_ms,
         },
     )
 
 
-def _member_down(nodes: int, timeout_ms: float) -> Tables:
+def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
     """One server is down for a day, and the leader stalls once an hour for up to two timeouts."""
     stall = {"uniform": [0, 2 * timeout_ms]}
     return _steady(
         DAY_MS,
-        {"do": "crash", "who": nodes - 1, "at_ms": 0, "for_ms": DAY_MS},
+        {"do": "crash", "who": cluster.nodes - 1, "at_ms": 0, "for_ms": DAY_MS},
         {"do": "pause", "who": "leader", "every_ms": DAY_MS / 24, "for_ms": stall},
     )
 
 
-def _slow_member(nodes: int, timeout_ms: float) -> Tables:
+def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
     """Every ten timeouts, the disk of the last server stalls, for a fifth of one on average."""
     tables = _steady(
         400 * timeout_ms,
         {
             "do": "disk-stall",
-            "who": nodes - 1,
+            "who": cluster.nodes - 1,
             "every_ms": 10 * timeout_ms,
             "for_ms": {"exponential": timeout_ms / 5},
         },
@@ -177,7 +196,7 @@ def _slow_member(nodes: int, timeout_ms: float) -> Tables:
     return {**tables, "scenario": {**tables["scenario"], "writes_per_s": 10}}
 
 
-_BUILTIN: Mapping[str, Callable[[int, float], Tables]] = {
+_BUILTIN: Mapping[str, Callable[[Cluster, float], Tables]] = {
     function.__name__[1:].replace("_", "-"): function
     for function in (
         _leader_crash, _rolling_restart, _partition_heal, _bridge, _deaf, _slow_disk, _flaky_link,

@@ -145,7 +145,7 @@ class Scenario(Simulated):
 
         Raises InputError for an unknown name and for a wrong override.
         """
-        tables = builtin.tables(name, self.cluster.nodes, self.timeouts.election_ms[1])
+        tables = builtin.tables(name, self.cluster, self.timeouts.election_ms[1])
         over = table_layers(tables, f"scenario {name}", Path())
         return self._over((*over, *from_overrides(overrides)))
 

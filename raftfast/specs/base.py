@@ -175,11 +175,11 @@ class Base:
         return preset, () if sources.file is None else self.files[sources.file]
 
     def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
-        """Return the layer of a built-in scenario; its times depend on two keys in `values`."""
-        nodes = values.get("cluster.nodes", Cluster().nodes)
+        """Return the layer of a built-in scenario; it depends on servers and timeouts."""
+        own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
         longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
         try:
-            tables = builtin.tables(name, nodes, longest_ms)
+            tables = builtin.tables(name, Cluster(**own), longest_ms)
         except InputError as error:
             raise InputError(error.problem, key="under", source=self.source) from None
         (layer,) = table_layers(tables, f"scenario {name}", Path())
@@ -203,7 +203,7 @@ class Base:
         given = settings.apply(merge_layers((*below, *above)))
         values = {
             key: convert(KEYS[key], given.values[key], key=key, source=given.layer(key).source)
-            for key in ("cluster.nodes", "timeouts.election_ms")
+            for key in builtin.DECIDING_KEYS
             if key in given
         }
         return (*below, self._builtin_layer(sources.under, values), *above)

@@ -17,6 +17,7 @@ from typing import Any
 
 from ..deprecation import warn_renamed
 from ..errors import InputError
+from ..scenarios import builtin
 from ..scenarios.consistency import CHECKS
 from ..scenarios.layers import Layer, read_toml
 from ..scenarios.rules import DEPENDENT
@@ -353,7 +354,7 @@ class Spec:
         if is_setting(whole):
             names = {"timeouts", "protocol"}
         # The events of a built-in scenario depend on these.
-        decides = is_setting(whole) or whole in ("cluster.nodes", "timeouts.election_ms")
+        decides = is_setting(whole) or whole in builtin.DECIDING_KEYS
         has_builtin = self._base.sources.under is not None or "under" in self.keys
         return names | {"under"} if has_builtin and decides else names
 

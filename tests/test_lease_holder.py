@@ -284,6 +284,7 @@ def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, caps
     [
         ("1000", {"settings": {"election-timeout": 1000}}),
         ("7500", {}),
+        ("alone", {"clients": {"lease": "kubernetes", "contenders": 1}}),
         ("one-request", {"settings": {}, "clients": ONE_REQUEST}),
         ("pd", {"preset": "pd", "settings": {}, "clients": {}}),
     ],

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 
 MS_MAX = 1e9
-"""The longest time in milliseconds."""
+"""The longest time in milliseconds: eleven and a half days."""
 
 DAY_S = 86_400
 DAY_MS = 1e3 * DAY_S

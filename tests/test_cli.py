@@ -20,10 +20,8 @@ from hypothesis import strategies as st
 
 import raftfast as package
 from raftfast import InputError, RunError, Scenario
-from raftfast.cli import main, options, run
+from raftfast.cli import main, options
 from raftfast.cli.options import Source
-from raftfast.scenarios import builtin
-from raftfast.scenarios.schema import join_or
 
 from .command import COMMAND, ROOT, environment, raftfast, without_advice
 
@@ -75,11 +73,10 @@ def test_help_lists_every_command() -> None:
     assert all(len(line.split()) > 2 for line in listed)
 
 
-def test_help_names_the_builtin_scenarios() -> None:
-    # The help text repeats the names, as importing them would take too long.
-    shown = next(option for option in run.command.params if option.name == "builtin")
-    assert isinstance(shown, click.Option)
-    assert shown.help == f"Fault or event to simulate: {join_or(builtin.names())}."
+def test_help_says_how_similar_scenarios_differ() -> None:
+    words = " ".join(raftfast("run", "--help").stdout.split())
+    assert "rolling-upgrade Like rolling-restart, but the leader is last" in words
+    assert "slow-member No crash, unlike slow-disk" in words
 
 
 def test_version_is_the_packages() -> None:

@@ -9,7 +9,7 @@
   its texts are compared, as other versions of matplotlib place things differently. bench/speed.py
   draws speed.svg.
 - The tables of docs/scenarios.md and raftfast/presets/default.toml have what
-  raftfast/scenarios/schema.py says.
+  raftfast/scenarios/schema.py and builtin.py say.
 - docs/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
 
     RAFTFAST_UPDATE_DOCS=1 pytest tests/test_docs.py
@@ -39,7 +39,7 @@ from matplotlib import pyplot
 from PIL import Image
 
 import raftfast
-from raftfast.scenarios import schema
+from raftfast.scenarios import builtin, schema
 
 from .checks import shorten_turns
 from .command import ROOT, environment
@@ -200,6 +200,7 @@ def test_links_lead_somewhere(document):
 
 
 KEYS = re.compile(r"(?<=^\| key \| default \| meaning \|\n\|---\|---\|---\|\n)(?:\| .*\n)+", re.M)
+READY = re.compile(r"(?<=^\| name \| what happens \|\n\|---\|---\|\n)(?:\| .*\n)+", re.M)
 
 
 def table_of(rows: str) -> str:
@@ -216,11 +217,14 @@ def renewed_rows(rows: re.Match[str]) -> str:
     )
 
 
-def test_every_key_is_described_as_in_the_schema():
+def test_keys_and_ready_scenarios_are_described_as_in_the_source():
     path = ROOT / "docs" / "scenarios.md"
     text = path.read_text(encoding="utf-8")
     assert sorted(map(table_of, KEYS.findall(text))) == sorted([*schema.TABLES, *schema.RECORDS])
     defaults = ROOT / "raftfast" / "presets" / "default.toml"
+    ready = "".join(f"| `{name}` | {builtin.describe(name)} |\n" for name in builtin.names())
+    text, found = READY.subn(ready, text)
+    assert found == 1
     for file, renewed in ((path, KEYS.sub(renewed_rows, text)), (defaults, default_file())):
         if os.environ.get("RAFTFAST_UPDATE_DOCS"):
             file.write_text(renewed, encoding="utf-8")

@@ -14,6 +14,8 @@ from ..errors import InputError
 from ..formats import FORMATS
 from ..limits import INT64_MAX, SEED_MAX
 from ..printable import in_line, without_login
+from ..scenarios import builtin
+from ..scenarios.messages import join_or, suggestions
 from ..units import COUNTS, TIMES_MS, ambiguous, parse
 
 if TYPE_CHECKING:
@@ -142,7 +144,6 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
 def _check_path(path: str) -> None:
     """Raise InputError for the name of a preset in place of a file."""
     from ..scenarios import preset
-    from ..scenarios.schema import join_or, suggestions
 
     if os.path.exists(path) or path.endswith(".toml"):
         return
@@ -197,8 +198,6 @@ def complete_preset(ctx: click.Context, param: click.Parameter, incomplete: str)
 
 
 def complete_builtin(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from ..scenarios import builtin
-
     return [name for name in builtin.names() if name.startswith(incomplete)]
 
 
@@ -282,11 +281,7 @@ scenario_options = combined(
     Source,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option("Start from a preset, instead of that of the file."),
-    builtin_option(
-        "Fault or event to simulate: bridge, deaf, flaky-link, leader-crash, member-down, "
-        "partition-heal, rejoin, rolling-restart, rolling-upgrade, site-loss, slow-disk or "
-        "slow-member."
-    ),
+    builtin_option(f"Fault or event to simulate: {join_or(builtin.names())}."),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
 )
 """[SCENARIO.toml] --preset --scenario -p, passed to the command as `source`, a Source."""

@@ -11,6 +11,7 @@ import click
 
 from ..errors import InputError
 from ..files import check_name
+from ..scenarios import builtin
 from .options import (
     FILE,
     Settings,
@@ -33,12 +34,23 @@ _NOT_RANDOM = ("fixed", "poll", "poll-own-draw")
 """The timers for which one number as timeouts.election_ms makes sense."""
 
 
+class _WithScenarios(click.Command):
+    """A command whose help says what happens in each built-in scenario."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        super().format_options(ctx, formatter)
+        with formatter.section("Scenarios (a timeout is the longest election timeout)"):
+            formatter.write_dl([(name, builtin.describe(name)) for name in builtin.names()])
+
+
 @click.command(
     "run",
+    cls=_WithScenarios,
     short_help="Simulate elections and report how long they take.",
     epilog=examples(
         "raftfast run --preset etcd-3.5 --scenario leader-crash",
         "raftfast run -p cluster.nodes=7 -p network.loss=0.01 -n 1e6",
+        "raftfast run cluster.toml --scenario rolling-upgrade --clients kubernetes",
         "raftfast run wan.toml --format json",
     ),
 )

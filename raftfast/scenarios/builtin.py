@@ -1,19 +1,20 @@
 """The built-in scenarios: faults to simulate with any cluster.
 
 Times are multiples of the longest election timeout, so that the scenarios suit every preset. The
-docstrings of the functions are shown to users.
+docstrings of the functions are what `raftfast run --help` and docs/scenarios.md say of them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
-from ..units import DAY_MS
+from ..units import DAY_MS, MS_MAX
 from .messages import join_or, show, suggestions
-from .schema import Cluster
-from .values import TIME_MS_MAX
+
+if TYPE_CHECKING:
+    from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
 
 Tables = Mapping[str, Any]
 DECIDING_KEYS = (
@@ -46,14 +47,14 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
     if cluster.nodes < 3 and name != "leader-crash":
         problem = f"value {show(name)}: needs cluster.nodes of 3 or more, not {cluster.nodes}"
         raise InputError(problem, key="scenario")
-    return _BUILTIN[name](cluster, min(election_ms, TIME_MS_MAX / 1000.0))
+    return _BUILTIN[name](cluster, min(election_ms, MS_MAX / 1000.0))
 
 
 def _steady(duration_ms: float, *events: Tables) -> Tables:
     return {
         "scenario": {"kind": "steady", "event": list(events)},
         # With a lower limit, of the preset, a longer duration would be refused.
-        "stop": {"on": "duration", "duration_ms": duration_ms, "limit_ms": TIME_MS_MAX},
+        "stop": {"on": "duration", "duration_ms": duration_ms, "limit_ms": MS_MAX},
     }
 
 
@@ -69,9 +70,9 @@ def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Every ten timeouts the next server is down for three timeouts."""
-    # With many servers the spacing shrinks, so that the last restart is before TIME_MS_MAX.
-    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (cluster.nodes + 2))
+    """Every ten timeouts the next server is killed, and is down for three timeouts."""
+    # With many servers the spacing shrinks, so that the last restart is before MS_MAX.
+    spacing_ms = min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
     return _steady(
         (cluster.nodes + 1) * spacing_ms,
         *(
@@ -114,7 +115,7 @@ def _deaf(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _slow_disk(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The leader crashes, and persisting a term or vote takes a fifth of a timeout on average."""
+    """The leader crashes, and all disks take a fifth of a timeout on average for a term or vote."""
     return {
         "scenario": {"kind": "leader-crash"},
         "node": {"persist_ms": {"exponential": timeout_ms / 5}},
@@ -138,7 +139,7 @@ def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
 
 def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
     """Like rolling-restart, but the leader is last, and hands over its leadership before."""
-    spacing_ms = min(10 * timeout_ms, TIME_MS_MAX / (cluster.nodes + 2))
+    spacing_ms = min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
     first, last = _leaders(cluster)
     order = sorted(range(cluster.nodes), key=lambda i: i == last)
     return _steady(
@@ -183,7 +184,7 @@ def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Every ten timeouts, the disk of the last server stalls, for a fifth of one on average."""
+    """No crash, unlike slow-disk: one disk stalls about every ten timeouts, for a fifth of one."""
     tables = _steady(
         400 * timeout_ms,
         {

@@ -10,6 +10,7 @@ from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
+from ..units import MS_MAX
 from . import schema, settings
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
@@ -17,7 +18,7 @@ from .layers import Given, Layer, merge_layers, nested
 from .messages import Origin, show, suggestion
 from .notation import whole
 from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES
-from .values import TIME_MS_MAX, UNSETTABLE, Key, convert, short_ids
+from .values import UNSETTABLE, Key, convert, short_ids
 
 if TYPE_CHECKING:
     from .readers import Latencies
@@ -271,7 +272,7 @@ def _default_stop(fields: dict[str, Any], given: Given, start: schema.Start) -> 
         stop = schema.Stop(**fields)  # With the default limit.
         needed = stop.lasting_ms or 0.0
         if stop.on == "stable" and stop.stable_ms >= stop.limit_ms:
-            needed = min(stop.stable_ms + stop.limit_ms, TIME_MS_MAX)
+            needed = min(stop.stable_ms + stop.limit_ms, MS_MAX)
         fields["limit_ms"] = max(stop.limit_ms, needed)
 
 

@@ -15,9 +15,6 @@ from ..units import MS_MAX
 from .distributions import Distribution
 from .messages import Origin, join_or, mismatch, show
 
-TIME_MS_MAX = MS_MAX
-"""The longest time in a scenario (eleven and a half days)."""
-
 DURATION_MS_MAX = 3.2e11
 """The longest trial, and the longest time between two events (ten years)."""
 
@@ -28,9 +25,9 @@ _UNPRINTABLE = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 
 _TIME = "from 1e-6 (one nanosecond) to 1e9 milliseconds"
 
-Ms = Annotated[float, Meta(ge=NANOSECOND_MS, le=TIME_MS_MAX, description=f"a number {_TIME}")]
+Ms = Annotated[float, Meta(ge=NANOSECOND_MS, le=MS_MAX, description=f"a number {_TIME}")]
 MsOrZero = Annotated[
-    float, Meta(ge=0, le=TIME_MS_MAX, description="a number from 0 to 1e9 milliseconds")
+    float, Meta(ge=0, le=MS_MAX, description="a number from 0 to 1e9 milliseconds")
 ]
 _DURATION = "from 1e-6 (one nanosecond) to 3.2e11 milliseconds (ten years)"
 DurationMs = Annotated[

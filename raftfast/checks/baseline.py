@@ -28,8 +28,9 @@ from ..files import read_text, whole_file
 from ..histograms.format_2 import to_format_3
 from ..histograms.histograms import Histograms
 from ..scenarios.layers import flatten
+from ..scenarios.messages import show
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import Stop, show
+from ..scenarios.schema import Stop
 from ..specs import contents
 from ..specs.identity import Identity, differences, fingerprint
 from ..statistics.quantiles import Sample

@@ -10,7 +10,7 @@ from .. import engine as engines
 from ..errors import RunError
 from ..runs.batch import Progress
 from ..runs.result import run
-from ..scenarios.schema import show
+from ..scenarios.messages import show
 from ..statistics.quantiles import Sample
 from . import evaluate
 from .baseline import Baseline, Record, Reference, save

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from importlib import resources
 from pathlib import Path
@@ -11,11 +11,12 @@ from typing import Any
 
 from ..errors import InputError
 from ..scenarios.layers import Layer, from_keys, read_toml
-from ..scenarios.messages import unknown_key
+from ..scenarios.messages import Origin, show, unknown_key
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import KEYS, TABLES, convert, mismatch, show
+from ..scenarios.schema import KEYS, TABLES, checked
 from ..specs.axes import BASE_KEYS
 from ..specs.base import Base, BaseSources
+from ..statistics.columns import stop_rule_of
 from . import thresholds
 from .thresholds import DEFAULTS_MEASURED, Threshold
 
@@ -86,53 +87,30 @@ class _Reader:
 
     def measured(self) -> tuple[Threshold, ...]:
         """The thresholds of measured elections."""
-        table = self.tables.get("measured", {})
+        table, at = self.tables.get("measured", {}), Origin("measured", self.source)
         if not isinstance(table, Mapping):
-            problem = mismatch(table, "a table with thresholds")
-            raise InputError(problem, key="measured", source=self.source)
+            raise at.mismatch(table, "a table with thresholds")
         for key in table:
             if key != "thresholds":
-                problem = "unknown key; thresholds go into [measured.thresholds]"
-                raise InputError(problem, key=f"measured.{key}", source=self.source)
-        at = f"{self.source}: measured"
-        return thresholds.read_measured(table.get("thresholds", {}), at)
+                raise at.part(key).error("unknown key; thresholds go into [measured.thresholds]")
+        return thresholds.read_measured(table.get("thresholds", {}), f"{self.source}: measured")
 
     def entries(self) -> tuple[Entry, ...]:
         """All scenarios."""
-        tables = self.tables.get("scenario", [])
+        tables, at = self.tables.get("scenario", []), Origin("scenario", self.source)
         if not isinstance(tables, list):
-            problem = mismatch(tables, "a list of tables, each starting with [[scenario]]")
-            raise InputError(problem, key="scenario", source=self.source)
+            raise at.mismatch(tables, "a list of tables, each starting with [[scenario]]")
         if not tables:
-            problem = "missing; add at least one [[scenario]] with a name"
-            raise InputError(problem, key="scenario", source=self.source)
+            raise at.error("missing; add at least one [[scenario]] with a name")
         entries: list[Entry] = []
         for i, table in enumerate(tables):
-            name = self._name(table, f"scenario[{i}]")
-            if any(entry.name == name for entry in entries):
-                problem = f"value {show(name)}: another scenario has this name"
-                raise InputError(problem, key=f"scenario[{i}].name", source=self.source)
+            name = _name(at.item(i).table(table), at.item(i).part("name"), entries)
             entries.append(self._entry(name, table))
         for metric, threshold in self.common.items():
             if threshold and not any(_has(entry.scenario, metric) for entry in entries):
                 problem = f"no scenario has this metric: {_missing(metric)}"
                 raise InputError(problem, key=f"thresholds.{metric}", source=self.source)
         return tuple(entries)
-
-    def _name(self, table: object, at: str) -> str:
-        if not isinstance(table, Mapping):
-            raise InputError(mismatch(table, "a table"), key=at, source=self.source)
-        if not table.get("name"):
-            problem = "missing; the baseline identifies scenarios by name"
-            raise InputError(problem, key=f"{at}.name", source=self.source)
-        try:
-            name: str = convert(KEYS["name"], table["name"], key="name", source=self.source)
-        except InputError as error:
-            raise InputError(error.problem, key=f"{at}.name", source=self.source) from None
-        if name != name.strip():
-            problem = f"value {show(name)}: must not begin or end with a space"
-            raise InputError(problem, key=f"{at}.name", source=self.source)
-        return name
 
     def _entry(self, name: str, table: Mapping[str, Any]) -> Entry:
         at = f"{self.source}: scenario {show(name)}"
@@ -156,29 +134,31 @@ class _Reader:
         return Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
 
 
+def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[Entry]) -> str:
+    """The name of a scenario, which no earlier one may have."""
+    if not table.get("name"):
+        raise at.error("missing; the baseline identifies scenarios by name")
+    with at.blamed():
+        name: str = checked("name", table["name"])
+    if name != name.strip():
+        raise at.wrong(name, "must not begin or end with a space")
+    if any(entry.name == name for entry in earlier):
+        raise at.wrong(name, "another scenario has this name")
+    return name
+
+
 def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
     """The trials and the seed that a table gives."""
-    return {
-        key: convert(KEYS[key], table[key], key=key, source=source)
-        for key in _NUMBERS
-        if key in table
-    }
+    return {key: checked(key, table[key], source) for key in _NUMBERS if key in table}
 
 
 def _has(scenario: Scenario, metric: str) -> bool:
     """Whether a scenario has a metric under its stop rule."""
-    return _rule(metric) in (None, scenario.stop.on)
-
-
-def _rule(metric: str) -> str | None:
-    """The value of stop.on that a metric needs, if any."""
-    if metric == "rate.availability":
-        return "duration"
-    return "followed" if metric.startswith("followed_ms.") else None
+    return stop_rule_of(metric) in (None, scenario.stop.on)
 
 
 def _missing(metric: str) -> str:
-    return f'it needs stop.on = "{_rule(metric)}"'
+    return f'it needs stop.on = "{stop_rule_of(metric)}"'
 
 
 def _unknown(key: str) -> str:

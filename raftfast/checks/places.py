@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import InputError
 from ..files import read_text
-from ..scenarios.schema import dotted, show
+from ..scenarios.messages import show
+from ..scenarios.schema import dotted
 from ..scenarios.settings import SETTINGS, whole_key
 
 if TYPE_CHECKING:

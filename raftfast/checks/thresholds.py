@@ -17,7 +17,7 @@ from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
 from ..errors import InputError
 from ..histograms.rows import RATES
-from ..scenarios.schema import mismatch, show, suggestion
+from ..scenarios.messages import Origin, hint
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.intervals import PERCENTILES, Z
@@ -31,9 +31,6 @@ OK, BREACHED, UNDECIDED, UNCHECKED = "ok", "breached", "undecided", "unchecked"
 
 ALONE = ("count", "sd", "min", "max")
 """Statistics without an interval. Their thresholds are values, never relative to a baseline."""
-
-DEFAULT = "+-1%"
-"""The threshold of every metric in a scenario for which none is written."""
 
 MEASURED = "measured elections"
 """The name of measured elections in reports, beside those of scenarios."""
@@ -98,7 +95,8 @@ class Threshold:
         )
 
 
-DEFAULTS = (Threshold(ALL, DEFAULT, "ratio", -0.01, 0.01),)
+DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
+"""The threshold of every metric in a scenario for which none is written."""
 
 
 DEFAULTS_MEASURED = tuple(
@@ -125,8 +123,7 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
     Raises InputError, which names the metric, for an invalid threshold.
     """
     if not isinstance(table, Mapping):
-        problem = mismatch(table, "a table of thresholds")
-        raise InputError(problem, key="thresholds", source=source)
+        raise Origin("thresholds", source).mismatch(table, "a table of thresholds")
     thresholds: dict[str, tuple[Threshold, ...]] = {}
     for metric, value in dotted_items(table):
         if isinstance(value, Mapping):  # `election_ms.p99` without quotes is a table in a table.
@@ -139,20 +136,20 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
 
 def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Threshold | None:
     """One threshold, None for "off", which must stand `alone`. Raises InputError."""
-    key = f"thresholds.{metric}"
+    at = Origin("thresholds", source).part(metric)
     if metric not in metrics():
-        raise InputError(_unknown(metric), key=key, source=source)
+        raise at.error(_unknown(metric))
     if text == OFF and alone:
         return None
     if metric == DIGEST:
         if text == EQUAL:
             return Threshold(metric, EQUAL, "digest")
-        raise InputError(f'value {show(text)}: must be "equal" or "off"', key=key, source=source)
+        raise at.wrong(text, 'must be "equal" or "off"')
     match = _FORM.fullmatch(text.strip()) if isinstance(text, str) else None
     if match is None:
-        raise InputError(mismatch(text, _FORMS), key=key, source=source)
+        raise at.mismatch(text, _FORMS)
     if problem := _problem(metric, match):
-        raise InputError(f"value {show(text)}: {problem}", key=key, source=source)
+        raise at.wrong(text, problem)
     number = float(match["number"].replace("_", "")) / (100 if match["percent"] else 1)
     way, sign = match["way"], match["sign"]
     of = "value" if way != "+-" and not sign else "ratio" if match["percent"] else "change"
@@ -184,9 +181,9 @@ def _unknown(metric: str) -> str:
         return f"unknown metric; {column} has {', '.join(_STATISTICS)}"
     if column == "rate":
         return f"unknown metric; the rates are {', '.join(RATES)}"
-    near = suggestion(metric, metrics()) or suggestion(column, [*TIMES, *COUNTS, "rate"])
-    hint = f"did you mean {near}?" if near else "use one like election_ms.p99 or rate.multi_term"
-    return f"unknown metric; {hint}"
+    examples = "use one like election_ms.p99 or rate.multi_term"
+    of_column = hint(column, [*TIMES, *COUNTS, "rate"], examples)
+    return f"unknown metric; {hint(metric, metrics(), of_column)}"
 
 
 def chosen(

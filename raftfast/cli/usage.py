@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from difflib import get_close_matches
 
 import click
+
+from ..scenarios.messages import hint
 
 _NAME = "raftfast"
 
@@ -21,11 +22,10 @@ def line(error: click.UsageError, words: Sequence[str]) -> str:
 
 def unknown_command(name: str, known: Sequence[str]) -> str:
     """The message for an unknown command, with the one that was probably meant."""
-    if near := get_close_matches(name, known, n=1):
-        return f"{name}: unknown command; did you mean {near[0]}?"
+    otherwise = f"must be one of {', '.join(known)}"
     if name.endswith(".toml"):
-        return f"{name}: unknown command; to simulate a file: {_NAME} run {name}"
-    return f"{name}: unknown command; must be one of {', '.join(known)}"
+        otherwise = f"to simulate a file: {_NAME} run {name}"
+    return f"{name}: unknown command; {hint(name, known, otherwise)}"
 
 
 def long_dash(words: Sequence[str]) -> str | None:
@@ -62,9 +62,8 @@ def _meant(error: click.NoSuchOption) -> str:
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
     if "-p" in known and (keys := _keys_called(error.option_name)):
         return f"; did you mean {' or '.join(f'-p {key}=VALUE' for key in keys)}?"
-    long = [name for name in known if name.startswith("--")]
-    near = get_close_matches(error.option_name, long, n=1)
-    return f"; did you mean {near[0]}?" if near else ""
+    meant = hint(error.option_name, (name for name in known if name.startswith("--")))
+    return meant and f"; {meant}"
 
 
 def _keys_called(option: str) -> list[str]:

@@ -15,8 +15,8 @@ from ..errors import InputError
 from ..interrupts import interruptible
 from ..runs.batch import Progress
 from ..runs.result import Result, check_memory, run
+from ..scenarios.messages import hint
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import suggestion
 from ..statistics.differences import ALPHA
 from ..statistics.quantiles import Sample
 from . import metrics as known
@@ -276,8 +276,6 @@ def _reference_index(labels: Sequence[str], reference: str | None) -> int:
     if reference is None:
         return 0
     if reference not in labels:
-        near = suggestion(reference, [*labels])
-        meant = f"did you mean {near}? " if near else ""
-        problem = f"{reference}: not among the sides; {meant}they are {', '.join(labels)}"
-        raise InputError(problem, key="reference")
+        problem = f"not among the sides; {hint(reference, labels)} they are {', '.join(labels)}"
+        raise InputError(f"{reference}: {problem}", key="reference")
     return labels.index(reference)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from ..errors import InputError
-from ..scenarios.schema import show, suggestion
+from ..scenarios.messages import Origin, hint
 from ..statistics.columns import COLUMNS, TIMES
 from ..statistics.summary import FLAGS, RATES
 
@@ -81,9 +81,9 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     for name in asked:
         found = [metric for metric in known if _is_asked(metric, name)]
         if not found:
-            near = suggestion(name, [*known, *dict.fromkeys(x.partition(".")[0] for x in known)])
-            hint = f"did you mean {near}?" if near else "use one like election_ms.p99, rate or all"
-            raise InputError(f"value {show(name)}: unknown metric; {hint}", key=key)
+            groups = (metric.partition(".")[0] for metric in known)
+            meant = hint(name, [*known, *groups], "use one like election_ms.p99, rate or all")
+            raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(found)
     return chosen.__contains__
 
@@ -99,5 +99,4 @@ def split(text: str) -> list[str]:
 
 def no_metrics_error(asked: Iterable[str]) -> InputError:
     """The error if none of the metrics asked for is measured."""
-    problem = f"value {show(', '.join(asked))}: not measured under these stop rules"
-    return InputError(problem, key="metrics")
+    return Origin("metrics").wrong(", ".join(asked), "not measured under these stop rules")

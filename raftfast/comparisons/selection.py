@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..errors import InputError
+from ..scenarios.messages import Origin
 from ..specs.axes import comparable, parse_list
 from ..specs.grid import Grid
 from ..statistics.summary import Floats
@@ -34,10 +35,8 @@ def conditions(result: SweepResult, where: Sequence[str]) -> tuple[list[str], Ac
         if found is None:
             compared.append(text)
         elif found[1] in result.keys_swept:
-            try:
+            with Origin("where").blamed():
                 (values,) = parse_list(f"{found[1]}={found[2]}").columns
-            except InputError as error:
-                raise InputError(error.problem, key="where") from None
             accepted.append((found[1], {*map(comparable, values)}))
         else:
             result.column(found[1])

@@ -17,7 +17,7 @@ from ..errors import InputError
 from ..histograms.histograms import Histograms
 from ..runs.batch import Progress
 from ..scenarios.layers import parse_value
-from ..scenarios.schema import show, suggestion
+from ..scenarios.messages import Origin, hint
 from ..specs.axes import canonical
 from ..statistics.columns import COLUMNS
 from ..statistics.differences import Difference, quotient
@@ -92,7 +92,8 @@ def compare_points(
     two points differ in that key only.
     """
     check_options(band, correction, None)
-    _check_key(result, by)
+    if by not in (keys := result.keys_swept):
+        raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
     chosen = known.choose(metrics) if metrics else None
     groups = _groups(result, by)
     first = _reference(groups, by, reference)
@@ -115,15 +116,6 @@ def compare_points(
     tests = sum(one.tests for *_, one in found)
     compared = Compared(first, tuple(sides), pairs, band, correction, tests, asked=tuple(metrics))
     return replace(compared, by=by, skipped=len(groups) - len(comparable))
-
-
-def _check_key(result: SweepResult, by: str) -> None:
-    keys = result.keys_swept
-    if by not in keys:
-        near = suggestion(by, keys)
-        meant = f"did you mean {near}? " if near else ""
-        problem = f"value {show(by)}: is not swept; {meant}keys: {', '.join(keys)}"
-        raise InputError(problem, key="by")
 
 
 def text_of(value: object) -> str:
@@ -156,8 +148,9 @@ def _reference(groups: Sequence[_Group], by: str, reference: object) -> str:
     same = {canonical(parse_value(name, by, "reference")): name for name in values}
     wanted = parse_value(reference, by, "reference") if isinstance(reference, str) else reference
     if canonical(wanted) not in same:
-        problem = f"value {show(reference)}: not a value of {by}; it has {', '.join(values)}"
-        raise InputError(problem, key="reference")
+        raise Origin("reference").wrong(
+            reference, f"not a value of {by}; it has {', '.join(values)}"
+        )
     return same[canonical(wanted)]
 
 

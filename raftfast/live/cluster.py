@@ -21,8 +21,9 @@ from ..engine import load
 from ..errors import InputError
 from ..limits import NS_PER_MS, SEED_MAX
 from ..runs.engine_config import engine_config
+from ..scenarios.messages import show
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import Persist, show
+from ..scenarios.schema import Persist
 from ..scenarios.timer_policies import SIMPLE_POLICIES
 from .machine import Raft, Ready, Role
 from .messages import AppendRequest, AppendResponse, Message, PreVoteRequest, VoteResponse

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 
 from ..errors import InputError
 from ..printable import number
-from ..scenarios.schema import show, suggestion
+from ..scenarios.messages import show, suggestion
 from ..specs.axes import Axis
 from .column import Column, Dimension
 from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten

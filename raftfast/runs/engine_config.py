@@ -18,10 +18,10 @@ from ..core import constants
 from ..core.config import BackoffConfig, EngineConfig, LeaseConfig, VotingConfig, WritesConfig
 from ..limits import ns
 from ..scenarios import fault_events
+from ..scenarios.clients import Clients
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Simulated
 from ..scenarios.schema import (
-    Clients,
     Cluster,
     Event,
     Network,

@@ -9,9 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ..errors import InputError
 from ..units import DAY_MS, MS_MAX
-from .messages import join_or, show, suggestions
+from .messages import Origin, join_or, suggestions
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
@@ -39,14 +38,13 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
 
     Raises InputError for an unknown name, and for too few servers.
     """
+    at = Origin("scenario")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
         meant = f"did you mean {join_or(near)}? " if near else ""
-        problem = f"value {show(name)}: unknown scenario; {meant}scenarios: {', '.join(names())}"
-        raise InputError(problem, key="scenario")
+        raise at.wrong(name, f"unknown scenario; {meant}scenarios: {', '.join(names())}")
     if cluster.nodes < 3 and name != "leader-crash":
-        problem = f"value {show(name)}: needs cluster.nodes of 3 or more, not {cluster.nodes}"
-        raise InputError(problem, key="scenario")
+        raise at.wrong(name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}")
     return _BUILTIN[name](cluster, min(election_ms, MS_MAX / 1000.0))
 
 

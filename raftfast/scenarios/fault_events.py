@@ -9,7 +9,8 @@ from ..core import constants
 from ..limits import ns
 from .distributions import Distribution
 from .layers import Given
-from .schema import EVENTS, Cluster, Event, directed, show
+from .messages import show
+from .schema import EVENTS, Cluster, Event, directed
 
 _TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}
 _LINK = ("from", "to")

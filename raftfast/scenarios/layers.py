@@ -15,9 +15,9 @@ from ..errors import InputError
 from ..files import read_text
 from ..units import ambiguous
 from . import settings
-from .messages import Origin, unknown_key
+from .messages import Origin, show, suggestion, unknown_key
 from .notation import in_numbers, takes_whole_numbers
-from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted, show, suggestion
+from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted
 from .settings import SETTINGS
 
 OVERRIDE = "-p"

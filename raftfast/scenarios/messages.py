@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 from ..errors import InputError
@@ -13,7 +14,7 @@ class Origin(NamedTuple):
     """Where a value was given, as errors name it: its dotted key, and the file or option."""
 
     key: str | None
-    source: str | None
+    source: str | None = None
 
     def part(self, name: object) -> Origin:
         """Return the origin of a key in the table that was given here."""
@@ -34,6 +35,14 @@ class Origin(NamedTuple):
     def mismatch(self, value: object, expected: str, choices: Sequence[str] = ()) -> InputError:
         """Return an error that says what the value must be."""
         return self.error(mismatch(value, expected, choices))
+
+    @contextmanager
+    def blamed(self) -> Iterator[None]:
+        """Let an InputError from within name this origin, instead of its own."""
+        try:
+            yield
+        except InputError as error:
+            raise self.error(error.problem) from None
 
     def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
         """Return a value that must be a table, with no other keys than `keys` if these are given.
@@ -83,12 +92,15 @@ def suggestion(word: object, known: Iterable[str]) -> str:
     return near[0] if near else ""
 
 
-def unknown_key(name: object, known: Iterable[str], where: str) -> str:
+def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:
+    """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no known one is close."""
+    near = suggestion(word, known)
+    return f"did you mean {near}?" if near else otherwise
+
+
+def unknown_key(name: object, known: Collection[str], where: str) -> str:
     """Return the problem of an unknown key: the key probably meant, or all that `where` has."""
-    known = list(known)
-    if near := suggestion(name, known):
-        return f"unknown key; did you mean {near}?"
-    return f"unknown key; {where} has {', '.join(known)}"
+    return "unknown key; " + hint(name, known, f"{where} has {', '.join(known)}")
 
 
 def suggestions(word: str, known: Sequence[str]) -> list[str]:

@@ -14,7 +14,7 @@ from typing import Any
 from ..errors import InputError
 from ..units import COUNTS, SHARES, TIMES_MS, parse
 from .distributions import FILES
-from .schema import KEYS, convert
+from .schema import KEYS, checked
 
 _PER_S = re.compile(r"(.+?)\s*(?:/|\bper\b)\s*([a-z]+)", re.IGNORECASE)
 
@@ -46,7 +46,7 @@ def takes_whole_numbers(key: str) -> bool:
 
 def _takes(key: str, value: object) -> bool:
     with suppress(InputError):
-        convert(KEYS[key], value, key=key, source=None)
+        checked(key, value)
         return True
     return False
 

@@ -10,7 +10,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import InputError
-from .messages import join_or, show, suggestions
+from .messages import Origin, join_or, suggestions
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -56,8 +56,7 @@ def text(name: str) -> str:
     """Return the text of a preset's file. Raises InputError for an unknown name."""
     if name in names():
         return (_folder() / f"{name}{_SUFFIX}").read_text(encoding="utf-8")
-    problem = f"value {show(name)}: unknown preset; {suggest(str(name))}"
-    raise InputError(problem, key="preset")
+    raise Origin("preset").wrong(name, f"unknown preset; {suggest(str(name))}")
 
 
 def is_file(word: str) -> bool:

@@ -17,7 +17,7 @@ from .distributions import FILES, Distribution, parse
 from .layers import Given, Layer, merge_layers, nested
 from .messages import Origin, show, suggestion
 from .notation import whole
-from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES
+from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES, checked
 from .values import UNSETTABLE, Key, convert, short_ids
 
 if TYPE_CHECKING:
@@ -127,7 +127,7 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
         return _distribution(value, Origin(key, layer.source), layer.folder, files)
     if key in RECORDS:
         return _records(key, value, layer, files)
-    converted = convert(KEYS[key], value, key=key, source=layer.source)
+    converted = checked(key, value, layer.source)
     if key in _MATRICES:
         return _latencies(converted, key, layer, files)
     return tuple(sorted(converted)) if key == "cluster.down" else converted

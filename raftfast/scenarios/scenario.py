@@ -13,6 +13,7 @@ from typing import Any
 from .. import toml
 from ..errors import InputError
 from . import builtin, consistency, rules, schema, settings
+from .clients import Clients
 from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .messages import Origin
 from .preset import describe, earlier_values, is_file
@@ -37,7 +38,7 @@ class Simulated:
     node: schema.Node
     scenario: schema.Start
     stop: schema.Stop
-    clients: schema.Clients
+    clients: Clients
 
     @property
     def outage_ms(self) -> float | None:
@@ -283,10 +284,8 @@ class Scenario(Simulated):
 
 def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
     """Return the layer of a preset. Raises InputError with `source` for an unknown name."""
-    try:
+    with Origin("preset", source).blamed():
         return _preset_layers(name)
-    except InputError as error:
-        raise InputError(error.problem, key="preset", source=source) from None
 
 
 @cache  # To parse the file takes most of the time of a scenario.

@@ -5,25 +5,17 @@ All else that is said of a key comes from here: the messages about wrong values,
 writes the last two, with the entries of the docstrings in their order.
 """
 
-# ruff: noqa: PLC0414 (other packages import the functions of `messages` and `values` from here)
-
 # No `from __future__ import annotations` here: msgspec would compile each of them at every start.
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Annotated, Literal, get_args
+from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
 
 import msgspec
 from msgspec import Meta, Struct
 
 from ..limits import INT64_MAX, NODES_MAX
-from .clients import Clients as Clients
+from .clients import Clients
 from .distributions import Distribution
-from .messages import join_or as join_or
-from .messages import mismatch as mismatch
-from .messages import show as show
-from .messages import suggestion as suggestion
-from .messages import suggestions as suggestions
-from .messages import unknown_key as unknown_key
 from .timer_policies import POLICIES
 from .values import (
     DurationMs,
@@ -42,9 +34,9 @@ from .values import (
     RangeOrZero,
     Share,
     Target,
+    convert,
     key_of,
 )
-from .values import convert as convert
 
 if TYPE_CHECKING:
     Timer = str
@@ -83,9 +75,7 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
         than a majority break.
     """
 
-    nodes: Annotated[
-        int, Meta(ge=1, le=NODES_MAX, description=f"a whole number from 1 to {NODES_MAX}")
-    ] = 5
+    nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 5
     down: Ids = ()
     witnesses: Ids = ()
     learners: Ids = ()
@@ -175,12 +165,10 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     detector: Literal["none", "ewma", "phi", "aten", "dynatune"] = "none"
     first_ms: Range | None = None
     fast_forward_ms: MsOrZero = 0.0
-    start_factor: Annotated[float, Meta(ge=1, le=1000, description="a number from 1 to 1000")] = 1.0
+    start_factor: Annotated[float, Meta(ge=1, le=1000)] = 1.0
     rank_ms: MsOrZero = 0.0
     backoff: Literal["none", "rejections", "failures", "lost-elections", "kafka-2024"] = "none"
-    backoff_factor: Annotated[float, Meta(ge=1, le=1000, description="a number from 1 to 1000")] = (
-        2.0
-    )
+    backoff_factor: Annotated[float, Meta(ge=1, le=1000)] = 2.0
     backoff_ms: Ms = 25.0
     backoff_max_ms: Ms = 30_000.0
     escape_ms: MsOrZero = 0.0
@@ -245,9 +233,7 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
         bool | Literal["periodic"], Meta(description='true, false or "periodic"')
     ] = False
     check_quorum_ms: MsOrZero = 0.0
-    check_quorum_factor: Annotated[
-        float, Meta(ge=0.001, le=1000, description="a number from 0.001 to 1000")
-    ] = 1.0
+    check_quorum_factor: Annotated[float, Meta(ge=0.001, le=1000)] = 1.0
     recheck_ms: Distribution | None = None
     catch_up_ms: MsOrZero = 0.0
     sticky: Annotated[
@@ -375,9 +361,7 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
     candidacy: Literal["before", "overlapped"] = "before"
     writes_block: Literal["everything", "sending", "nothing"] = "everything"
     persistence: Literal["durable", "none"] = "durable"
-    drift_ppm: Annotated[float, Meta(ge=0, lt=1e6, description="a number from 0 to below 1e6")] = (
-        0.0
-    )
+    drift_ppm: Annotated[float, Meta(ge=0, lt=1e6)] = 0.0
     persist: Persist | None = None
 
 
@@ -537,3 +521,8 @@ KEYS: Mapping[str, Key] = {
 
 DISTRIBUTIONS = frozenset(key for key, shape in KEYS.items() if shape.is_distribution)
 """The keys whose value is a distribution."""
+
+
+def checked(key: str, value: object, source: str | None = None) -> Any:
+    """Return a value of one of KEYS as its struct has it. Raises InputError as `convert` does."""
+    return convert(KEYS[key], value, key=key, source=source)

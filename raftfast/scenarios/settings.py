@@ -21,7 +21,7 @@ from msgspec import Struct
 from ..errors import InputError
 from . import notation, preset
 from .messages import Origin, join_or, unknown_key
-from .schema import KEYS, TABLES, convert
+from .schema import KEYS, TABLES, checked
 
 if TYPE_CHECKING:
     from .layers import Given, Layer
@@ -310,7 +310,7 @@ def _low(layer: Layer, key: str, name: str) -> float:
     # Without timeouts of their own, candidates have those of followers.
     key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
     if key in layer.values:
-        value = convert(KEYS[key], layer.values[key], key=key, source=layer.source)
+        value = checked(key, layer.values[key], layer.source)
         low: float = value[0] if isinstance(value, tuple) else value
         if low:
             return low

@@ -8,9 +8,8 @@ from collections.abc import Mapping
 from importlib import resources
 from typing import Any, NamedTuple
 
-from ..errors import InputError
 from ..toml import file_text, inline, pairs
-from .messages import show, suggestion
+from .messages import Origin, hint
 
 _FILE = resources.files(__package__) / "strategies.toml"
 _COSTS = resources.files(__package__) / "strategy_prices.toml"
@@ -93,12 +92,8 @@ def find(name: str) -> tuple[Strategy, ...]:
     if found := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
         return found
     keys = ", ".join(dict.fromkeys(entry.key for entry in known))
-    words = tuple(dict.fromkeys(word for entry in known for word in entry.words))
-    if near := suggestion(name, words):
-        problem = f"unknown strategy; did you mean {near}?"
-    else:
-        problem = f"unknown strategy; keys: {keys}"
-    raise InputError(f"value {show(name)}: {problem}", key="strategies")
+    meant = hint(name, (word for entry in known for word in entry.words), f"keys: {keys}")
+    raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
 
 
 def _plain(text: str) -> str:

@@ -107,10 +107,13 @@ def _choices(kind: Any) -> tuple[str, ...]:
 
 
 def _described(kind: Any) -> str:
-    """Return the outermost description in an annotation, or the choices of a Literal."""
+    """Return the outermost description in an annotation, or else its limits or choices."""
     for meta in getattr(kind, "__metadata__", ()):
-        if isinstance(meta, Meta) and meta.description:
-            return meta.description
+        if meta.description:
+            return str(meta.description)
+        high = f"{meta.le:g}" if meta.lt is None else f"below {meta.lt:g}"
+        whole = "whole " if get_args(kind)[0] is int else ""
+        return f"a {whole}number from {meta.ge:g} to {high.replace('e+0', 'e')}"
     parts = (part for part in get_args(kind) if hasattr(part, "__metadata__"))
     if inner := next(filter(None, map(_described, parts)), ""):
         return inner

@@ -6,10 +6,9 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..errors import InputError
 from ..scenarios.messages import Origin
-from ..scenarios.schema import KEYS, convert, show
-from ..statistics.columns import COLUMNS
+from ..scenarios.schema import checked
+from ..statistics.columns import COLUMNS, stop_rule_of
 
 if TYPE_CHECKING:
     from .spec import Spec
@@ -17,7 +16,6 @@ if TYPE_CHECKING:
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
 _KEYS = ("metric", "precision", "max_trials")
-_NEEDS = {"rate.availability": "duration", "followed_ms": "followed"}
 
 
 @dataclass(frozen=True)
@@ -54,10 +52,8 @@ class Adaptive:
         if "max_trials" not in table:
             problem = "is missing; must be a whole number from trials to 2^63-1"
             raise at.part("max_trials").error(problem)
-        try:
-            most = convert(KEYS["trials"], table["max_trials"], key="trials", source=source)
-        except InputError as wrong:
-            raise at.part("max_trials").error(wrong.problem) from None
+        with at.part("max_trials").blamed():
+            most = checked("trials", table["max_trials"])
         adaptive = cls(metric, float(precision), most, source)
         adaptive.check_trials(trials)
         return adaptive
@@ -65,15 +61,14 @@ class Adaptive:
     def check_trials(self, trials: int) -> None:
         """Raise InputError if `max_trials` is below the trials that a point begins with."""
         if self.max_trials < trials:
-            problem = f"value {self.max_trials}: must be at least trials ({trials})"
-            raise InputError(problem, key="adaptive.max_trials", source=self.source)
+            at = Origin("adaptive.max_trials", self.source)
+            raise at.wrong(self.max_trials, f"must be at least trials ({trials})")
 
     def check_stop(self, stop_on: str) -> None:
         """Raise InputError if the metric has no value in scenarios with this `stop.on`."""
-        needed = _NEEDS.get(self.metric) or _NEEDS.get(self.metric.partition(".")[0])
-        if needed and stop_on != needed:
-            problem = f'value {show(self.metric)}: needs stop.on = "{needed}", not "{stop_on}"'
-            raise InputError(problem, key="adaptive.metric", source=self.source)
+        if (needed := stop_rule_of(self.metric)) not in (None, stop_on):
+            problem = f'needs stop.on = "{needed}", not "{stop_on}"'
+            raise Origin("adaptive.metric", self.source).wrong(self.metric, problem)
 
     @property
     def columns(self) -> tuple[str, str, str]:

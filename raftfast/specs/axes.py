@@ -134,10 +134,8 @@ def check_key(key: str, at: Origin) -> None:
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
         raise at.error(f"is a table; name a key of it, such as {inside}")
-    try:
+    with at.blamed():
         flatten(nested({key: None}), at.source)
-    except InputError as error:
-        raise at.error(error.problem) from None
     whole = scenario_key(key)
     if whole not in DISTRIBUTIONS and not settings.is_setting(whole):
         raise at.error(f"unknown key; {whole} has no parts")

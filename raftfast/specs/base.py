@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 from ..errors import InputError
 from ..scenarios import builtin, settings
 from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_toml
-from ..scenarios.messages import Origin
+from ..scenarios.messages import Origin, show
 from ..scenarios.scenario import preset_layers, table_layers
-from ..scenarios.schema import KEYS, Cluster, Timeouts, convert, show
+from ..scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, TOP_KEYS, Axis
 
 _SELF = "."
@@ -137,8 +137,9 @@ class Base:
         """
         if isinstance(self.folder, Path):
             return self.folder
-        problem = f"value {show(name)}: the results file is damaged and lacks its contents"
-        raise InputError(problem, key=key, source=self.source)
+        raise Origin(key, self.source).wrong(
+            name, "the results file is damaged and lacks its contents"
+        )
 
     def _read_file(self, folder: Path, name: str) -> tuple[Layer, ...]:
         path = folder / os.path.expanduser(name)
@@ -178,10 +179,8 @@ class Base:
         """Return the layer of a built-in scenario; it depends on servers and timeouts."""
         own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
         longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
-        try:
+        with Origin("under", self.source).blamed():
             tables = builtin.tables(name, Cluster(**own), longest_ms)
-        except InputError as error:
-            raise InputError(error.problem, key="under", source=self.source) from None
         (layer,) = table_layers(tables, f"scenario {name}", Path())
         return layer
 
@@ -202,7 +201,7 @@ class Base:
             return (*below, *above)
         given = settings.apply(merge_layers((*below, *above)))
         values = {
-            key: convert(KEYS[key], given.values[key], key=key, source=given.layer(key).source)
+            key: checked(key, given.values[key], given.layer(key).source)
             for key in builtin.DECIDING_KEYS
             if key in given
         }

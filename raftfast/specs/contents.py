@@ -14,9 +14,10 @@ from msgspec import Struct
 from ..errors import InputError
 from ..scenarios.distributions import Distribution, is_valid
 from ..scenarios.layers import Layer, from_keys
+from ..scenarios.messages import mismatch
 from ..scenarios.readers import Latencies
 from ..scenarios.rules import ParsedFiles, names_file, parse_value
-from ..scenarios.schema import KEYS, mismatch
+from ..scenarios.schema import KEYS
 from ..units import MS_MAX
 from .axes import BASE_KEYS, canonical
 

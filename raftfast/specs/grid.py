@@ -8,8 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
-from ..scenarios.messages import Origin
-from ..scenarios.schema import show, suggestion
+from ..scenarios.messages import Origin, hint, show
 from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
 
 if TYPE_CHECKING:
@@ -137,8 +136,7 @@ def read_excludes(
             raise at.error("has no key; it would exclude every point")
         for key in exclude:
             if key not in swept:
-                near = suggestion(key, swept)
-                meant = f"did you mean {near}?" if near else f"{', '.join(swept)} vary"
+                meant = hint(key, swept, f"{', '.join(swept)} vary")
                 raise at.part(key).error(f"does not vary; {meant}")
         if not _occurs(exclude, written) and not _occurs(exclude, axes):
             raise _no_match_error(exclude, axes, at)

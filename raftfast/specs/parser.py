@@ -12,10 +12,11 @@ from msgspec.structs import asdict
 
 from ..errors import InputError
 from ..scenarios.layers import Layer, from_overrides
-from ..scenarios.messages import Origin
+from ..scenarios.messages import Origin, show, unknown_key
 from ..scenarios.rules import ParsedFiles
-from ..scenarios.schema import KEYS, TABLES, Top, convert, show, unknown_key
+from ..scenarios.schema import KEYS, TABLES, Top, checked
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, whole_key
+from ..scenarios.values import convert
 from . import contents
 from .adaptive import Adaptive
 from .axes import BASE_KEYS, LIST, TOP_KEYS, Axis, entries, read_axes, scenario_key, tables_of
@@ -128,8 +129,7 @@ class SpecParser:
         for layer in (*preset, *file, own, *over):
             for key in _NUMBERS if layer in (*preset, *file) else TOP_KEYS:
                 if key in layer.values:
-                    value = layer.values[key]
-                    top[key] = convert(KEYS[key], value, key=key, source=layer.source)
+                    top[key] = checked(key, layer.values[key], layer.source)
         return top
 
     def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
@@ -163,8 +163,9 @@ class SpecParser:
         for given, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
             name, table = None, dict(at.table(given))
             if "name" in table:
-                key = f"{at.key}.name"
-                name = convert(KEYS["name"], table.pop("name"), key=key, source=self.source)
+                name = convert(
+                    KEYS["name"], table.pop("name"), key=f"{at.key}.name", source=at.source
+                )
             values = dict(entries(table, at))
             if not values and name is None:
                 raise at.error("has no key; to run [base] unchanged, give the point a name")

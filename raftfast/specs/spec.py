@@ -20,9 +20,10 @@ from ..errors import InputError
 from ..scenarios import builtin
 from ..scenarios.consistency import CHECKS
 from ..scenarios.layers import Layer, read_toml
+from ..scenarios.messages import show
 from ..scenarios.rules import DEPENDENT
 from ..scenarios.scenario import TOP_TABLES, Scenario, Simulated, is_preset
-from ..scenarios.schema import KEYS, convert, show
+from ..scenarios.schema import checked
 from ..scenarios.settings import is_setting
 from . import identity
 from .adaptive import Adaptive
@@ -157,13 +158,11 @@ class Spec:
         """
         if seed is not None and "seed" in self.keys:
             raise varying_key_error("seed", seed, None, self.source)
-        changes: dict[str, int] = {}
-        for key, value in (("seed", seed), ("trials", trials)):
-            if value is not None:
-                changes[key] = convert(KEYS[key], value, key=key, source=None)
+        given = {"seed": seed, "trials": trials}
+        changes = {key: checked(key, value) for key, value in given.items() if value is not None}
         if self.adaptive is not None:
             self.adaptive.check_trials(changes.get("trials", self.trials))
-        return Spec(replace(self.parts, **changes))  # type: ignore[arg-type]
+        return Spec(replace(self.parts, **changes))
 
     def with_presets_of(self, other: Spec) -> Spec:
         """Return the same spec with its presets as they were when `other` was made."""
@@ -399,9 +398,7 @@ class Spec:
 
     def _seed(self, values: Mapping[str, Any]) -> int:
         """Return the seed of a point: the sweep's, or a hash of that and the point's values."""
-        seed = self.seed
-        if "seed" in values:
-            seed = convert(KEYS["seed"], values["seed"], key="seed", source=self.source)
+        seed: int = checked("seed", values["seed"], self.source) if "seed" in values else self.seed
         if self.common_random_numbers:
             return seed
         others = {

@@ -16,7 +16,7 @@ from ..errors import InputError
 from ..scenarios.layers import Layer
 from ..scenarios.messages import Origin
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import KEYS, convert
+from ..scenarios.schema import KEYS, checked
 from ..scenarios.settings import SETTINGS, is_setting, read
 from . import contents
 from .adaptive import Adaptive
@@ -196,10 +196,10 @@ def _check(stored: _Stored) -> None:
     """Raise InputError for parts that `SpecParser` refuses. The values of scenario keys are checked
     when a scenario is built from them."""
     for name in TOP_KEYS:
-        convert(KEYS[name], getattr(stored, name), key=name, source=None)
+        checked(name, getattr(stored, name))
     if stored.adaptive is not None:
-        table = {name: getattr(stored.adaptive, name) for name in ("metric", "precision")}
-        table["max_trials"] = stored.adaptive.max_trials
+        names = ("metric", "precision", "max_trials")
+        table = {name: getattr(stored.adaptive, name) for name in names}
         Adaptive.read(table, stored.trials, None)
     swept = [key for axis in stored.axes for key in axis.keys]
     for axis in stored.axes:
@@ -208,9 +208,6 @@ def _check(stored: _Stored) -> None:
             raise InputError("an axis must have the same number of values for each key", key="axes")
     if len({*swept}) < len(swept):
         raise InputError("a key varies in two axes", key="axes")
-    for point in stored.points:
-        if point.name is not None:
-            convert(KEYS["name"], point.name, key="point.name", source=None)
     for key in dict.fromkeys([*swept, *(key for point in stored.points for key in point.values)]):
         check_key(key, Origin(key, None))
     if not swept and not stored.points:

@@ -42,6 +42,13 @@ BLOCK = 5000
 would then compete for the same cache lines."""
 
 
+def stop_rule_of(metric: str) -> str | None:
+    """The value of stop.on without which a metric, such as "followed_ms.p99", has no value."""
+    if metric == "rate.availability":
+        return "duration"
+    return "followed" if metric.startswith("followed_ms.") else None
+
+
 def event_size(name: str, outage_ms: float | None) -> float:
     """What one event adds to a column, if nothing is known but that it is rare: 1 to a count,
     `outage_ms` to the times without a working leader.

@@ -9,12 +9,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ..errors import InputError
-from ..scenarios.schema import show
+from ..scenarios.messages import Origin, show
 
 _COMPARE = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _FORM = re.compile(r"\s*([^\s<>=]+)\s*([<>]=?)\s*([^\s<>=%]+)\s*(%?)\s*")
-_KEY = "where"
+_WHERE = Origin("where")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,18 +38,15 @@ class Condition:
         except ValueError:
             number = math.nan
         if found is None or not math.isfinite(number):
-            problem = (
-                "must be a comparison such as needless_campaigns.mean<0.1, or with <=, > or >="
-            )
-            raise InputError(f"value {show(text)}: {problem}", key=_KEY)
+            example = "needless_campaigns.mean<0.1, or with <=, > or >="
+            raise _WHERE.wrong(text, f"must be a comparison such as {example}")
         name = column(found[1])
         if name.startswith("rate."):
             number /= 100 if found[4] else 1
             if not 0 <= number <= 1:
-                problem = "a rate is from 0 to 1, or in per cent with a %"
-                raise InputError(f"value {show(text)}: {problem}", key=_KEY)
+                raise _WHERE.wrong(text, "a rate is from 0 to 1, or in per cent with a %")
         elif found[4]:
-            raise InputError(f"value {show(text)}: only rates are in per cent", key=_KEY)
+            raise _WHERE.wrong(text, "only rates are in per cent")
         return cls(text, name, _COMPARE[found[2]], number)
 
     def holds(self, row: Mapping[str, Any]) -> bool:
@@ -63,8 +59,7 @@ class Condition:
             return self.compare(value, self.number)
         if value is None:
             return False
-        problem = f"{self.column} must have numbers, not {show(value)}"
-        raise InputError(f"value {show(self.text)}: {problem}", key=_KEY)
+        raise _WHERE.wrong(self.text, f"{self.column} must have numbers, not {show(value)}")
 
 
 def order(value: Any) -> tuple[tuple[bool, float, str], ...]:

@@ -17,8 +17,8 @@ from ..histograms.rows import COUNTS, METRICS, statistics
 from ..notebook import Displayed
 from ..runs import sample_files
 from ..runs.result import check_memory
+from ..scenarios.messages import Origin, hint
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import show, suggestion
 from ..specs.adaptive import has_enough, needed_columns
 from ..specs.spec import Spec
 from ..specs.stored import parse
@@ -168,11 +168,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             return name
         if name in METRICS:
             return f"{name}.mean"
-        known = [*self.spec.keys, *COUNTS, *statistics()]
-        near = suggestion(name, known)
-        meant = f"did you mean {near}? " if near else ""
-        problem = f"value {show(name)}: unknown column; {meant}such as election_ms.p99"
-        raise InputError(problem, key="metric")
+        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics()])
+        raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
 
     def whole(self, point: int) -> Part:
         """Return all trials of a finished point. Raises InputError if it is not finished."""

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import importlib
 from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from .errors import InputError
+from . import extras
 from .toml import inline
 
 if TYPE_CHECKING:
@@ -38,7 +37,7 @@ class Displayed:
 
         Raises InputError if matplotlib is missing.
         """
-        _installed("matplotlib.pyplot", "'raftfast[plot]'")
+        extras.load("matplotlib.pyplot")
         axes: Axes | NDArray[np.object_] = self.viewer().plot(self)
         return axes
 
@@ -49,7 +48,7 @@ class Displayed:
         To group by them, lists are tuples there, such as (150, 300), and tables are text, as in a
         scenario file. Raises InputError if pandas is missing.
         """
-        pandas = _installed("pandas", "pandas")
+        pandas = extras.load("pandas")
         result: Any = self
         # Only runs have no rows: their trials are columns.
         frame = pandas.DataFrame(result.rows() if hasattr(self, "rows") else result.samples)
@@ -63,11 +62,3 @@ def _hashable(value: object) -> object:
     if isinstance(value, list):
         return tuple(map(_hashable, value))
     return inline(value) if isinstance(value, dict) else value
-
-
-def _installed(module: str, package: str) -> Any:
-    try:
-        return importlib.import_module(module)
-    except ImportError:
-        name = module.partition(".")[0]
-        raise InputError(f"needs {name}: pip install {package}") from None

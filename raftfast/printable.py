@@ -1,8 +1,9 @@
-"""Make text from untrusted files safe to show on a terminal."""
+"""Numbers and words for sentences, and text from untrusted files that is safe to show."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 # Control characters, which could form escape sequences, and characters that change the direction of
 # text.
@@ -29,3 +30,14 @@ def without_login(text: str) -> str:
 def number(value: float, digits: int = 3) -> str:
     """So many significant digits, or all those before the decimal point."""
     return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
+
+
+def counted(count: int, noun: str) -> str:
+    """Such as "1 trial" or "10,000 trials"."""
+    return f"{count:,} {noun}{'s' * (count != 1)}"
+
+
+def joined(words: Sequence[str], conjunction: str = "and") -> str:
+    """One or more words as part of a sentence: "a, b and c"."""
+    *others, last = words
+    return f"{', '.join(others)} {conjunction} {last}" if others else last

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 from msgspec import NODEFAULT
 from msgspec.structs import fields
 
+from raftfast.printable import joined
 from raftfast.scenarios.consistency import NEEDS
-from raftfast.scenarios.messages import join_or
 from raftfast.scenarios.rules import resolve, written_value
 from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS, TABLES, dotted
 from raftfast.toml import inline
@@ -59,7 +59,7 @@ def entries(table: str) -> dict[str, Entry]:
         if key in NEEDS and table != "clients":  # All of these need its first key.
             other, (first, *more) = NEEDS[key]
             ways = [f"{other} = {inline(first)}", *map(inline, more)]
-            words.append(f"Only with {join_or([f'`{way}`' for way in ways])}.")
+            words.append(f"Only with {joined([f'`{way}`' for way in ways], 'or')}.")
         if table in RECORDS and shape.needed:
             words.append("Required.")
         is_unset = value is None or value is NODEFAULT or value == ()

@@ -259,6 +259,7 @@ BAD = [
     ("stop.on", '"never"', '"leader", "followed", "stable" or "duration"'),
     ("stop.stable_ms", "0", "must be a number"),
     ("stop.limit_ms", "2000-01-01", "not a date or time"),
+    ("clients.contenders", "101", "must be a whole number from 0 to 100"),
     ("seed", "-1", "from 0 to 2^64-1"),
     ("seed", "18446744073709551616", "from 0 to 2^64-1"),
     ("trials", "0", "from 1"),

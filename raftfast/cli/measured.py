@@ -20,9 +20,10 @@ from ..comparisons.measured import (
 from ..errors import InputError
 from ..files import is_special
 from ..scenarios.preset import names
+from ..sweeps.database import is_database
 from .options import Settings, Source, advise
 from .output import show
-from .variants import is_results, sides_of, variants
+from .variants import sides_of, variants
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -38,7 +39,7 @@ def is_measured(word: str) -> bool:
     if word in names() or word.endswith(".toml"):
         return False
     try:
-        if is_results(word) or is_special(word):
+        if is_database(word) or is_special(word):
             return False
         if word.endswith(_TABLES):
             return True

@@ -13,9 +13,9 @@ import click
 from ..errors import InputError
 from ..formats import FORMATS
 from ..limits import INT64_MAX, SEED_MAX
-from ..printable import in_line, without_login
+from ..printable import in_line, joined, without_login
 from ..scenarios import builtin
-from ..scenarios.messages import join_or, suggestions
+from ..scenarios.messages import suggestions
 from ..units import COUNTS, TIMES_MS, ambiguous, parse
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ def _check_path(path: str) -> None:
     if os.path.exists(path) or path.endswith(".toml"):
         return
     if near := suggestions(path, preset.names()):
-        meant = f"did you mean --preset {join_or(near[:1] if path in near else near)}?"
+        meant = f"did you mean --preset {joined(near[:1] if path in near else near, 'or')}?"
         raise InputError(f"no such file; {meant}", source=path)
 
 
@@ -281,7 +281,7 @@ scenario_options = combined(
     Source,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option("Start from a preset, instead of that of the file."),
-    builtin_option(f"Fault or event to simulate: {join_or(builtin.names())}."),
+    builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
 )
 """[SCENARIO.toml] --preset --scenario -p, passed to the command as `source`, a Source."""

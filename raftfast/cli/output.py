@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 import click
 
-from .. import formats
+from .. import extras, formats
 from ..errors import InputError, RunError
 from ..files import check_name
 from .options import asked, keep, option, repeat, together
@@ -85,8 +84,7 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
 
         name = param.opts[0]
         check_name(path, SUFFIXES if param.name == "plot" else (".html",), name)
-        if importlib.util.find_spec("matplotlib") is None:
-            raise InputError(f"{path}: needs matplotlib: pip install 'raftfast[plot]'", key=name)
+        extras.check("matplotlib", path, name)
     keep(ctx, param, path)
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import importlib.util
 import shlex
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import click
 
-from ..errors import InputError
+from .. import extras
 from ..files import check_name
 from ..scenarios import builtin
 from .options import (
@@ -132,5 +131,5 @@ def _check_samples(path: str) -> None:
     from ..runs.sample_files import SUFFIXES
 
     check_name(path, SUFFIXES, "--samples")
-    if path.lower().endswith(".parquet") and importlib.util.find_spec("pyarrow") is None:
-        raise InputError(f"{path}: needs pyarrow: pip install 'raftfast[parquet]'", key="--samples")
+    if path.lower().endswith(".parquet"):
+        extras.check("pyarrow", path, "--samples")

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
-from ..files import is_special
 from ..scenarios.preset import is_file
+from ..sweeps.database import is_database
 from ..toml import inline
 from .options import Source
 
@@ -76,26 +76,15 @@ def sides_of(words: Sequence[str], common: Source) -> list[Variant]:
 def _too_few(words: Sequence[str]) -> str:
     if not words:
         return "give at least two presets or scenario files, or vary a key with -L KEY=A,B"
-    if is_results(words[0]):
+    if is_database(words[0]):
         return f"{words[0]}: is a results file; to compare its points, add --by KEY"
     return f"{words[0]}: add another preset or scenario file, or vary a key with -L KEY=A,B"
-
-
-def is_results(path: str) -> bool:
-    """Whether a file begins like a results file of `raftfast sweep`."""
-    try:
-        if is_special(path):  # Reading a pipe would take the text away from the scenario.
-            return False
-        with open(path, "rb") as file:
-            return file.read(6) == b"SQLite"
-    except (OSError, ValueError):
-        return False
 
 
 def _source(word: str, common: Source) -> Source:
     """The preset or file called `word`, combined with the common arguments."""
     if is_file(word):
-        if is_results(word):
+        if is_database(word):
             raise InputError("is a results file; give it alone, with --by KEY", source=word)
         if common.path is not None:
             raise InputError(f"applies to presets, and {word} is a file", key="--file")

@@ -1,1 +1,1 @@
-"""A result as one HTML page, to send to others."""
+"""What each kind of result says, for `formats/` and `pages/` to write."""

@@ -12,6 +12,7 @@ from ..checks.checking import Report as Checked
 from ..checks.evaluate import ADVICE, CHANGED, CheckResult
 from ..checks.github import benchmarks
 from ..checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
+from ..printable import counted
 from .document import Aside, Code, Document, Item, Lines, Report, Strong, Table
 from .words import WIDTH, shell
 
@@ -103,7 +104,7 @@ class CheckReport(Report):
         size, standing = len(self.report.checked), self._standing()
         if not size:
             return f"{standing[:1].upper()}{standing[1:]}."
-        scenarios = "1 scenario" if size == 1 else f"{size} scenarios"
+        scenarios = counted(size, "scenario")
         if self.report.violations:
             return f"Safety violated {self.report.violations:,} times in {scenarios}."
         if self.report.baseline is None:
@@ -146,7 +147,7 @@ class CheckReport(Report):
     def _saved(self, path: str) -> str:
         size = len(self.report.checked)
         measured = self.report.measured
-        parts = [f"{size} scenario{'s' * (size != 1)}"] if size or measured is None else []
+        parts = [counted(size, "scenario")] if size or measured is None else []
         parts += [] if measured is None else [f"{measured.sample.size:,} {MEASURED}"]
         return f"Baseline saved in {path}: {' and '.join(parts)}"
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ..comparisons.compared import Compared, PairwiseResult
 from ..comparisons.comparing import MAX_TRIALS
 from ..comparisons.sweep_points import averages, text_of
+from ..printable import joined
 from ..sweeps.export import as_text
 from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
@@ -198,7 +199,7 @@ class ComparisonReport(Report):
             return [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
         if any(other != first for other in others):
             return [f"{name}: {', '.join(what)}" for name, what in zip(names, found, strict=True)]
-        return [f"{', '.join(names[:-1])} and {names[-1]}: {', '.join(first)}"]
+        return [f"{joined(names)}: {', '.join(first)}"]
 
     def _pairing(self) -> str:
         """The number of trials, and whether they are compared in pairs."""
@@ -294,8 +295,7 @@ def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
     names = [label(price.name) for price in best]
     if len(names) == 1:
         return f"{names[0]} is the fastest, and has as few needless elections as any."
-    listed = f"{', '.join(names[:-1])} and {names[-1]}"
-    return f"Worth considering: {listed}, from fast failover to few needless elections."
+    return f"Worth considering: {joined(names)}, from fast failover to few needless elections."
 
 
 def _price_section(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ..comparisons.metrics import is_rate
 from ..comparisons.sweep_points import text_of
 from ..plots.style import shorten
-from ..printable import number
+from ..printable import counted, number
 from .document import Document, Item, Report, Strong, Table
 from .words import WIDTH, between, decimals
 
@@ -101,16 +101,12 @@ def sentences(found: Importance, *, largest: bool) -> list[str]:
         notes.append(f"the order may be chance: {found.by} has intervals only with a larger -n")
     if found.limited:
         notes.append(
-            f"In {_points(found.limited)}, {found.by} is beyond the limit of the trials "
+            f"In {counted(found.limited, 'point')}, {found.by} is beyond the limit of the trials "
             "(stop.limit_ms) and counts as the limit: effects may be larger."
         )
     if found.single:
-        notes.append(f"left out: {_points(found.single)} beside the grid")
+        notes.append(f"left out: {counted(found.single, 'point')} beside the grid")
     return notes
-
-
-def _points(count: int) -> str:
-    return f"{count:,} point{'s' * (count != 1)}"
 
 
 def _interaction(by: str, one: Interaction) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
 
+from ..printable import counted
 from ..runs.result import Result
 from ..scenarios.clients import LEASES
 from ..statistics.summary import histogram, rate
@@ -62,7 +63,7 @@ class RunReport(Report):
         result, note = self.result, self.result.scenario.note
         about = self._facts()
         effort = (
-            f"{result.trials:,} trial{'s' * (result.trials != 1)} in {duration(result.elapsed_s)}, "
+            f"{counted(result.trials, 'trial')} in {duration(result.elapsed_s)}, "
             f"{amount(self.summary['trials_per_s'])}/s ({result.backend}); "
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
@@ -107,7 +108,7 @@ class RunReport(Report):
     def _facts(self) -> list[str]:
         """The name of the scenario, if it has one, and what was simulated."""
         result = self.result
-        trials = f"{result.trials:,} trial{'s' * (result.trials != 1)}, seed {result.seed}"
+        trials = f"{counted(result.trials, 'trial')}, seed {result.seed}"
         what = f"{', '.join(describe(result.scenario))}; {trials}"
         return [*filter(None, [result.scenario.name]), what]
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
+from ..printable import joined
 from ..tuning.decision import MONTH_DAYS, VOUCHING_DAYS
 from ..units import DAY_MS, DAY_S
 from .document import Lines
@@ -228,8 +229,8 @@ def remarks(found: Recommendation, place: str | None = None) -> list[str]:
                 "To save a manifest restarts its member: wait until it is healthy each time."
             )
     if found.is_new and place is None and len(found.text) > 2:
-        *others, last = [where for where in found.text if where not in _USUAL]
-        texts.append(f"For other places: --for {', '.join(others)} or {last}.")
+        others = [where for where in found.text if where not in _USUAL]
+        texts.append(f"For other places: --for {joined(others, 'or')}.")
     return texts
 
 

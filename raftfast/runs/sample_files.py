@@ -8,6 +8,7 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
+from .. import extras
 from ..errors import InputError
 from ..files import whole_file
 from ..statistics.columns import COLUMNS, TIMES, Columns
@@ -48,11 +49,7 @@ def _write_npz(samples: Columns, file: BinaryIO) -> None:
 
 
 def _write_parquet(samples: Columns, file: BinaryIO) -> None:
-    try:
-        import pyarrow as pa
-        import pyarrow.parquet as pq
-    except ImportError:
-        raise InputError("needs pyarrow: pip install 'raftfast[parquet]'", key=_KEY) from None
+    pa, pq = extras.load("pyarrow", _KEY), extras.load("pyarrow.parquet", _KEY)
     table = pa.table({name: pa.array(samples[name], from_pandas=True) for name in COLUMNS})
     pq.write_table(table, file)
 

@@ -171,12 +171,6 @@ def servers_text(servers: Sequence[int]) -> str:
     return " ".join(f"S{server}" for server in servers)
 
 
-def listed(words: Sequence[str]) -> str:
-    """Words as part of a sentence, such as "S0, S1 and S4"."""
-    *others, last = words
-    return f"{', '.join(others)} and {last}" if others else last
-
-
 def link_fault_text(events: Sequence[Event]) -> str:
     """Faults of links that differ only in the link, as text."""
     event = events[0]

@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
 
+from ..printable import counted, joined
 from ..scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
-from .trace_events import Event, link_fault_text, listed, servers_text
+from .trace_events import Event, link_fault_text, servers_text
 
 _WIDTH = 80
 _TERM_COLUMN = 11
@@ -168,7 +169,7 @@ def _votes(campaign: Campaign) -> str:
 
 
 def _all(servers: Iterable[int]) -> str:
-    return listed([f"S{server}" for server in servers])
+    return joined([f"S{server}" for server in servers])
 
 
 def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iterator[str]:
@@ -236,8 +237,7 @@ def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
 def caption(term: Term) -> str:
     """How many votes the candidates got, and why others are missing; the arrows show the rest."""
     if term.winner is not None:
-        votes = len(term.winner.votes)
-        result = f"S{term.winner.server} wins with {votes} vote{'s' * (votes > 1)}"
+        result = f"S{term.winner.server} wins with {counted(len(term.winner.votes), 'vote')}"
         first = _first_campaign([term])
         return result if first.end == "won" else f"{_in_vain(first)}; then {result}"
     if not term.campaigns:
@@ -302,4 +302,4 @@ def _terms(numbers: Sequence[str]) -> str:
         return f"term {numbers[0]}"
     if len(numbers) > 5:
         return f"{len(numbers)} terms"
-    return f"terms {listed(numbers)}"
+    return f"terms {joined(numbers)}"

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from ..printable import joined
 from ..units import DAY_MS, MS_MAX
-from .messages import Origin, join_or, suggestions
+from .messages import Origin, suggestions
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
@@ -41,7 +42,7 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
     at = Origin("scenario")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
-        meant = f"did you mean {join_or(near)}? " if near else ""
+        meant = f"did you mean {joined(near, 'or')}? " if near else ""
         raise at.wrong(name, f"unknown scenario; {meant}scenarios: {', '.join(names())}")
     if cluster.nodes < 3 and name != "leader-crash":
         raise at.wrong(name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}")

@@ -57,12 +57,6 @@ class Origin(NamedTuple):
         return value
 
 
-def join_or(words: Sequence[str]) -> str:
-    """Join one or more words as "a, b or c"."""
-    *head, last = words
-    return f"{', '.join(head)} or {last}" if head else last
-
-
 def show(value: object, width: int = 60) -> str:
     """Return a value as one line for an error, quoted as in JSON, cut at `width` characters."""
     try:

@@ -10,7 +10,8 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import InputError
-from .messages import Origin, join_or, suggestions
+from ..printable import joined
+from .messages import Origin, suggestions
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -73,7 +74,7 @@ def is_file(word: str) -> bool:
 def suggest(name: str) -> str:
     """Return advice for an unknown name: the presets probably meant, or all of them."""
     if near := suggestions(name, names()):
-        return f"did you mean {join_or(near)}? `raftfast presets` lists all"
+        return f"did you mean {joined(near, 'or')}? `raftfast presets` lists all"
     return f"presets: {', '.join(names())}"
 
 

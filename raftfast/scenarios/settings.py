@@ -19,8 +19,9 @@ import msgspec
 from msgspec import Struct
 
 from ..errors import InputError
+from ..printable import joined
 from . import notation, preset
-from .messages import Origin, join_or, unknown_key
+from .messages import Origin, unknown_key
 from .schema import KEYS, TABLES, checked
 
 if TYPE_CHECKING:
@@ -282,7 +283,7 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
 def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
     """Return the problem of a setting that the preset of a scenario does not declare."""
     if name in known():
-        return f"is a setting of other systems; start from the preset {join_or(known()[name])}"
+        return f"is a setting of other systems; start from the preset {joined(known()[name], 'or')}"
     return unknown_key(name, declared or known(), "the preset" if declared else "some preset")
 
 

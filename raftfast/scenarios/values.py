@@ -11,9 +11,10 @@ from msgspec import Meta, Struct
 
 from ..errors import InputError
 from ..limits import NODES_MAX, SEED_MAX
+from ..printable import joined
 from ..units import MS_MAX
 from .distributions import Distribution
-from .messages import Origin, join_or, mismatch, show
+from .messages import Origin, mismatch, show
 
 DURATION_MS_MAX = 3.2e11
 """The longest trial, and the longest time between two events (ten years)."""
@@ -118,7 +119,7 @@ def _described(kind: Any) -> str:
     if inner := next(filter(None, map(_described, parts)), ""):
         return inner
     if choices := _choices(kind):
-        return join_or([f'"{choice}"' for choice in choices])
+        return joined([f'"{choice}"' for choice in choices], "or")
     return next(filter(None, map(_described, get_args(kind))), "")
 
 

@@ -50,11 +50,11 @@ def is_database(path: str | os.PathLike[str]) -> bool:
     Must not be called while this process has the file open: SQLite would lose its locks on it.
     """
     try:
-        if is_special(path):
+        if is_special(path):  # To read a pipe would take its text away from the next reader.
             return False
         with open(path, "rb") as file:
             return file.read(len(_MAGIC)) == _MAGIC
-    except OSError:
+    except (OSError, ValueError):  # ValueError: a NUL in the name.
         return False
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import importlib
 import json
 import logging
 import multiprocessing
@@ -22,6 +21,7 @@ from multiprocessing.process import BaseProcess
 from typing import Any, Protocol
 
 from .. import engine as engines
+from .. import extras
 from ..errors import InputError, RunError
 from ..interrupts import end_with_parent, interruptible
 from ..specs.spec import Spec
@@ -234,11 +234,7 @@ class Dask:
     """The workers of a Dask scheduler, or without its address of a new cluster on this machine."""
 
     def __init__(self, spec: Spec, jobs: int | None, samples: bool, scheduler: str | None) -> None:
-        try:
-            distributed: Any = importlib.import_module("distributed")
-        except ImportError:
-            problem = "needs dask: pip install 'raftfast[dask]'"
-            raise InputError(problem, key="--executor") from None
+        distributed = extras.load("dask.distributed", "--executor")
         self._cluster: Any = None
         address: Any = scheduler
         if scheduler is None:

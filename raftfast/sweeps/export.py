@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, BinaryIO
 
+from .. import extras
 from ..csv_text import csv_text
-from ..errors import InputError
 from ..printable import in_line
 
 if TYPE_CHECKING:
@@ -64,12 +64,7 @@ def _write_jsonl(result: SweepResult, file: BinaryIO, columns: list[str]) -> Non
 
 
 def _write_parquet(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
-    try:
-        import pyarrow as pa
-        import pyarrow.parquet as pq
-    except ImportError:
-        problem = "needs pyarrow: pip install 'raftfast[parquet]'"
-        raise InputError(problem, key="--format") from None
+    pa, pq = extras.load("pyarrow", "--format"), extras.load("pyarrow.parquet", "--format")
     names = columns or result.columns
     kinds = [_kind(result, name) for name in names]
     types = {int: pa.int64(), float: pa.float64(), str: pa.string(), object: pa.string()}

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Any, Literal
 
 from ..units import DAY_MS, TIMES_MS
-from .cluster_data import HEARTBEAT_MS
+from .cluster_data import HEARTBEAT_MS, Stall
 from .log_lines import Entry, entries
 from .log_times import Clock
 
@@ -116,29 +116,20 @@ class RaftEvent:
 
 
 @dataclass(frozen=True)
-class Pause:
-    """A late heartbeat, or a slow write to the disk."""
+class Pause(Stall):
+    """A late heartbeat, or a slow write to the disk, of a member that is taken to be the leader."""
 
-    kind: Literal["heartbeats", "fsync"]
-    end_s: float
-    length_ms: float
-    member: str | None
     exact: bool = True
     """Whether the end is known to more than the second."""
 
     def overlaps(self, other: Pause) -> bool:
         """Whether both are the same stall: their times share more than half of the shorter."""
         shared_ms = 1000 * (min(self.end_s, other.end_s) - max(self.start_s, other.start_s))
-        if self.exact != other.exact or (self.kind != other.kind and not self.exact):
+        if self.exact != other.exact or (self.known_from != other.known_from and not self.exact):
             # The write that held up the heartbeats, or the same line in a journal, can be in the
             # second before.
             shared_ms += 1000
         return shared_ms > min(self.length_ms, other.length_ms) / 2
-
-    @property
-    def start_s(self) -> float:
-        """Unix time."""
-        return self.end_s - self.length_ms / 1000
 
 
 @dataclass
@@ -181,7 +172,7 @@ class EtcdLog:
     @property
     def of_leader(self) -> bool:
         """Whether its member led at some time: only leaders send heartbeats, late or not."""
-        return any(pause.kind == "heartbeats" for pause in self.pauses)
+        return any(pause.known_from == "heartbeats" for pause in self.pauses)
 
     def add(self, block: bytes) -> None:
         """Read a block of whole lines."""
@@ -297,10 +288,10 @@ class EtcdLog:
     ) -> None:
         """Add a stall, unless it is the latest one, which has a line for each peer."""
         exact = entry.time is None or entry.time.exact
-        pause = Pause(kind, at_s, length_ms, self._writers.get(entry.writer), exact)
+        pause = Pause(at_s, length_ms, self._writers.get(entry.writer), kind, exact)
         if self.pauses:
             last = self.pauses[-1]
-            if (last.kind, last.member) == (pause.kind, pause.member) and last.overlaps(pause):
+            if (last.known_from, last.leader) == (kind, pause.leader) and last.overlaps(pause):
                 return
         self.pauses.append(pause)
 

@@ -219,7 +219,7 @@ class Summary:
         for log in self.logs:
             member = next(iter(log.own_ids)) if len(log.own_ids) == 1 else None
             for pause in log.pauses:
-                yield pause if pause.member else replace(pause, member=member)
+                yield replace(pause, leader=pause.leader or member)
 
     def _fsyncs(self) -> tuple[Histogram | None, float | None]:
         """Return the durations on all members, and how many a member has each second."""

@@ -121,19 +121,19 @@ class Timeline:
         found: list[Pause] = []
         for pause in pauses:
             leader = self.leader_at(pause.start_s)
-            if pause.kind == "heartbeats":  # Only leaders send them.
-                found.append(replace(pause, member=pause.member or leader))
-            elif pause.member and pause.member == leader:
+            if pause.known_from == "heartbeats":  # Only leaders send them.
+                found.append(replace(pause, leader=pause.leader or leader))
+            elif leader and pause.leader == leader:
                 found.append(pause)
-        found.sort(key=lambda pause: (pause.member or "", pause.end_s))
+        found.sort(key=lambda pause: (pause.leader or "", pause.end_s))
         once: list[Pause] = []
         for pause in found:
-            if once and once[-1].member == pause.member and once[-1].overlaps(pause):
+            if once and once[-1].leader == pause.leader and once[-1].overlaps(pause):
                 once[-1] = max(once[-1], pause, key=lambda pause: pause.length_ms)
             else:
                 once.append(pause)
-        once.sort(key=lambda pause: pause.end_s)
-        return tuple(Stall(p.end_s, p.length_ms, p.member, p.kind) for p in once)
+        once.sort(key=_end_s)
+        return tuple(Stall(p.end_s, p.length_ms, p.leader, p.known_from) for p in once)
 
     def elections(
         self,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
@@ -75,6 +76,12 @@ class Election:
         return self.cause in ("connection", "unknown")
 
 
+def needless(elections: Sequence[Election]) -> tuple[int, int]:
+    """Return how many elections a known stall explains, and how many are unexplained."""
+    explained = sum(one.cause == "stall" for one in elections)
+    return explained, sum(one.is_unexplained for one in elections)
+
+
 @dataclass(frozen=True)
 class Histogram:
     """How many values are in each bucket: above the previous limit, and up to its own."""
@@ -125,3 +132,8 @@ class ClusterData:
     def interval_ms(self) -> float:
         """The heartbeat interval, or the default if it is unknown."""
         return self.heartbeat_ms or HEARTBEAT_MS
+
+    @property
+    def paused_ms(self) -> list[float]:
+        """For how long the leader stood still in each stall, on average; ascending."""
+        return sorted(stall.paused_ms(self.interval_ms) for stall in self.stalls)

@@ -72,9 +72,9 @@ class Cumulative:
 
     def histogram(self) -> Histogram | None:
         """The same with a count for each bucket; None if it is empty or was cut off."""
-        limits = sorted(self.counts)
-        if not limits or limits[-1] != math.inf or not self.counts[math.inf]:
+        if not self.counts.get(math.inf):
             return None
+        limits = sorted(self.counts)
         before = [0, *(self.counts[limit] for limit in limits)]
         counts = tuple(max(0, b - a) for a, b in pairwise(before))
         return Histogram(tuple(1000 * limit for limit in limits), counts)

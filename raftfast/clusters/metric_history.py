@@ -13,7 +13,7 @@ from itertools import pairwise
 from statistics import median_high
 
 from ..units import DAY_S
-from .cluster_data import Cause, Election, Stall
+from .cluster_data import Cause, Election, Stall, needless
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, Point
 from .stall_lengths import Counts, lengths_ms
 
@@ -52,19 +52,22 @@ def history_of(
     tell for how long they were counted, the result is None.
     """
     histories = {id_: one for id_, one in _by_member(pages).items() if one.late}
-    led = any(one.leads or _grown(one.late) for one in histories.values())
-    if not led or 2 * len(histories) <= members:
+    leader = next((id_ for id_, one in histories.items() if one.leads), None)
+    failures = sum(_grown(one.late) for one in histories.values())
+    if not (leader or failures) or 2 * len(histories) <= members:
         return None
     days = max(one.seconds for one in histories.values()) / DAY_S
     if not days:
         return None
-    elections = _elections(histories, election_ms)
-    late = round(sum(_grown(one.late) for one in histories.values()) / max(1, members - 1))
-    explained = min(late, sum(one.cause == "stall" for one in elections))
+    last_s = max(one.late[-1][0] for one in histories.values())
+    elections = _elections(histories, failures, last_s, election_ms)
+    late = round(failures / max(1, members - 1))
+    explained, unexplained = needless(elections)
+    explained = min(late, explained)
     counts = Counts(
         late=late,
         explained=explained,
-        hidden=min(explained, sum(one.is_unexplained for one in elections)),
+        hidden=min(explained, unexplained),
         members=members,
         heartbeat_ms=heartbeat_ms,
         election_ms=election_ms,
@@ -72,8 +75,6 @@ def history_of(
         pings=_slow_pings(histories, late),
         syncs=_slow_syncs(histories),
     )
-    leader = next((id_ for id_, one in histories.items() if one.leads), None)
-    last_s = max(one.late[-1][0] for one in histories.values())
     stalls = tuple(
         Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths_ms(counts)
     )
@@ -195,8 +196,10 @@ def _slow_pings(histories: dict[str, _History], late: int) -> dict[float, float]
     return {limit: sum(n for ms, n in found.items() if ms >= limit) for limit in found}
 
 
-def _elections(histories: dict[str, _History], election_ms: float) -> tuple[Election, ...]:
-    """Return the changes of leader that were seen, and those that were only counted."""
+def _elections(
+    histories: dict[str, _History], failures: float, last_s: float, election_ms: float
+) -> tuple[Election, ...]:
+    """Return the changes of leader that were seen, and at `last_s` those that were only counted."""
     leaders = sorted(
         (at_s, member)
         for member, one in histories.items()
@@ -208,13 +211,11 @@ def _elections(histories: dict[str, _History], election_ms: float) -> tuple[Elec
         Election(at_s, number, old, new, _cause(at_s, histories[old], election_ms), election_ms)
         for number, (at_s, old, new) in enumerate(changes, 1)
     ]
-    late = sum(_grown(one.late) for one in histories.values())
     restarts = sum(len(one.starts) - 1 for one in histories.values())
-    latest_s = max(one.late[-1][0] for one in histories.values())
     for number in range(len(changes) + 1, _counted(histories) + 1):
         restarts -= 1
-        cause: Cause = "restart" if restarts >= 0 else "stall" if late else "unknown"
-        elections.append(Election(latest_s, number, None, "", cause, election_ms))
+        cause: Cause = "restart" if restarts >= 0 else "stall" if failures else "unknown"
+        elections.append(Election(last_s, number, None, "", cause, election_ms))
     return tuple(elections)
 
 

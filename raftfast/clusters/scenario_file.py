@@ -69,13 +69,13 @@ def _node(data: ClusterData) -> list[str]:
         return []
     # Longer writes are among the stalls, if these are known.
     longest_ms = data.stall_threshold_ms if data.leader_days else None
-    parts = []
-    low_ms = 0.0
-    for limit_ms, count in zip(data.fsyncs.limits_ms, data.fsyncs.counts, strict=True):
-        if count and (longest_ms is None or low_ms < longest_ms):
-            # Nothing is known of the last bucket, except where it begins.
-            parts.append((count, low_ms, low_ms if limit_ms == math.inf else limit_ms))
-        low_ms = limit_ms
+    limits_ms = pairwise((0.0, *data.fsyncs.limits_ms))
+    parts = [
+        # Nothing is known of the last bucket, except where it begins.
+        (count, low_ms, low_ms if high_ms == math.inf else high_ms)
+        for count, (low_ms, high_ms) in zip(data.fsyncs.counts, limits_ms, strict=True)
+        if count and (longest_ms is None or low_ms < longest_ms)
+    ]
     return ["[node.persist_ms]    # writes to the log", *_mixture(parts)] if parts else []
 
 
@@ -99,13 +99,12 @@ def _scenario(data: ClusterData) -> list[str]:
         'who = "leader"',
         f"every_ms = {every_ms:.0f}",
         "[scenario.event.for_ms]",
-        *_mixture(_lengths(data)),
+        *_mixture(_groups(data.paused_ms)),
     ]
 
 
-def _lengths(data: ClusterData) -> list[tuple[int, float, float]]:
+def _groups(lengths_ms: Sequence[float]) -> list[tuple[int, float, float]]:
     """Return the parts of a mixture: stalls sorted by length, in groups of about equal size."""
-    lengths_ms = sorted(stall.paused_ms(data.interval_ms) for stall in data.stalls)
     groups = min(_GROUPS_MAX, len(lengths_ms))
     bounds = [len(lengths_ms) * i // groups for i in range(groups + 1)]
     return [

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ..clusters.cluster_data import ClusterData
+from ..clusters.cluster_data import ClusterData, needless
 from ..clusters.reading import read_cluster
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
@@ -193,11 +193,10 @@ def cluster_scenario(data: ClusterData) -> Scenario:
 
 def evidence_of(data: ClusterData) -> Evidence:
     """What the logs of a cluster tell of needless elections."""
-    explained = sum(election.cause == "stall" for election in data.elections)
-    unexplained = sum(election.is_unexplained for election in data.elections)
+    explained, unexplained = needless(data.elections)
     # As many as were explained may be stalls, too, that left no line.
     by_stalls = explained + min(explained, unexplained)
-    longest_ms = max((stall.paused_ms(data.interval_ms) for stall in data.stalls), default=0.0)
+    longest_ms = max(data.paused_ms, default=0.0)
     return Evidence(
         days=data.leader_days or math.inf,
         by_stalls=by_stalls,

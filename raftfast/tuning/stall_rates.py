@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..clusters.cluster_data import ClusterData
+from ..clusters.cluster_data import ClusterData, needless
 from ..errors import InputError
 from ..runs.distribution_table import share_above
 from ..scenarios.distributions import Distribution
@@ -95,8 +95,7 @@ def of_cluster(data: ClusterData) -> StallRate:
     Raises InputError if no log of a leader is there, so that nothing is known of stalls.
     """
     seen, days = _observed(data)
-    explained = sum(election.cause == "stall" for election in data.elections)
-    unexplained = sum(election.is_unexplained for election in data.elections)
+    explained, unexplained = needless(data.elections)
     hidden: list[float] = []
     if known := min(explained, unexplained, seen.size):
         shares = (np.arange(known) + 0.5) / known
@@ -146,15 +145,14 @@ def _mean_with(count: int, chance: float) -> float:
         mean = (low + high) / 2
         below = float(np.exp(smaller * math.log(mean) - mean - factorials).sum())
         low, high = (mean, high) if 1 - below < chance else (low, mean)
-    return low if count else 0.0
+    return low
 
 
 def _observed(data: ClusterData) -> tuple[NDArray[np.float64], float]:
     """Return the lengths of stalls, ascending, and days."""
-    if not data.leader_days or data.stall_threshold_ms is None:
+    if not data.leader_days:
         raise InputError("no log of a leader; give the logs and /metrics pages of all members")
-    lengths = np.sort([stall.paused_ms(data.interval_ms) for stall in data.stalls])
-    return lengths, data.leader_days
+    return np.array(data.paused_ms), data.leader_days
 
 
 def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:

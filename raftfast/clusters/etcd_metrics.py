@@ -186,11 +186,10 @@ def _lines(blocks: Iterable[bytes]) -> Iterator[tuple[Series, bytes]]:
             found = _SERIES.match(line) if line.startswith(_PREFIXES) else None
             if found:
                 with suppress(ValueError):  # Something like a number, but none.
-                    point = float(found[4] or "nan"), float(found[3])
-                    if _is_valid(point):
+                    if points := _points([(found[4] or "nan", found[3])]):
                         name, labels = found[1].decode(), dict(_labels(found[2] or b""))
                         key = line[: found.end(2) if found[2] else found.end(1)]
-                        yield Series(name, labels, [_in_seconds(point)]), key
+                        yield Series(name, labels, points), key
 
 
 @lru_cache(maxsize=10_000)
@@ -215,11 +214,8 @@ def series_in(text: bytes) -> list[Series]:
 
 def _series(result: dict[str, Any]) -> Series:
     labels = {name: str(value) for name, value in result["metric"].items()}
-    points = [
-        _in_seconds((float(at_s), float(value)))
-        for at_s, value in result.get("values") or [result["value"]]
-    ]
-    return Series(labels.get("__name__", ""), labels, list(filter(_is_valid, points)))
+    points = _points(result.get("values") or [result["value"]])
+    return Series(labels.get("__name__", ""), labels, points)
 
 
 def pages_of(series: Iterable[Series]) -> list[Page]:
@@ -237,13 +233,10 @@ def pages_of(series: Iterable[Series]) -> list[Page]:
     return [*pages.values()]
 
 
-def _is_valid(point: Point) -> bool:
-    return 0 <= point[1] < _VALUE_MAX
-
-
-def _in_seconds(point: Point) -> Point:
-    """OpenMetrics has seconds, the older format milliseconds."""
-    return (point[0] / 1000 if point[0] > _MS else point[0]), point[1]
+def _points(written: Iterable[tuple[Any, Any]]) -> list[Point]:
+    """Return the valid values. OpenMetrics has times in seconds, the older format in ms."""
+    points = ((float(at), float(value)) for at, value in written)
+    return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]
 
 
 def _add_part(to: Cumulative, name: str, labels: dict[str, str], value: float) -> float | None:

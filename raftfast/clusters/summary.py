@@ -6,7 +6,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
-from itertools import chain, combinations
+from itertools import chain
 from typing import Any
 
 from ..units import DAY_S
@@ -252,11 +252,10 @@ class Summary:
                     ends = frozenset((page.member, other))
                     # Both ends measure the same. A stall of one can only make that longer.
                     known[ends] = min(median_ms, known.get(ends, math.inf))
-        pairs = [frozenset(pair) for pair in combinations(ids, 2)]
-        if self.pings_ms:
-            known = dict.fromkeys(pairs, max(self.pings_ms)) | known
+        ping_ms = max(self.pings_ms, default=None)
         return tuple(
-            tuple(0.0 if a == b else known.get(frozenset((a, b))) for b in ids) for a in ids
+            tuple(0.0 if a == b else known.get(frozenset((a, b)), ping_ms) for b in ids)
+            for a in ids
         )
 
 

@@ -137,8 +137,7 @@ class EtcdLog:
     """What one file tells. Lines are read in order with `add`."""
 
     source: str
-    written_until_s: float
-    """The file has no later lines. Only needed to find the year of times without one."""
+    _clock: Clock
     is_etcd: bool = False
     span: tuple[float, float] | None = None
     """Unix times of the earliest and the latest line."""
@@ -163,11 +162,7 @@ class EtcdLog:
     example: str = ""
     """One that was not."""
     _writers: dict[bytes, str] = field(default_factory=dict)
-    _clock: Clock = field(init=False)
     _undated: tuple[float, float] | None = None
-
-    def __post_init__(self) -> None:
-        self._clock = Clock(self.written_until_s)
 
     @property
     def of_leader(self) -> bool:
@@ -201,8 +196,7 @@ class EtcdLog:
         if self._undated is None:
             return
         settled = self._clock.settled
-        undated, self._undated = self._undated, None
-        for at_s in undated:
+        for at_s in self._undated:
             self._cover(settled(at_s))
         self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
@@ -343,15 +337,12 @@ def _id(found: re.Match[bytes]) -> str:
     return (found[1] or found[2]).decode()
 
 
-def _duration(pattern: re.Pattern[bytes], line: bytes) -> float | None:
-    """Return the duration that the pattern finds in a line, in ms; None if there is none."""
-    found = pattern.search(line)
-    return _milliseconds(found[1] or found[2]) if found else None
-
-
-def _milliseconds(written: bytes) -> float:
-    """Return a duration, which Go writes as "1m2.5s"; 0 if it is none, or over a day."""
-    text = written.replace(b"\\u00b5", b"u").decode(errors="replace")
+def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
+    """Return the duration that the pattern finds in a line, in ms; 0 if there is none, or if it is
+    over a day. Go writes it as "1m2.5s"."""
+    if not (found := pattern.search(line)):
+        return 0.0
+    text = (found[1] or found[2]).replace(b"\\u00b5", b"u").decode(errors="replace")
     parts = _DURATION_PART.findall(text)
     if "".join(map("".join, parts)) != text:
         return 0.0

@@ -60,6 +60,7 @@ class Clock:
     """
 
     def __init__(self, written_until_s: float) -> None:
+        """written_until_s: the file has no later lines. Only times without a year need it."""
         self._until_s = written_until_s
         self._until = datetime.fromtimestamp(written_until_s, UTC) + timedelta(days=1)
         self._months = MonthNames(datetime.fromtimestamp(written_until_s, UTC).month)

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from statistics import median
-from types import MappingProxyType
 
 from ..errors import InputError
 from ..printable import in_line
@@ -22,6 +21,7 @@ from .cluster_data import ClusterData
 from .etcd_log import EtcdLog
 from .etcd_metrics import Page, pages_of, read_pages, series_in
 from .log_lines import COLOURS
+from .log_times import Clock
 from .sources import LINE_MAX, Source, read_sources
 from .summary import Summary
 
@@ -31,8 +31,7 @@ _METRICS = re.compile(rb"^(?:# (?:HELP|TYPE) \w+ |(?:etcd|process)_\w+[ {])", re
 _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
 _START = 2**16
 _EXAMPLE = 120
-_SINCE_DAYS = 90
-_NOTHING: Mapping[str, float] = MappingProxyType({})
+SINCE_DAYS = 90
 _SLASHES = re.compile(r"(?<!\d)\d{1,2}/\d{1,2}/\d{4},? \d{1,2}:\d\d:\d\d")
 _FEW = 3
 _FEW_SHARE = 0.05
@@ -51,8 +50,8 @@ class _OtherFileError(InputError):
 def read_cluster(
     paths: Iterable[str | os.PathLike[str]] = (),
     prometheus: str | None = None,
-    since_days: float = _SINCE_DAYS,
-    present: Mapping[str, float] = _NOTHING,
+    since_days: float = SINCE_DAYS,
+    present: Mapping[str, float] | None = None,
 ) -> ClusterData:
     """What the files tell about the cluster that they are from.
 
@@ -78,7 +77,7 @@ def read_cluster(
         files.add_pages("Prometheus", ask(prometheus, since_days * DAY_S))
     files.check()
     files.notes += [f"{path} is empty." for path in files.empty]
-    data = Summary(files.logs, files.pages, files.pings_ms, present).data()
+    data = Summary(files.logs, files.pages, files.pings_ms, present or {}).data()
     return replace(data, notes=(*files.notes, *data.notes))
 
 
@@ -148,7 +147,7 @@ class _Files:
 
     def _add_log(self, source: Source, start: bytes, blocks: Iterator[bytes]) -> None:
         path = source.name
-        log = EtcdLog(path, source.written_until_s)
+        log = EtcdLog(path, Clock(source.written_until_s))
         for part in line_for_each(blocks, path):
             log.add(part)
         log.finish()

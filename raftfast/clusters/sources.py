@@ -56,17 +56,15 @@ def read_sources(path: str | os.PathLike[str]) -> Iterator[Source]:
     must be unpacked first, or has over 8 GiB when unpacked.
     """
     name = os.fspath(path)
-    with _one_line(name):
-        if not os.path.isdir(name):
-            yield from _File(name).sources()
-            return
+    if not os.path.isdir(name):
+        yield from _File(name).sources()
+        return
     for folder, folders, files in os.walk(name):
         folders.sort()
         for file in sorted(files):
             part = os.path.join(folder, file)
             if os.path.isfile(part):  # Neither a pipe nor a broken link.
-                with _one_line(part):
-                    yield from _File(part, is_named=False).sources()
+                yield from _File(part, is_named=False).sources()
 
 
 @contextmanager
@@ -92,7 +90,7 @@ class _File:
     _unpacked: int = 0
 
     def sources(self) -> Iterator[Source]:
-        with open(self.path, "rb") as file:
+        with _one_line(self.path), open(self.path, "rb") as file:
             written_s = os.path.getmtime(self.path) if os.path.isfile(self.path) else time.time()
             yield from self._parts(file, self.path, written_s, 0)
 

@@ -10,6 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from ..units import DAY_S
 from .cluster_data import Cause, Election, Stall
 from .etcd_log import Pause, RaftEvent
 
@@ -17,7 +18,7 @@ _CLOCKS_S = 1.0
 """How much the clocks of two members may differ."""
 _FIRST_TERM = 2
 """Members of a new cluster begin in term 1."""
-_STALL_S_MAX = 86_400
+_STALL_S_MAX = DAY_S
 """Longer ones are not read from logs."""
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..clusters.cluster_data import ClusterData, needless
-from ..clusters.reading import read_cluster
+from ..clusters.reading import SINCE_DAYS, read_cluster
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..scenarios import pings
@@ -78,7 +78,7 @@ def read(
     overrides: Sequence[str] = (),
     stalls: Stalls | None = None,
     prometheus: str | None = None,
-    since_days: float = 90,
+    since_days: float = SINCE_DAYS,
 ) -> Cluster:
     """Read a cluster.
 

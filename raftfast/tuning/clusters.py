@@ -104,14 +104,13 @@ def read(
         present = Scenario.preset(preset or _ETCD, overrides).given_settings
         data = read_cluster(others, prometheus, since_days, present)
         return of_data(replace(data, preset=preset or data.preset), overrides, stalls)
-    if others:
-        parts = [[1 / len(others), {"ping": os.path.abspath(path)}] for path in others]
-        latency = parts[0][1] if len(parts) == 1 else {"mixture": parts}
     if scenarios:
         scenario = Scenario.load(scenarios[0], (), preset)
     else:
         scenario = Scenario.preset(preset or "")
     if others:
+        parts = [[1 / len(others), {"ping": os.path.abspath(path)}] for path in others]
+        latency = parts[0][1] if len(parts) == 1 else {"mixture": parts}
         scenario = scenario.replace(**{"network.latency_ms": latency})
     return of_steady(scenario.overridden(overrides), stalls)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
@@ -19,6 +20,7 @@ from .choices import Choices, settings_of
 from .clusters import Cluster
 from .decision import MONTH_DAYS, Reason, decide
 from .expectation import Expectation, Stalling, expect
+from .stall_rates import counted_per_day
 
 GOALS = ("failover", "availability")
 Progress = Callable[[int, int], None]
@@ -33,6 +35,7 @@ _STEP = 0.15
 """Shares by which a timeout is changed until clients keep their leases."""
 _STEPS = 8
 """Settings between the shortest and the longest timeout that are tried for "availability"."""
+_SURVIVED_MAX_MS = 100_000
 
 
 @dataclass(frozen=True)
@@ -73,10 +76,6 @@ class Recommendation(Displayed):
     is_possible: whether any timeout keeps needless elections as rare as was asked.
     is_shortest: whether `best` has the shortest timeout that was considered.
     longest_ms: the longest timeout that was considered.
-    stalls_per_month: how often a leader stalls, for however short a time.
-    counted_per_month: 95 % interval of the needless elections with `best` if only stalls in the
-        logs count, and not a continuation to longer ones; None if there are no logs.
-    longest_stall_ms: the longest in the logs; infinite if there are no logs.
     """
 
     objective: Objective
@@ -90,9 +89,6 @@ class Recommendation(Displayed):
     is_possible: bool
     is_shortest: bool
     longest_ms: float
-    stalls_per_month: float
-    counted_per_month: tuple[float, float] | None = None
-    longest_stall_ms: float = math.inf
 
     def __repr__(self) -> str:
         """One line with the recommended settings and what to expect of them."""
@@ -112,6 +108,32 @@ class Recommendation(Displayed):
     def data(self) -> ClusterData | None:
         """What the logs say; None if there are none."""
         return self.cluster.data
+
+    @property
+    def stalls_per_month(self) -> float:
+        """How often a leader stalls, for however short a time."""
+        return MONTH_DAYS * sum(rate.per_day(0.0) for rate in self.cluster.stalls)
+
+    @property
+    def longest_stall_ms(self) -> float:
+        """The longest in the logs; infinite if there are no logs."""
+        logs = self.cluster.logs
+        return max((stall.length_ms for stall in logs.stalls), default=0.0) if logs else math.inf
+
+    @property
+    def counted_per_month(self) -> tuple[float, float] | None:
+        """95 % interval of the needless elections with `best` if only stalls in the logs count, and
+        not a continuation to longer ones; None if there are no logs."""
+        if self.cluster.logs is None:
+            return None
+        # As many stalls are longer than this as cost a leadership.
+        rate = self.cluster.stalls[0]
+        per_day = self.best.expectation.needless_per_month / MONTH_DAYS
+        survived_ms = bisect_left(
+            range(_SURVIVED_MAX_MS), True, key=lambda ms: rate.per_day(ms) <= per_day
+        )
+        low, high = counted_per_day(self.cluster.logs, survived_ms)
+        return MONTH_DAYS * low, MONTH_DAYS * high
 
     @property
     def reached(self) -> bool:
@@ -241,7 +263,6 @@ def recommend(
         is_possible=stalling(values[-1]).is_at_most(accepted),
         is_shortest=value == values[0],
         longest_ms=choices.scenario(values[-1]).timeouts.election_ms[0],
-        stalls_per_month=MONTH_DAYS * sum(rate.per_day(0.0) for rate in stalls),
     )
 
 

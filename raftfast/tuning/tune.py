@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import os
-from bisect import bisect_left
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable
 from typing import Any
 
 from ..errors import InputError
 from ..scenarios.scenario import Scenario
-from .clusters import Cluster, of_steady, read
-from .decision import MONTH_DAYS
-from .recommendation import Objective, Progress, Recommendation, recommend
-from .stall_rates import counted_per_day
+from .clusters import of_steady, read
+from .recommendation import Objective, Recommendation, recommend
 
-_SURVIVED_MAX_MS = 100_000
+of_cluster = recommend
+"""`tune` for a cluster."""
 
 
 def tune(
@@ -36,33 +33,8 @@ def tune(
     """
     objective = Objective(goal, needless_per_month, crashes_per_month)
     if isinstance(files, Scenario | dict):
-        return of_cluster(of_steady(Scenario.of(files)), objective)
+        return recommend(of_steady(Scenario.of(files)), objective)
     paths = [files] if isinstance(files, str | os.PathLike) else [*files]
     if not paths:
         raise InputError("no files; must be logs and metrics of a cluster, or a scenario")
-    return of_cluster(read(paths), objective)
-
-
-def of_cluster(
-    cluster: Cluster,
-    objective: Objective,
-    progress: Progress | None = None,
-    shown: Sequence[Mapping[str, int]] = (),
-) -> Recommendation:
-    """`tune` for a cluster. Settings in `shown` are among the options, whatever they cost."""
-    found = recommend(cluster, objective, progress, shown)
-    data = cluster.logs
-    if data is None:
-        return found
-    # As many stalls are longer than this as cost a leadership.
-    (rate, *_) = cluster.stalls
-    per_day = found.best.expectation.needless_per_month / MONTH_DAYS
-    survived_ms = bisect_left(
-        range(_SURVIVED_MAX_MS), True, key=lambda ms: rate.per_day(ms) <= per_day
-    )
-    low, high = counted_per_day(data, survived_ms)
-    return replace(
-        found,
-        counted_per_month=(MONTH_DAYS * low, MONTH_DAYS * high),
-        longest_stall_ms=max((stall.length_ms for stall in data.stalls), default=0.0),
-    )
+    return recommend(read(paths), objective)

@@ -6,6 +6,7 @@ import math
 import textwrap
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from statistics import median
 from typing import Any
 
@@ -121,7 +122,8 @@ def draw_timeline(transcript: Transcript) -> Figure:
 def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
     """Say in words what happens at each moment, and what each server then knows."""
     moments = [one for one in server_states(transcript) if axis.shows(one[0].at_ms)]
-    events = [event for event, _ in moments[:_EXPLAINED_MAX]]
+    moments = moments[:_EXPLAINED_MAX]
+    events = [event for event, _ in moments]
     explain(
         axes,
         [axis.position(event.at_ms) for event in events],
@@ -129,7 +131,7 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
         [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events],
         [
             [STATE_HEADER, *(state.cells(i, event.at_ms) for i, state in enumerate(states))]
-            for event, states in moments[:_EXPLAINED_MAX]
+            for event, states in moments
         ],
     )
 
@@ -299,9 +301,7 @@ class TimeAxis:
         scenes = _most_important(scenes, np.array([*marks]))
         self.times = np.concatenate(scenes)
         self.scenes = [(float(scene[0]), float(scene[-1])) for scene in scenes]
-        self.folds = [
-            (begin, end) for (_, begin), (end, _) in zip(self.scenes, self.scenes[1:], strict=False)
-        ]
+        self.folds = [(begin, end) for (_, begin), (end, _) in pairwise(self.scenes)]
         gaps = np.diff(self.times)
         is_fold = np.isin(self.times[:-1], [begin for begin, _ in self.folds])
         # Roots, as some messages take a hundred times as long as others.

@@ -33,7 +33,6 @@ _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)}
 _BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
 """What terminals draw around cells."""
 _LIST = re.compile(r"\[([^\[\]{}]*)\]")
-_SPACES = re.compile(r"[\s\u00a0\u2007\u202f]+")
 
 
 Lines = list[tuple[int, list[str]]]
@@ -142,7 +141,7 @@ def _unboxed(lines: Sequence[str]) -> Sequence[str]:
     if text.lstrip("[ \n").startswith("{"):
         return _of_records(text) or lines
     if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
-        rows = [_SPACES.sub(" ", row).strip(" ,") for row in _LIST.findall(text)]
+        rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)]
         return rows if len(rows) > 1 else re.split("[, ]+", rows[0])
     return lines
 
@@ -223,7 +222,7 @@ def _split(lines: list[tuple[int, str]], spaces: bool) -> list[Row]:
                 best, chosen, cells = share, separator, split
     if spaces and (not chosen or (chosen == "," and _has_decimal_commas(texts))):
         words = [(i, text.split()) for i, text in enumerate(texts)]
-        cells = words if not best or _share_of_table(words) >= best else cells
+        cells = words if _share_of_table(words) >= best else cells
     return [Row(lines[i][0], [*map(_plain, row)]) for i, row in cells]
 
 
@@ -264,7 +263,7 @@ def _has_decimal_commas(texts: list[str]) -> bool:
 def _plain(cell: str) -> str:
     if not cell.isascii():
         cell = cell.translate(_WIDE)
-    cell = _SPACES.sub(" ", cell).strip()
+    cell = " ".join(cell.split())
     if cell[:1] in ('"', "'") and cell[-1:] == cell[:1]:
         cell = cell[1:-1].strip()
     found = _EMPHASIS.fullmatch(cell)
@@ -288,7 +287,6 @@ NEVER = re.compile(
     re.IGNORECASE,
 )
 """What stands in place of the time of an election that elected nobody."""
-_MINUTE_MS = 60_000
 _LATENCY_MAX_MS = 5000
 """No network is always slower."""
 _ADDRESS = re.compile(r"\d+(?:\.\d+){3}")
@@ -308,10 +306,16 @@ def unit_of(heading: str) -> float | None:
 
 def is_number(cell: str) -> bool:
     """Return whether a cell is a number, also with a unit of time; 10.0.0.1 and 1a are names."""
-    found = _CELL.fullmatch(_GROUPS.sub("", cell))
-    if found is None or _ADDRESS.fullmatch(cell):
+    number, unit = _number_and_unit(cell)
+    if not number or _ADDRESS.fullmatch(cell):
         return False
-    return not found["unit"] or found["unit"].lower() in TIMES_MS
+    return not unit or unit.lower() in TIMES_MS
+
+
+def _number_and_unit(cell: str) -> tuple[str, str]:
+    """Return both as they are written; they are empty if the cell has no number."""
+    found = _CELL.fullmatch(_GROUPS.sub("", cell))
+    return (found["number"], found["unit"]) if found else ("", "")
 
 
 class Times:
@@ -335,8 +339,7 @@ class Times:
         doubtful: dict[str, str] = {}
         longest = 0.0
         for cell in cells:
-            found = _CELL.fullmatch(_GROUPS.sub("", cell))
-            number = found["number"] if found else ""
+            number, unit = _number_and_unit(cell)
             marks = {mark for mark in ".," if mark in number}
             if not marks:
                 continue
@@ -348,9 +351,9 @@ class Times:
             if readings(number) is None:
                 return mark
             doubtful.setdefault(mark, number)
-            unit_ms = TIMES_MS.get(found["unit"], self._unit_ms) if found else self._unit_ms
+            unit_ms = TIMES_MS.get(unit, self._unit_ms)
             longest = max(longest, float(number.replace(",", ".")) * unit_ms)
-        if "," in doubtful or (doubtful and not is_latency and 1000 * longest < _MINUTE_MS):
+        if "," in doubtful or (doubtful and not is_latency and 1000 * longest < TIMES_MS["min"]):
             number = doubtful.get(",") or doubtful["."]
             low, high = readings(number) or ("", "")
             problem = f"{number} could be {low} or {high}, like all numbers of its kind here; "
@@ -361,16 +364,12 @@ class Times:
 
     def ms(self, cell: str) -> float | None:
         """Return the time in a cell; None for anything but a number from 0 to 1e9 ms."""
-        found = _CELL.fullmatch(_GROUPS.sub("", cell))
-        if found is None:
-            return None
-        number = found["number"]
+        number, unit = _number_and_unit(cell)
         for mark in {".", ",", "'"} - {self._decimal}:
             number = number.replace(mark, "")
-        unit = found["unit"]
         self.has_units |= bool(unit)
-        factor = TIMES_MS.get(unit, TIMES_MS.get(unit.lower())) if unit else self._unit_ms
-        if factor is None:
+        factor = TIMES_MS.get(unit.lower()) if unit else self._unit_ms
+        if not number or factor is None:
             return None
         try:
             value_ms = float(number.replace(self._decimal, ".")) * factor + 0.0

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ..units import DAY_S
 from .cluster_data import Cause, Election, Stall
 from .etcd_log import Pause, RaftEvent
 
@@ -18,8 +18,6 @@ _CLOCKS_S = 1.0
 """How much the clocks of two members may differ."""
 _FIRST_TERM = 2
 """Members of a new cluster begin in term 1."""
-_STALL_S_MAX = DAY_S
-"""Longer ones are not read from logs."""
 
 
 @dataclass(frozen=True)
@@ -59,8 +57,11 @@ class Timeline:
         leader: str | None,
     ) -> None:
         self._terms: dict[int, _Term] = {}
-        self._starts: list[RaftEvent] = []
-        self._transfers: list[RaftEvent] = []
+        self._starts_s: list[float] = []
+        self._started_in: set[tuple[str | None, int]] = set()
+        """Each member with the terms that it knew when it started."""
+        self._transfers_s: defaultdict[int, list[float]] = defaultdict(list)
+        """By term."""
         self._lost_peers = lost_peers
         self._noticed = {
             (event.member, event.term): event.at_s
@@ -72,7 +73,8 @@ class Timeline:
         for events in histories:
             self._read(events)
         terms = sorted(self._terms.items())
-        self._numbers = [number for number, _ in terms]
+        self._starts_s.sort()
+        self._is_new = any(term == 0 for _, term in self._started_in)
         # Who led before the first known term, and from which time on each other member did.
         first = self._old_leader(terms[0][0]) if terms else leader
         self._reigns = [(-math.inf, first), *((term.at_s, term.leader) for _, term in terms)]
@@ -85,9 +87,10 @@ class Timeline:
         for event in events:
             if event.kind == "started":
                 fresh = True
-                self._starts.append(event)
+                self._starts_s.append(event.at_s)
+                self._started_in.add((event.member, event.term))
             elif event.kind == "transfer":
-                self._transfers.append(event)
+                self._transfers_s[event.term].append(event.at_s)
             elif event.kind == "lost":
                 leader = event.leader
             elif event.leader and event.term != known_term:
@@ -145,68 +148,63 @@ class Timeline:
     ) -> tuple[Election, ...]:
         """Return the terms that began while logs were written, and why they did.
 
+        stalls: sorted by their ends.
         timeouts: the election timeouts in ms, each with its first time, in this order.
         covered: the times of each member's log.
         """
-        # A broken connection alone is no restart: the log of a member that stopped has its start.
-        restarted = [
-            (at_s, peer)
-            for at_s, peer in self._lost_peers
-            if not any(
-                start_s <= at_s < end_s - _CLOCKS_S for start_s, end_s in covered.get(peer, ())
-            )
-        ]
+        # All is looked up, not searched: a flapping cluster has thousands of elections a day.
+        lost_s: defaultdict[str | None, list[float]] = defaultdict(list)
+        stopped_s: defaultdict[str | None, list[float]] = defaultdict(list)
+        for at_s, peer in sorted(self._lost_peers):
+            lost_s[peer].append(at_s)
+            # A broken connection alone is no restart: the log of a stopped member has its start.
+            if not any(start <= at_s < end - _CLOCKS_S for start, end in covered.get(peer, ())):
+                stopped_s[peer].append(at_s)
+        longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
+        last_term: dict[str | None, int] = {}
+
+        def cause(number: int, old: str | None, timeout_ms: float) -> Cause:
+            """Return why a term began, in which `old` lost the leadership."""
+            term, wait_s = self._terms[number], 2 * timeout_ms / 1000 + _CLOCKS_S
+
+            def follows(times_s: Sequence[float]) -> bool:
+                """Whether the term began within two timeouts after one of these ascending times."""
+                before = bisect_right(times_s, term.at_s + _CLOCKS_S)
+                return before > 0 and term.at_s <= times_s[before - 1] + wait_s
+
+            if old is None and (number <= _FIRST_TERM or self._is_new):
+                return "first"
+            if follows(sorted(self._transfers_s[number - 1])):
+                return "transfer"
+            # A member starts with the latest term that it knew. If it led in that, it had stopped.
+            had_stopped = (old, last_term.get(old, number - 1)) in self._started_in
+            if (
+                term.after_start
+                or had_stopped
+                or follows(self._starts_s)
+                or follows(stopped_s[old])
+            ):
+                return "restart"
+            # The old leader tells the time of the term by its own clock, as that of its stalls.
+            noticed_s = self._noticed.get((old or "", number), term.at_s)
+            first = bisect_left(stalls, noticed_s - wait_s, key=_end_s)
+            last = bisect_right(stalls, noticed_s + _CLOCKS_S + longest_s, key=_end_s)
+            for stall in stalls[first:last]:
+                is_long = stall.length_ms + heartbeat_ms >= timeout_ms
+                if stall.leader == old and is_long and stall.start_s - _CLOCKS_S <= noticed_s:
+                    return "stall"
+            return "connection" if follows(lost_s[old]) else "unknown"
+
         out = []
         for number, term in sorted(self._terms.items()):
             if term.seen:
-                old_leader = self._old_leader(number)
+                old = self._old_leader(number)
                 known = bisect_right(timeouts, term.at_s, key=lambda timeout: timeout[0])
                 timeout_ms = timeouts[max(0, known - 1)][1]
-                cause = self._cause(number, stalls, restarted, heartbeat_ms, timeout_ms)
-                out.append(Election(term.at_s, number, old_leader, term.leader, cause, timeout_ms))
+                why = cause(number, old, timeout_ms)
+                out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms))
+            last_term[term.leader] = number
         return tuple(out)
-
-    def _cause(
-        self,
-        number: int,
-        stalls: Sequence[Stall],
-        restarted: Sequence[tuple[float, str]],
-        heartbeat_ms: float,
-        timeout_ms: float,
-    ) -> Cause:
-        """Return why a term began; the stalls are sorted by their ends."""
-        term, old_leader = self._terms[number], self._old_leader(number)
-        election_s = timeout_ms / 1000
-
-        def soon_after(start_s: float, end_s: float, at_s: float = term.at_s) -> bool:
-            """Whether the term began after a start, and within two timeouts after an end."""
-            return start_s - _CLOCKS_S <= at_s <= end_s + 2 * election_s + _CLOCKS_S
-
-        is_new = number <= _FIRST_TERM or any(start.term == 0 for start in self._starts)
-        if old_leader is None and is_new:
-            return "first"
-        if any(e.term == number - 1 and soon_after(e.at_s, e.at_s) for e in self._transfers):
-            return "transfer"
-        before = reversed(self._numbers[: bisect_left(self._numbers, number)])
-        old_term = next((n for n in before if self._terms[n].leader == old_leader), number - 1)
-        if (
-            term.after_start
-            # A member starts with the latest term that it knew. If it led in that, it had stopped.
-            or any((start.member, start.term) == (old_leader, old_term) for start in self._starts)
-            or any(soon_after(start.at_s, start.at_s) for start in self._starts)
-            or any(peer == old_leader and soon_after(s, s) for s, peer in restarted)
-        ):
-            return "restart"
-        # The old leader tells the time of the term by its own clock, as that of its stalls.
-        noticed_s = self._noticed.get((old_leader or "", number), term.at_s)
-        first = bisect_left(stalls, noticed_s - 2 * election_s - _CLOCKS_S, key=_end_s)
-        for stall in stalls[first : bisect_right(stalls, noticed_s + _STALL_S_MAX, key=_end_s)]:
-            could_be = stall.leader == old_leader and stall.length_ms + heartbeat_ms >= timeout_ms
-            if could_be and soon_after(stall.start_s, stall.end_s, noticed_s):
-                return "stall"
-        if any(peer == old_leader and soon_after(s, s) for s, peer in self._lost_peers):
-            return "connection"
-        return "unknown"
 
 
 def _end_s(stall: Stall) -> float:

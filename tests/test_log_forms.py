@@ -256,14 +256,15 @@ def packed(kind: str, log: bytes) -> bytes:
             archive.writestr("logs/kubelet.log", "I1127 ready\n")
         return out.getvalue()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        for name, content in (("a/data.db", bytes(9999)), ("a/etcd.log.xz", lzma.compress(log))):
+        inner = packed("zip", log) if kind == "zip in tar" else lzma.compress(log)
+        for name, content in (("a/data.db", bytes(9999)), ("a/etcd", inner)):
             info = tarfile.TarInfo(name)
             info.size, info.mtime = len(content), int(MESSAGES[-1][0].timestamp())
             archive.addfile(info, io.BytesIO(content))
     return bz2.compress(out.getvalue())
 
 
-@pytest.mark.parametrize("kind", ["zip", "tar.bz2"])
+@pytest.mark.parametrize("kind", ["zip", "tar.bz2", "zip in tar"])
 def test_archives(kind: str, tmp_path: Path) -> None:
     log = FORMS["short-iso"].encode()
     assert_history(write(tmp_path / "logs", packed(kind, log)))

@@ -185,6 +185,12 @@ def test_files_of_measured_times(tmp_path, text):
     assert read_measured(path).tolist() == [120.5, 130.0, 99.0]
 
 
+def test_a_unit_in_capitals_tells_a_fraction_from_thousands(tmp_path):
+    path = tmp_path / "failovers.csv"
+    path.write_text("1.500 S\n2.250 S\n")
+    assert read_measured(path).tolist() == [1500.0, 2250.0]
+
+
 @pytest.mark.parametrize(
     ("text", "problem"),
     [

@@ -101,8 +101,7 @@ def command(
     """
     from ..reports.tuning import TuningReport
     from ..tuning import clusters, places
-    from ..tuning.recommendation import Objective
-    from ..tuning.tune import of_cluster
+    from ..tuning.recommendation import Objective, recommend
     from .progress import reporting
 
     if demo and files:
@@ -138,6 +137,6 @@ def command(
             file.write(f"# {in_line(shlex.join(repeat()))}\n{toml}".encode())
     shown = [*places.PROFILES.values()] if place == "openshift" else []
     with reporting(1, "simulations") as progress:
-        found = of_cluster(cluster, objective, progress, shown)
+        found = recommend(cluster, objective, progress, shown)
     saved = as_argument(save) if save else None
     show(TuningReport(found, place, saved))

@@ -96,7 +96,8 @@ class _File:
 
     def _parts(self, file: IO[bytes], name: str, written_s: float, depth: int) -> Iterator[Source]:
         """Yield the file, or what is in it."""
-        buffered = file if isinstance(file, io.BufferedReader) else io.BufferedReader(_Raw(file))
+        # The parts of a tar file are of a subclass, which fails if it is asked whether it can seek.
+        buffered = file if type(file) is io.BufferedReader else io.BufferedReader(_Raw(file))
         start = buffered.peek(512)
         for magic, (what, command) in _TO_UNPACK.items():
             if magic not in _FORMATS and start.startswith(magic):

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
+from ..clusters.cluster_data import needless
 from ..printable import joined
 from ..tuning.decision import MONTH_DAYS, VOUCHING_DAYS
 from ..units import DAY_MS, DAY_S
@@ -158,7 +159,7 @@ def _trouble(found: Recommendation) -> str:
     data, now = found.cluster.logs, found.present
     if now is None:
         return ""
-    explained = 0 if data is None else sum(one.cause == "stall" for one in data.elections)
+    explained, _ = needless(() if data is None else data.elections)
     lengths = [] if data is None else sorted(stall.length_ms for stall in data.stalls)
     if data is None or not lengths or now.timeout_ms > lengths[-1]:
         cost = often(now.expectation.needless_per_month, _NEEDLESS)
@@ -319,12 +320,12 @@ def basis(found: Recommendation, data: ClusterData) -> list[str]:
         seen = f"leaders stalled {stalled}, for up to {about}{time(found.longest_stall_ms)}"
     else:
         seen = f"no leader stalled for over {time(data.stall_threshold_ms or 0.0)}"
-    unexplained = sum(one.is_unexplained for one in data.elections)
-    total = unexplained + sum(one.cause == "stall" for one in data.elections)
-    needless = f"{_count(total, 'election')} {'was' if total == 1 else 'were'} needless"
+    explained, unexplained = needless(data.elections)
+    total = explained + unexplained
+    in_vain = f"{_count(total, 'election')} {'was' if total == 1 else 'were'} needless"
     if unexplained and found.reason != "unexplained":
-        needless += f", {unexplained} of them for no known cause"
-    texts = [f"In {recorded(found)}, {seen}, and {needless}."]
+        in_vain += f", {unexplained} of them for no known cause"
+    texts = [f"In {recorded(found)}, {seen}, and {in_vain}."]
     low, high = found.counted_per_month
     if high > _SURE * low and found.is_new:
         least = "up to" if low < _RARE else f"{often(low)} to"

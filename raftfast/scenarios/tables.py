@@ -351,7 +351,7 @@ class Times:
             if readings(number) is None:
                 return mark
             doubtful.setdefault(mark, number)
-            unit_ms = TIMES_MS.get(unit, self._unit_ms)
+            unit_ms = TIMES_MS.get(unit.lower(), self._unit_ms)
             longest = max(longest, float(number.replace(",", ".")) * unit_ms)
         if "," in doubtful or (doubtful and not is_latency and 1000 * longest < TIMES_MS["min"]):
             number = doubtful.get(",") or doubtful["."]

@@ -11,9 +11,6 @@ from ..scenarios.scenario import Scenario
 from .clusters import of_steady, read
 from .recommendation import Objective, Recommendation, recommend
 
-of_cluster = recommend
-"""`tune` for a cluster."""
-
 
 def tune(
     files: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] | Scenario | dict[str, Any],

@@ -223,13 +223,14 @@ STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-inte
 
 def test_tune_keeps_lost_leases_rare():
     command = ["tune", "--preset", "etcd-3.5", "-p", "election-timeout=7500", *STALLS]
-    shown = json.loads(run_command(*command, "--clients", "kubernetes", "--format", "json").stdout)
-    assert shown["recommended"]["lost_leases_per_month"] > 1
+    shown = " ".join(run_command(*command, "--clients", "kubernetes").stdout.split())
+    assert "loses far fewer: to count that, add --lost-leases 1/year" in shown
     rare = json.loads(run_command(*command, "--lost-leases", "1/year", "--format", "json").stdout)
     assert rare["recommended"]["lost_leases_per_month"] <= 1 / 12
     # A shorter timeout replaces a stalled leader before the client gives up.
-    timeouts = [found["recommended"]["settings"]["election-timeout"] for found in (shown, rare)]
-    assert timeouts[1] < timeouts[0]
+    best = re.search(r"(\d+) [\d.]+ s [\d.]+ s [\d.]+ a month (\d+) a year (?:now, )?best", shown)
+    assert int(best[2]) > 12
+    assert rare["recommended"]["settings"]["election-timeout"] < int(best[1])
     assert "with at most 1 lost lease a year" in rare["finding"]
 
 
@@ -249,6 +250,8 @@ def test_run_says_what_outages_cost_a_client():
     ("options", "says"),
     [
         (["-p", 'scenario.event=[{do="pause", who="leader", every_ms=1e8}]'], "% of crashes"),
+        (["-p", "scenario.kind=steady", "-p", 'scenario.event=[{do="pause", who=0, every_ms=1e8}]'],
+         "This is without crashes"),
         (["-p", "stop.limit_ms=9000"], "raise stop.limit_ms"),
         (["-p", "clients.lease=pd"], "--preset pd"),
     ],
@@ -257,6 +260,12 @@ def test_run_says_what_its_leases_are_of(options, says):
     command = ["run", "--preset", "etcd-3.5", "-p", "election-timeout=7500", "-n", "200"]
     found = run_command(*command, "--clients", "kubernetes", *options)
     assert says in " ".join(found.stdout.split())
+
+
+@pytest.mark.parametrize(("name", "warns"), [("member-down", True), ("leader-crash", False)])
+def test_a_comparison_says_if_faults_grow_with_the_timeout(name, warns):
+    command = ["compare", "etcd-3.5", "-L", "election-timeout=1000,5000", "-n", "2"]
+    assert ("last longer where" in run_command(*command, "--scenario", name).stderr) == warns
 
 
 def test_comparisons_show_lost_leases_if_there_are_any():

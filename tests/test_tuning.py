@@ -197,6 +197,7 @@ def test_inputs_combine(tmp_path: Path):
     logs = tuned(*FILES, "-p", "election-timeout=800", *stalls, "--save", saved)
     assert logs["present"]["settings"]["election-timeout"] == 800
     assert logs["observed"]["settings"]["election-timeout"] == 800
+    assert f"leader in:\n  raftfast run {saved} -p" in command("tune", saved).stdout
     # The saved file gives the same answer.
     assert tuned(saved, *stalls[-3:])["recommended"] == logs["recommended"]
     assert tuned(saved, "-p", "election-timeout=900", *stalls)["present"]["settings"] == {

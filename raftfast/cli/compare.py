@@ -14,6 +14,7 @@ from .options import (
     FILE,
     Settings,
     Source,
+    advise,
     builtin_option,
     complete_preset,
     examples,
@@ -28,6 +29,7 @@ from .output import check_safety, picture_options, show
 from .values import lengths_ms, rate
 
 if TYPE_CHECKING:
+    from ..scenarios.scenario import Scenario
     from .variants import Variant
 
 _ALWAYS = {"words", "form", "mode", "quiet"}
@@ -210,6 +212,11 @@ def _compare_scenarios(
     from .run import report_violations
 
     scenarios = [side.load() for side in sides]
+    if sides[0].source.builtin and _have_other_faults(scenarios):
+        advise(
+            f"the faults of {sides[0].source.builtin} last longer where the election timeout is "
+            "longer; to compare timeouts, give all the same [[scenario.event]]"
+        )
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
     begin = settings.trials or scenarios[first].trials
@@ -237,6 +244,12 @@ def _compare_scenarios(
         raise KeyboardInterrupt
     if compared.violations:
         raise click.exceptions.Exit(1)
+
+
+def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
+    """Whether both the timeouts and the events differ."""
+    timeouts = {one.timeouts.election_ms[1] for one in scenarios}
+    return len(timeouts) > 1 and len({one.scenario.event for one in scenarios}) > 1
 
 
 def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:

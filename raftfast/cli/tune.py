@@ -100,6 +100,7 @@ def command(
     with a short timeout every longer stall costs an election that nobody needed.
     """
     from ..reports.tuning import TuningReport
+    from ..scenarios.scenario import Scenario
     from ..tuning import clusters, places
     from ..tuning.recommendation import Objective, recommend
     from .progress import reporting
@@ -138,5 +139,8 @@ def command(
     shown = [*places.PROFILES.values()] if place == "openshift" else []
     with reporting(1, "simulations") as progress:
         found = recommend(cluster, objective, progress, shown)
-    saved = as_argument(save) if save else None
-    show(TuningReport(found, place, saved))
+    if not save and preset is None and len(files) == 1 and files[0].endswith(".toml"):
+        # Or the advice to save the cluster would overwrite the file that has it.
+        in_file = Scenario.load(files[0]).replace(trials=cluster.scenario.trials)
+        save = files[0] if in_file == cluster.scenario else None
+    show(TuningReport(found, place, as_argument(save) if save else None))

@@ -40,7 +40,8 @@ _STEADY = ("leader_changes", "needless_campaigns")
 
 _WAITS = {
     "disk-stall": "A leader that waits for its disk counts as available; writes wait, too.",
-    "transfer": "A write that arrives during a handover can be lost, and waits for its timeout.",
+    "transfer": "A write that arrives during a handover can be lost, and waits for its timeout. "
+    "That of Kubernetes is 5 s.",
 }
 _LEADERS = {"followed": "leader followed by all", "stable": "stable leader"}
 _LABEL = max(map(len, _TIMES))
@@ -207,6 +208,10 @@ class RunReport(Report):
                 f"{lease.system}: a lease is lost {often}, and then nobody holds it for "
                 f"{duration(away_s.sum() / lost.sum())} on average.{worst}"
             )
+        events = scenario.scenario.event if self.is_steady else ()
+        if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
+            # Or the months of a saved cluster would pass for all that it costs.
+            text += " This is without crashes: --scenario leader-crash tells what each costs."
         if result.censored:
             text += " But outages count only until the end of a trial: raise stop.limit_ms."
         if lease.holder != "client" and scenario.system != name:

@@ -28,6 +28,7 @@ _NEEDLESS = "needless election"
 _LOOK = "look at the network, restarts and clocks"
 _RARE = 0.005
 """Elections a month."""
+_YEARLY = MONTH_DAYS / DAYS["year"]
 _USUAL = ("flags", "environment", "configuration")
 """The texts to paste that need no option."""
 _DAY = 0.95
@@ -262,6 +263,8 @@ def _lost_leases(found: Recommendation) -> str:
     texts = [f"The leases are those of {lease.system}."]
     if best.lost_leases_per_month > accepted:
         texts.append(f"No election timeout keeps to {yearly(accepted, 'lost lease')}.")
+    elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _SURE * min(lost)):
+        texts.append("Another timeout loses far fewer: to count that, add --lost-leases 1/year.")
     crashes = 0.0
     if lease.holder != "client":
         crashes = found.objective.crashes_per_month

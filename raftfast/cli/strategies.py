@@ -132,27 +132,20 @@ def _toml(found: Sequence[Strategy]) -> Lines:
     """Valid scenario files: the TOML of each strategy, with the texts as comments."""
     lines: list[str] = []
     for entry in found:
-        texts = (
-            f"{entry.name}: {entry.what}",
-            f"Who uses it: {entry.who}.",
-            f"When it hurts: {entry.hurts}",
-            f"What it costs: {_costs(entry)}",
-        )
+        texts = [f"{entry.name}: {entry.what}", *map(": ".join, _details(entry))]
         lines += [""] if lines else []
         lines += (f"# {line}" for text in texts for line in textwrap.wrap(text, WIDTH - 2))
         lines += entry.toml.strip().splitlines()
     return Lines(lines, indent=0)
 
 
+def _details(entry: Strategy) -> list[tuple[str, str]]:
+    """What is said of a strategy after what it does, each with its title."""
+    titles = "Who uses it", "When it hurts", "What it costs"
+    return [*zip(titles, (f"{entry.who}.", entry.hurts, _costs(entry)), strict=True)]
+
+
 def _page(entry: Strategy) -> list[Item]:
-    return [
-        Heading(Code(entry.name)),
-        entry.what,
-        Heading("Who uses it", 3),
-        f"{entry.who}.",
-        Heading("When it hurts", 3),
-        entry.hurts,
-        Heading("What it costs", 3),
-        _costs(entry),
-        Lines(entry.toml.strip().splitlines(), "toml"),
-    ]
+    details = (part for title, text in _details(entry) for part in (Heading(title, 3), text))
+    toml = Lines(entry.toml.strip().splitlines(), "toml")
+    return [Heading(Code(entry.name)), entry.what, *details, toml]

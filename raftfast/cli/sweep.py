@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
 from typing import TYPE_CHECKING, Any
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from ..reports.ranking import SweepReport
     from ..specs.spec import Spec
     from ..sweeps.results import SweepResult
-    from ..sweeps.sweeping import Progress
 
 _SAMPLE_POINTS = 5
 _SAMPLE_TRIALS = 300
@@ -143,8 +142,9 @@ def command(
     if out == "":
         raise InputError("must be the name of a file", key="--out")
     with _warned(path), reporting(len(points), "points") as progress:
+        counting = (lambda at: progress(at.done + at.failed, at.points)) if progress else None
         how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
-        result = sweep(resolved, path, progress=_counting(progress), **how)
+        result = sweep(resolved, path, progress=counting, **how)
     with result:
         seed = None if "seed" in resolved.keys else resolved.seed
         report = SweepReport.of(result, path, places)
@@ -187,13 +187,6 @@ def _checked(spec: Spec, *, leave_out: bool) -> Spec:
         count = f"{len(refused):,} of {spec.size:,} points"
         tell(f"left out {count}; the first: {refused[0]}")
     return valid
-
-
-def _counting(report: Callable[[int, int], None] | None) -> Callable[[Progress], None] | None:
-    """A callback for the sweep that calls `report` with numbers of points."""
-    if report is None:
-        return None
-    return lambda progress: report(progress.done + progress.failed, progress.points)
 
 
 def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> None:

@@ -177,11 +177,10 @@ class Links:
             loss, duplicate = p.link_losses[pair], p.link_duplicates[pair]
         if self.random(constants.DRAW_LOSS, link, ordinal) < loss:
             return []
-        arrivals = [now_ns + self.latency_ns(sender, to, constants.DRAW_LATENCY, ordinal)]
+        copies = [constants.DRAW_LATENCY]
         if self.random(constants.DRAW_DUPLICATE, link, ordinal) < duplicate:
-            arrivals.append(
-                now_ns + self.latency_ns(sender, to, constants.DRAW_DUPLICATE_LATENCY, ordinal)
-            )
+            copies.append(constants.DRAW_DUPLICATE_LATENCY)
+        arrivals = [now_ns + self.latency_ns(sender, to, purpose, ordinal) for purpose in copies]
         if p.ordered:
             for i, arrival in enumerate(arrivals):
                 arrivals[i] = self.latest[pair] = max(arrival, self.latest.get(pair, arrival))

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import math
 import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from ..core import constants
 from ..core.functions import kind_of, make_packet, payload_of, sender_of
-
-_MS_MIN, _MS_MAX = 1e-6, 1e9
+from ..units import MS_MAX
 
 COUNT_MAX = constants.TRANSFER_FLAG - 1
 """The largest term and log length: the engine packs them together with ids into 64 bits."""
@@ -131,12 +129,9 @@ def flag(name: str, value: object) -> bool:
 
 def milliseconds(name: str, value: object) -> float:
     """Return a time from 1e-6 to 1e9 ms. Raises ValueError with the name for other values."""
-    number = math.nan
-    if isinstance(value, int | float) and not isinstance(value, bool):
-        number = value
-    if not _MS_MIN <= number <= _MS_MAX:
+    if isinstance(value, bool) or not (isinstance(value, int | float) and 1e-6 <= value <= MS_MAX):
         raise ValueError(f"{name}: must be from 1e-6 to 1e9 milliseconds, not {value!r}")
-    return number
+    return value
 
 
 def bounds(name: str, value: object) -> tuple[float, float]:
@@ -145,7 +140,7 @@ def bounds(name: str, value: object) -> tuple[float, float]:
     if not isinstance(value, tuple | list):
         number = milliseconds(name, value)
         return number, number
-    if len(value) != len(("low", "high")):
+    if len(value) != 2:
         raise ValueError(f"{name}: must be one number or two, (low, high), not {value!r}")
     low, high = (milliseconds(name, end) for end in value)
     if low > high:

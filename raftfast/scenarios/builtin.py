@@ -6,7 +6,7 @@ docstrings of the functions are what `raftfast run --help` and docs/scenarios.md
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..printable import joined
@@ -70,29 +70,35 @@ def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
 
 def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
     """Every ten timeouts the next server is killed, and is down for three timeouts."""
+    return _in_turn(range(cluster.nodes), _spacing_ms(cluster, timeout_ms))
+
+
+def _spacing_ms(cluster: Cluster, timeout_ms: float) -> float:
     # With many servers the spacing shrinks, so that the last restart is before MS_MAX.
-    spacing_ms = min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
-    return _steady(
-        (cluster.nodes + 1) * spacing_ms,
-        *(
-            {"do": "crash", "who": i, "at_ms": (i + 1) * spacing_ms, "for_ms": 0.3 * spacing_ms}
-            for i in range(cluster.nodes)
-        ),
+    return min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
+
+
+def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
+    """Restarts of all servers, and other events."""
+    restarts = (
+        {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
+        for turn, i in enumerate(order, 1)
     )
+    return _steady((len(order) + 1) * spacing_ms, *others, *restarts)
+
+
+def _transfer(to: int, at_ms: float) -> Tables:
+    return {"do": "transfer", "who": "leader", "to": to, "at_ms": at_ms}
 
 
 def _partition_heal(cluster: Cluster, timeout_ms: float) -> Tables:
     """A partition separates a majority from the other servers for ten timeouts."""
     majority = list(range(cluster.nodes // 2 + 1))
-    return _steady(
-        40 * timeout_ms,
-        {
-            "do": "partition",
-            "groups": [majority],
-            "at_ms": 10 * timeout_ms,
-            "for_ms": 10 * timeout_ms,
-        },
-    )
+    return _steady(40 * timeout_ms, _partition(majority, 10 * timeout_ms, 10 * timeout_ms))
+
+
+def _partition(side: list[int], at_ms: float, for_ms: float) -> Tables:
+    return {"do": "partition", "groups": [side], "at_ms": at_ms, "for_ms": for_ms}
 
 
 def _bridge(cluster: Cluster, timeout_ms: float) -> Tables:
@@ -129,47 +135,28 @@ def _flaky_link(cluster: Cluster, timeout_ms: float) -> Tables:
 
 def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
     """The last server is isolated for twenty timeouts, then reconnects."""
-    alone = [[cluster.nodes - 1]]
-    return _steady(
-        60 * timeout_ms,
-        {"do": "partition", "groups": alone, "at_ms": 5 * timeout_ms, "for_ms": 20 * timeout_ms},
-    )
+    alone = [cluster.nodes - 1]
+    return _steady(60 * timeout_ms, _partition(alone, 5 * timeout_ms, 20 * timeout_ms))
 
 
 def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
     """Like rolling-restart, but the leader is last, and hands over its leadership before."""
-    spacing_ms = min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
+    spacing_ms = _spacing_ms(cluster, timeout_ms)
     first, last = _leaders(cluster)
-    order = sorted(range(cluster.nodes), key=lambda i: i == last)
-    return _steady(
-        (cluster.nodes + 1) * spacing_ms,
-        {"do": "transfer", "who": "leader", "to": last, "at_ms": 0.5 * spacing_ms},
-        {
-            "do": "transfer",
-            "who": "leader",
-            "to": first,
-            "at_ms": (cluster.nodes - 0.1) * spacing_ms,
-        },
-        *(
-            {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
-            for turn, i in enumerate(order, 1)
-        ),
+    return _in_turn(
+        sorted(range(cluster.nodes), key=lambda i: i == last),
+        spacing_ms,
+        _transfer(last, 0.5 * spacing_ms),
+        _transfer(first, (cluster.nodes - 0.1) * spacing_ms),
     )
 
 
 def _site_loss(cluster: Cluster, timeout_ms: float) -> Tables:
     """The largest minority, which has the leader, crashes for ten timeouts."""
     leader, _ = _leaders(cluster)
-    return _steady(
-        40 * timeout_ms,
-        {"do": "transfer", "who": "leader", "to": leader, "at_ms": 5 * timeout_ms},
-        {
-            "do": "crash",
-            "who": [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)],
-            "at_ms": 10 * timeout_ms,
-            "for_ms": 10 * timeout_ms,
-        },
-    )
+    site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
+    loss = {"do": "crash", "who": site, "at_ms": 10 * timeout_ms, "for_ms": 10 * timeout_ms}
+    return _steady(40 * timeout_ms, _transfer(leader, 5 * timeout_ms), loss)
 
 
 def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..core import constants
@@ -90,7 +90,7 @@ def _id_problem(event: Event, nodes: int) -> str:
     for server in (*_ids(event.who), *_ids(event.from_), *_ids(event.to), *grouped):
         if not isinstance(server, str) and server >= nodes:
             return f"ids must be below cluster.nodes ({nodes}), not {server}"
-    if event.from_ and not any(True for _ in _pairs(event)):
+    if event.from_ and not _pairs(event):
         return "to must be another server than from"
     return ""
 
@@ -135,7 +135,7 @@ def rows(
             (transferee,) = _ids(event.to) or (constants.RANDOM_SERVER,)
             ends = [(constants.CURRENT_LEADER, transferee)]
         elif event.from_:
-            ends = list(_pairs(event))
+            ends = _pairs(event)
         do: int = getattr(constants, event.do.upper().replace("-", "_"))
         head = (entry, do, *at, every)
         out += [(*head, *pair, duration, amount) for pair in ends]
@@ -147,5 +147,5 @@ def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
     return (_TARGETS[servers],) if isinstance(servers, str) else servers or ()
 
 
-def _pairs(event: Event) -> Iterator[tuple[int, int]]:
+def _pairs(event: Event) -> list[tuple[int, int]]:
     return directed(_ids(event.from_), _ids(event.to), event.one_way)

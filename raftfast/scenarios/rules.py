@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
-from ..errors import InputError
 from ..units import MS_MAX
 from . import schema, settings
 from .consistency import CHECKS
@@ -162,7 +161,7 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
         raise at.mismatch(entries, "a list of tables")
     structs = []
     for i, entry in enumerate(entries):
-        values = _record(key, entry, f"{key}[{i}]", layer, files)
+        values = _record(RECORD_KEYS[key], entry, at.item(i), layer.folder, files)
         if key == LINKS:
             if not entry.keys() & {"latency_ms", "loss", "duplicate"}:
                 raise at.item(i).wrong(entry, "must have latency_ms, loss or duplicate")
@@ -172,20 +171,20 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
     return tuple(structs)
 
 
-def _record(key: str, entry: object, at: str, layer: Layer, files: ParsedFiles) -> dict[str, Any]:
+def _record(
+    shapes: Mapping[str, Key], entry: object, at: Origin, folder: PurePath, files: ParsedFiles
+) -> dict[str, Any]:
     """Parse the values of such a table, by their names in the file."""
-    shapes, source = RECORD_KEYS[key], layer.source
-    entry = Origin(at, source).table(entry, keys=[*shapes])
+    entry = at.table(entry, keys=[*shapes])
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
-        part = f"{at}.{name}"
         if name not in entry:
             if shape.needed:
-                raise InputError(f"is missing; must be {shape.expected}", key=part, source=source)
+                raise at.part(name).error(f"is missing; must be {shape.expected}")
         elif shape.is_distribution:
-            values[name] = _distribution(entry[name], Origin(part, source), layer.folder, files)
+            values[name] = _distribution(entry[name], at.part(name), folder, files)
         else:
-            values[name] = convert(shape, entry[name], key=part, source=source)
+            values[name] = convert(shape, entry[name], at.part(name))
     return values
 
 

@@ -7,7 +7,7 @@ writes the last two, with the entries of the docstrings in their order.
 
 # No `from __future__ import annotations` here: msgspec would compile each of them at every start.
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
 
 import msgspec
@@ -16,6 +16,7 @@ from msgspec import Meta, Struct
 from ..limits import INT64_MAX, NODES_MAX
 from .clients import Clients
 from .distributions import Distribution
+from .messages import Origin
 from .timer_policies import POLICIES
 from .values import (
     DurationMs,
@@ -260,13 +261,11 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     ] = ()
 
 
-def directed(
-    from_: tuple[int, ...], to: tuple[int, ...], one_way: bool
-) -> Iterator[tuple[int, int]]:
-    """Yield each link between these servers once, and those back unless `one_way`."""
+def directed(from_: Sequence[int], to: Sequence[int], one_way: bool) -> list[tuple[int, int]]:
+    """Return each link between these servers once, and those back unless `one_way`."""
     forth = [(a, b) for a in from_ for b in to if a != b]
     back = [] if one_way else [(b, a) for a, b in forth]
-    return iter(dict.fromkeys(forth + back))
+    return [*dict.fromkeys(forth + back)]
 
 
 class Link(Struct, frozen=True, kw_only=True):
@@ -289,7 +288,7 @@ class Link(Struct, frozen=True, kw_only=True):
 
     def pairs(self) -> Iterator[tuple[int, int]]:
         """Yield each (sender, receiver) of this entry once; no server has a link to itself."""
-        return directed(self.from_, self.to, self.one_way)
+        yield from directed(self.from_, self.to, self.one_way)
 
 
 class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
@@ -525,4 +524,4 @@ DISTRIBUTIONS = frozenset(key for key, shape in KEYS.items() if shape.is_distrib
 
 def checked(key: str, value: object, source: str | None = None) -> Any:
     """Return a value of one of KEYS as its struct has it. Raises InputError as `convert` does."""
-    return convert(KEYS[key], value, key=key, source=source)
+    return convert(KEYS[key], value, Origin(key, source))

@@ -9,12 +9,11 @@ from typing import Annotated, Any, Literal, get_args, get_origin
 import msgspec
 from msgspec import Meta, Struct
 
-from ..errors import InputError
 from ..limits import NODES_MAX, SEED_MAX
 from ..printable import joined
 from ..units import MS_MAX
 from .distributions import Distribution
-from .messages import Origin, mismatch, show
+from .messages import Origin
 
 DURATION_MS_MAX = 3.2e11
 """The longest trial, and the longest time between two events (ten years)."""
@@ -141,22 +140,29 @@ def short_ids(ids: tuple[int, ...]) -> object:
     return ids[0] if len(ids) == 1 else ids
 
 
-def convert(shape: Key, value: object, *, key: str, source: str | None) -> Any:
+def convert(shape: Key, value: object, at: Origin) -> Any:
     """Check the type and range of one key's value, and return it as its struct has it.
 
     A range becomes a pair, a single id a tuple; None is valid for `UNSETTABLE` keys. Raises
     InputError with the source, the key, the value, and what it must be.
     """
     if value is None:
-        if key in UNSETTABLE:
+        if at.key in UNSETTABLE:
             return None
-        raise Origin(key, source).mismatch(value, shape.expected)
+        raise at.mismatch(value, shape.expected)
     try:
-        converted = msgspec.convert((_prepared(key, shape, value),), shape.box).value
+        converted = msgspec.convert((_prepared(str(at.key), shape, value),), shape.box).value
     except msgspec.ValidationError:
-        raise Origin(key, source).mismatch(value, shape.expected, _choices(shape.kind)) from None
-    if problem := _extra_check(key, shape, value, converted):
-        raise InputError(problem, key=key, source=source)
+        raise at.mismatch(value, shape.expected, _choices(shape.kind)) from None
+    # What msgspec cannot check.
+    if at.key == "seed" and converted > SEED_MAX:
+        raise at.mismatch(value, shape.expected)
+    if at.key == "timeouts.tick_ms" and 0 < converted < NANOSECOND_MS:
+        raise at.wrong(value, f"must be 0 (continuous) or a number {_TIME}")
+    if shape.is_range and converted[0] > converted[1]:
+        raise at.wrong(value, "must be [low, high] with low <= high")
+    if at.key == "name" and _UNPRINTABLE.search(converted):
+        raise at.wrong(value, "must be a string of one line without control characters")
     return converted
 
 
@@ -171,16 +177,3 @@ def _prepared(key: str, shape: Key, value: object) -> object:
     if key == "trials" and isinstance(value, float) and value.is_integer():
         return int(value)
     return value
-
-
-def _extra_check(key: str, shape: Key, value: object, converted: Any) -> str:
-    """Return the problem of a value that msgspec accepts, or ""."""
-    if key == "seed" and converted > SEED_MAX:
-        return mismatch(value, shape.expected)
-    if key == "timeouts.tick_ms" and 0 < converted < NANOSECOND_MS:
-        return f"value {show(value)}: must be 0 (continuous) or a number {_TIME}"
-    if shape.is_range and converted[0] > converted[1]:
-        return f"value {show(value)}: must be [low, high] with low <= high"
-    if key == "name" and _UNPRINTABLE.search(converted):
-        return f"value {show(value)}: must be a string of one line without control characters"
-    return ""

@@ -29,6 +29,7 @@ BASE_KEYS = ("preset", "file", "under")
 
 TOP_KEYS = ("name", "seed", "trials")
 """The keys of a scenario that a spec has before its first table."""
+ONLY_AT_TOP = "is the same for all points; move it to the top of the spec"
 
 RANGE, LIST = "-P", "-L"
 """The sources of command line axes, as errors name them."""
@@ -128,7 +129,7 @@ def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, objec
 def check_key(key: str, at: Origin) -> None:
     """Raise InputError for a key that points cannot have; `at` is where it was given."""
     if key in _ONCE:
-        raise at.error("is the same for all points; move it to the top of the spec")
+        raise at.error(ONLY_AT_TOP)
     if key in BASE_KEYS or key in KEYS:
         return
     if key and key in TABLES:

@@ -18,7 +18,7 @@ from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_tom
 from ..scenarios.messages import Origin, show
 from ..scenarios.scenario import preset_layers, table_layers
 from ..scenarios.schema import Cluster, Timeouts, checked
-from .axes import BASE_KEYS, TOP_KEYS, Axis
+from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
 
 _SELF = "."
 """The name of the scenario file that is itself the spec; no other file can have it."""
@@ -62,8 +62,7 @@ class Base:
         table = Origin("base", source).table(table, "[base]")
         for name in TOP_KEYS:
             if name in table:
-                problem = "is the same for all points; move it to the top of the spec"
-                raise InputError(problem, key=f"base.{name}", source=source)
+                raise Origin("base", source).part(name).error(ONLY_AT_TOP)
         keys = {name: value for name, value in table.items() if name not in BASE_KEYS}
         at = f"{source}: [base]" if source else "[base]"
         own = Layer(at, folder, flatten(keys, at))

@@ -163,9 +163,7 @@ class SpecParser:
         for given, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
             name, table = None, dict(at.table(given))
             if "name" in table:
-                name = convert(
-                    KEYS["name"], table.pop("name"), key=f"{at.key}.name", source=at.source
-                )
+                name = convert(KEYS["name"], table.pop("name"), at.part("name"))
             values = dict(entries(table, at))
             if not values and name is None:
                 raise at.error("has no key; to run [base] unchanged, give the point a name")

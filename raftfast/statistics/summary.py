@@ -336,13 +336,8 @@ def summary(
         # Without censored values the restricted mean is the mean.
         for entry in metrics.values():
             entry.setdefault("restricted_mean", entry["mean"])
-    found = hits(columns)
-    return metrics, {name: rate(int(np.sum(hit)), hit.size) for name, hit in found.items()}
-
-
-def hits(columns: Mapping[str, Floats]) -> dict[str, NDArray[np.bool_]]:
-    """Which trials count for each rate, by its name."""
-    return {name: columns[column] > most for name, (column, most) in RATES.items()}
+    hits = {name: int(np.sum(columns[column] > most)) for name, (column, most) in RATES.items()}
+    return metrics, {name: rate(count, censored.size) for name, count in hits.items()}
 
 
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:

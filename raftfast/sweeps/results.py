@@ -209,15 +209,12 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         check_memory(trials, len(COLUMNS))
         columns = Columns()
         for first, count, packed in blocks:
-            columns.add(first, self._unpacked(point, packed, count))
+            try:
+                columns.add(first, unpack_samples(packed, count))
+            except ValueError as error:
+                problem = f"is damaged: samples of point {point}: {error}"
+                raise InputError(problem, source=self._store.path) from None
         return columns
-
-    def _unpacked(self, point: int, packed: bytes, count: int) -> NDArray[Any]:
-        try:
-            return unpack_samples(packed, count)
-        except ValueError as error:
-            problem = f"is damaged: samples of point {point}: {error}"
-            raise InputError(problem, source=self._store.path) from None
 
     def write_samples(self, point: int, path: str | os.PathLike[str]) -> None:
         """Write a point's samples to a .csv, .npz or .parquet file (see `sample_files`)."""

@@ -72,7 +72,7 @@ def test_an_old_extension_is_refused(monkeypatch: pytest.MonkeyPatch, both: obje
 
 @pytest.mark.parametrize("kind", range(16))
 def test_only_messages_have_a_handler(engine: str, kind: int) -> None:
-    servers = engines.load(engine).RaftServers(3, 2, 1, 0)
+    servers = engines.load(engine).RaftServers(engine_config(Scenario.from_dict({})).voting)
     servers.step(0, make_packet(kind, 1, 0, 0), 1, 0)
     assert servers.got_unknown == (kind not in MESSAGES)
 

@@ -66,8 +66,7 @@ class Servers:
     def __init__(self, engine: str, nodes: str, settings: list[str]) -> None:
         scenario = Scenario.from_dict({"cluster": {"nodes": int(nodes)}}, overrides=settings)
         config = engine_config(scenario)
-        self.raft = load(engine).RaftServers(config.nodes, config.quorum, config.pre_vote, 0)
-        self.raft.configure(config)
+        self.raft = load(engine).RaftServers(config.voting)
         if config.stop_on == constants.STOP_ON_DURATION:
             self.raft.let_logs_grow(config.duration_ns)
         self.now = 0

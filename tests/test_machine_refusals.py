@@ -6,6 +6,7 @@ import dataclasses
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from raftfast import Scenario
 from raftfast.core import constants
@@ -182,7 +183,7 @@ def test_rules_that_only_the_simulator_has_are_refused(
 ) -> None:
     raft = server(engine, nodes=2)
     scenario = Scenario.from_dict({"cluster": {"nodes": 2}}, overrides=[setting])
-    raft._raft.configure(engine_config(scenario))
+    raft._raft = type(raft._raft)(replace(engine_config(scenario).voting, quorum=2))
     with pytest.raises(NotImplementedError, match=rf"^{problem}: unknown to raftfast\.live"):
         expire(raft)
         raft.receive(VoteResponse(1, 0, 1, False), NOW)

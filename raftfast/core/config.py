@@ -16,37 +16,41 @@ DistributionRow = tuple[int, int, float, float, float, int, int, int]
 class VotingConfig(Struct, frozen=True):
     """How servers vote, for `core.raft.RaftServers` and `core.leases.Leases`.
 
-    Lists have one number per server; `voters` is 1 for those that vote. `lease` is how long a
-    server refuses pre-votes after it heard from a leader, `sticky` how long it refuses votes:
-    `*_ns` in nanoseconds, `*_timeout` in the unit of the timeouts, which is ticks if the clock has
-    them. `checks_quorum` is one of the QUORUM_CHECK_ constants, or 0.
+    The defaults are the rules of the paper. Lists have one number per server, or none if their
+    option is off; `voters` is 1 for those that vote. `lease` is how long a server refuses pre-votes
+    after it heard from a leader, `sticky` how long it refuses votes: `*_ns` in nanoseconds,
+    `*_timeout` in the unit of the timeouts, which is ticks if the clock has them. `checks_quorum`
+    is one of the QUORUM_CHECK_ constants, or 0.
     """
 
     voters: list[int]
-    lease_ns: list[int]
-    lease_timeout: list[int]
-    sticky: int
-    sticky_ns: list[int]
-    sticky_timeout: list[int]
-    sticky_factor: int
-    silent_refusals: int
-    refuses_new_term: int
-    restart_on_response: int
-    ignores_responses: int
-    votes_for_leader: int
-    persists_pre_votes: int
-    checks_again: int
-    counts_refusals: int
-    steps_down_on_rejection: int
-    wait_for: int
-    pre_votes_own_term: int
-    checks_quorum: int
-    check_quorum_ns: list[int]
-    heartbeats_per_check: list[int]
-    transfers: int
-    tie_break: int
-    priorities: list[int]
+    quorum: int
+    pre_vote: int
     term_steps: list[int]
+    lease_ns: list[int]
+    lease_timeout: Sequence[int] = ()
+    sticky: int = 0  # what protects a leader from vote requests: see in_leader_lease
+    sticky_ns: Sequence[int] = ()
+    sticky_timeout: Sequence[int] = ()
+    sticky_factor: int = 0
+    silent_refusals: int = 0  # a refusal because of a leader sends no response
+    refuses_new_term: int = 0  # a candidate refuses the vote request that makes it step down
+    restart_on_response: int = 0  # a vote response with a higher term restarts the timer
+    ignores_responses: int = 0  # responses with a higher term are ignored
+    votes_for_leader: int = 0  # the leader that a voter knows may ask it for its vote
+    persists_pre_votes: int = 0  # a pre-candidate first persists its vote for itself
+    checks_again: int = 0  # a leader looks at its quorum twice before it steps down
+    counts_refusals: int = 0  # another option needs to know who refused
+    steps_down_on_rejection: int = 0  # a candidate that cannot win any more becomes a follower
+    wait_for: int = 0  # whose answers a candidate needs besides a quorum: has_enough_answers
+    pre_votes_own_term: int = 0  # pre-votes are granted for the voter's own term, too
+    checks_quorum: int = 0
+    check_quorum_ns: Sequence[int] = ()
+    heartbeats_per_check: Sequence[int] = ()
+    own_intervals: int = 0  # each follower has a heartbeat interval of its own (Dynatune)
+    transfers: int = 0
+    tie_break: int = 0  # voters refuse candidates with an equal log and a lower priority
+    priorities: Sequence[int] = ()
 
 
 class WritesConfig(Struct, frozen=True):
@@ -113,7 +117,6 @@ class EngineConfig(Struct, frozen=True):
     """
 
     nodes: int
-    quorum: int
     up: list[int]
     eligible: list[int]
     logs: list[int]
@@ -137,7 +140,6 @@ class EngineConfig(Struct, frozen=True):
     tick_ns: int
     tick_aligned: int
     drift_ppm: float
-    pre_vote: int
     voting: VotingConfig
     backoff: BackoffConfig
     writes: WritesConfig

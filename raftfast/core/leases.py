@@ -30,7 +30,7 @@ class Leases:
     def configure(self, config: EngineConfig) -> None:
         """Apply the lease settings of a scenario. Nothing else can be called before."""
         varies = config.tick_ns > 0 or config.drift_ppm > 0.0 or self.dynatune.enabled > 0
-        self.enabled = int(varies and (config.pre_vote > 0 or config.voting.sticky > 0))
+        self.enabled = int(varies and (config.voting.pre_vote > 0 or config.voting.sticky > 0))
         self.sticky_factor = config.voting.sticky_factor
         self.lease_timeout = integers(config.voting.lease_timeout)
         self.sticky_timeout = integers(config.voting.sticky_timeout)

@@ -63,8 +63,7 @@ class Parts:
         self.dynatune = self.timeouts.dynatune
         self.dynatune.set_capacity(queue_capacity)
         self.uses_dynatune = self.dynatune.enabled
-        self.raft = RaftServers(nodes, config.quorum, config.pre_vote, 0)
-        self.raft.configure(config)
+        self.raft = RaftServers(config.voting)
         self.leases = Leases(self.clock, self.dynatune, self.raft)
         self.leases.configure(config)
         self.uses_leases = self.leases.enabled
@@ -113,7 +112,7 @@ class Parts:
         self.distributions.load(config.distributions, config.pool)
         self.disks.forget_period()
         self.network.set_latency(config.latency, config.probabilities)
-        self.raft.configure(config)
+        self.raft.set_times(config.voting)
         self.leases.configure(config)
         self.timeouts.set_ranges(config.timeout_ranges)
         self.timeouts.heartbeat_ns = config.heartbeat_ns

@@ -21,7 +21,7 @@ from __future__ import annotations
 from array import array
 
 from .arrays import integers
-from .config import EngineConfig
+from .config import VotingConfig
 from .constants import *
 from .functions import *
 
@@ -38,35 +38,49 @@ class RaftServers:
     - PRE_VOTE_BY_LOG: nothing else
     - PRE_VOTE_HEARTBEAT_DEAD: the voter knows no leader
 
-    All other deviations from the paper are off until `configure` or a method behind it turns them
-    on.
+    `checks_quorum` makes a leader step down if no quorum responds to it. It checks when a heartbeat
+    is due. With QUORUM_CHECK_BY_AGE, it steps down at the first heartbeat after `check_quorum_ns`
+    without responses from a quorum. With QUORUM_CHECK_PERIODIC, it checks at every
+    `heartbeats_per_check`-th heartbeat whether a quorum has responded since the last check, and so
+    tolerates up to two of these periods (etcd, `tickHeartbeat` and MsgCheckQuorum).
     """
 
-    def __init__(self, nodes: int, quorum: int, pre_vote: int, lease_ns: int) -> None:
+    def __init__(self, voting: VotingConfig) -> None:
+        nodes = len(voting.voters)
         self.nodes = nodes
-        self.quorum = quorum
-        self.pre_vote = pre_vote
-        self.voters = nodes  # how many servers vote
+        self.quorum = voting.quorum
+        self.pre_vote = voting.pre_vote
+        self.voter = integers(voting.voters)  # Learners (0) only follow and answer a leader.
+        self.voters = sum(voting.voters)  # how many servers vote
+        self.vote_targets = ALL_PEERS if self.voters == nodes else ALL_VOTERS
+        self.heartbeat_targets = HEARTBEAT_DUE if voting.own_intervals else ALL_PEERS
 
-        # Options, most of them 0 or 1.
-        self.vote_targets = ALL_PEERS  # who gets vote requests; ALL_VOTERS if there are learners
+        # Options of real systems that the paper does not have: see `VotingConfig`.
         self.explicit_leases = 0  # leases end at `lease_until` and `sticky_until`
-        self.sticky = 0  # what protects a leader from vote requests: see in_leader_lease
-        self.silent_refusals = 0  # a refusal because of a leader sends no response
-        self.tie_break = 0  # voters refuse candidates with an equal log and a lower priority
-        self.refuses_new_term = 0  # a candidate refuses the vote request that makes it step down
-        self.extra_vote_rules = 0  # on_vote_request has more to check than the paper's rules
-        self.restart_on_response = 0  # a vote response with a higher term restarts the timer
-        self.ignores_responses = 0  # responses with a higher term are ignored
-        self.heartbeat_targets = ALL_PEERS
-        self.votes_for_leader = 0  # the leader that a voter knows may ask it for its vote
-        self.persists_pre_votes = 0  # a pre-candidate first persists its vote for itself
-        self.counts_refusals = 0  # another option needs to know who refused
-        self.steps_down_on_rejection = 0  # a candidate that cannot win any more becomes a follower
-        self.wait_for = 0  # whose answers a candidate needs besides a quorum: has_enough_answers
-        self.checks_quorum = 0
-        self.checks_again = 0  # a leader looks at its quorum twice before it steps down
-        self.pre_votes_own_term = 0  # pre-votes are granted for the voter's own term, too
+        self.sticky = voting.sticky
+        self.silent_refusals = voting.silent_refusals
+        self.tie_break = voting.tie_break
+        self.refuses_new_term = voting.refuses_new_term
+        self.restart_on_response = voting.restart_on_response
+        self.ignores_responses = voting.ignores_responses
+        self.votes_for_leader = voting.votes_for_leader
+        self.persists_pre_votes = voting.persists_pre_votes
+        self.counts_refusals = voting.counts_refusals
+        self.steps_down_on_rejection = voting.steps_down_on_rejection
+        self.wait_for = voting.wait_for
+        self.checks_quorum = voting.checks_quorum
+        self.checks_again = voting.checks_again
+        self.pre_votes_own_term = voting.pre_votes_own_term
+        # Whether on_vote_request has more to check than the paper's rules.
+        self.extra_vote_rules = int(
+            self.tie_break > 0
+            or self.refuses_new_term > 0
+            or self.sticky > 0
+            or self.silent_refusals > 0
+            or voting.transfers > 0
+        )
+        self.priority = integers(voting.priorities)
+        self.set_times(voting)
         self.entry_shift = ENTRY_SHIFT
         self.logs_grow = 0  # leaders append an entry when elected, and followers copy their log
         self.new_entries = 0  # clients have written since the last append request
@@ -82,31 +96,25 @@ class RaftServers:
         self.votes_granted = [0] * SERVERS_SIZE
         self.votes_refused = [0] * SERVERS_SIZE
         self.term_step = [0] * SERVERS_SIZE  # by how much a campaign raises the term
-        self.priority = [0] * SERVERS_SIZE
         for i in range(nodes):
-            self.term_step[i] = 1
+            self.term_step[i] = voting.term_steps[i]
         # Who granted and who refused: a set of BALLOT_WORDS 64-bit words per server.
         self.granted_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
         self.refused_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
-        # When a follower last responded, at leader * nodes + follower: see enable_check_quorum.
-        self.last_response = integers(1)
+        # When a follower last responded, at leader * nodes + follower.
+        self.last_response = integers(nodes * nodes if self.checks_quorum else 1)
         # For QUORUM_CHECK_PERIODIC: when a leader last checked, and after how many heartbeats it
         # checks again.
         self.checked_at = integers(nodes)
         self.heartbeats_left = integers(nodes)
-        self.heartbeats_per_check = integers(nodes)
         # Whether a leader missed its quorum when it looked last (`checks_again`).
         self.missed_quorum = integers(nodes)
         # The term in which a server campaigns because its leader asked it to.
         self.transfer_term = integers(nodes)
         # The term in which a leader is transferring its leadership, and so refuses entries.
         self.transferring_in = integers([NO_TERM] * nodes)
-        self.lease_ns = integers([lease_ns] * nodes)
-        self.sticky_ns = integers(nodes)
-        self.check_quorum_ns = integers(nodes)
         self.lease_until = integers(nodes)
         self.sticky_until = integers(nodes)
-        self.voter = integers([1] * nodes)
 
         # What the last handler left for the caller: see the module's docstring.
         self.clear_outputs(0)
@@ -211,47 +219,12 @@ class RaftServers:
 
     # Options of real systems that the paper does not have.
 
-    def configure(self, config: EngineConfig) -> None:
-        """Apply the voting rules of a scenario."""
-        voting = config.voting
-        self.set_voters(voting.voters)
-        if config.detector == DETECTOR_DYNATUNE:  # Each follower has an interval of its own.
-            self.heartbeat_targets = HEARTBEAT_DUE
-        self.sticky = voting.sticky
-        self.silent_refusals = voting.silent_refusals
-        self.refuses_new_term = voting.refuses_new_term
-        self.restart_on_response = voting.restart_on_response
-        self.ignores_responses = voting.ignores_responses
-        self.pre_votes_own_term = voting.pre_votes_own_term
-        self.votes_for_leader = voting.votes_for_leader
-        self.persists_pre_votes = voting.persists_pre_votes
-        self.checks_again = voting.checks_again
-        self.steps_down_on_rejection = voting.steps_down_on_rejection
-        self.wait_for = voting.wait_for
-        self.counts_refusals = voting.counts_refusals
-        if voting.checks_quorum:
-            self.enable_check_quorum(voting.checks_quorum)
-        for i in range(self.nodes):
-            self.lease_ns[i] = voting.lease_ns[i]
-            self.sticky_ns[i] = voting.sticky_ns[i]
-            self.check_quorum_ns[i] = voting.check_quorum_ns[i]
-            self.heartbeats_per_check[i] = voting.heartbeats_per_check[i]
-            self.priority[i] = voting.priorities[i]
-            self.term_step[i] = voting.term_steps[i]
-        self.tie_break = voting.tie_break
-        self.extra_vote_rules = int(
-            self.tie_break > 0
-            or self.refuses_new_term > 0
-            or self.sticky > 0
-            or self.silent_refusals > 0
-            or voting.transfers > 0
-        )
-
-    def set_voters(self, voters: list[int]) -> None:
-        """Set who votes, 1 or 0 per server. Learners (0) only follow and answer a leader."""
-        self.voter = integers(voters)
-        self.voters = sum(voters)
-        self.vote_targets = ALL_PEERS if self.voters == self.nodes else ALL_VOTERS
+    def set_times(self, voting: VotingConfig) -> None:
+        """Set how long leases last and how often the quorum is checked; all else is fixed."""
+        self.lease_ns = integers(voting.lease_ns)
+        self.sticky_ns = integers(voting.sticky_ns)
+        self.check_quorum_ns = integers(voting.check_quorum_ns)
+        self.heartbeats_per_check = integers(voting.heartbeats_per_check)
 
     def use_explicit_leases(self) -> None:
         """Let leases end at the times given to `set_lease`, not a fixed time after a contact.
@@ -259,17 +232,6 @@ class RaftServers:
         Servers whose clocks tick or drift need this, and tuned timeouts (see leases.py).
         """
         self.explicit_leases = 1
-
-    def enable_check_quorum(self, kind: int) -> None:
-        """Make a leader step down if no quorum responds to it. It checks when a heartbeat is due.
-
-        With QUORUM_CHECK_BY_AGE, it steps down at the first heartbeat after `check_quorum_ns`
-        without responses from a quorum. With QUORUM_CHECK_PERIODIC, it checks at every
-        `heartbeats_per_check`-th heartbeat whether a quorum has responded since the last check, and
-        so tolerates up to two of these periods (etcd, `tickHeartbeat` and MsgCheckQuorum).
-        """
-        self.checks_quorum = kind
-        self.last_response = integers(self.nodes * self.nodes)
 
     # Handlers.
 

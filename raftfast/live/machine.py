@@ -12,6 +12,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from ..core import constants
+from ..core.config import VotingConfig
 from ..engine import load
 from ..limits import NODES_MAX, SEED_MAX, ns
 from ..scenarios.timer_policies import SIMPLE_POLICIES, masks, ranges
@@ -163,7 +164,10 @@ class Raft:
         chosen = load(engine)
         rng = chosen.Rng()
         rng.start_trial(whole("seed", seed, 0, SEED_MAX), 0)
-        self._raft = chosen.RaftServers(self._nodes, needed, int(asks), ns(election[0]))
+        ones, leases_ns = [1] * self._nodes, [ns(election[0])] * self._nodes
+        self._raft = chosen.RaftServers(
+            VotingConfig(ones, needed, pre_vote=int(asks), term_steps=ones, lease_ns=leases_ns)
+        )
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         self._timeouts = chosen.Timeouts(

@@ -175,7 +175,6 @@ def _server_fields(
     )
     return {
         "nodes": nodes,
-        "quorum": cluster.votes_needed,
         "up": [int(i not in down) for i in range(nodes)],
         "eligible": [int(i not in down | passive) for i in range(nodes)],
         "logs": _ranks(cluster.log, nodes),
@@ -198,7 +197,6 @@ def _server_fields(
         "poll_range": (ns(timeouts.poll_ms[0]), ns(timeouts.poll_ms[1])),
         "tick_ns": ns(timeouts.tick_ms),
         "tick_aligned": int(timeouts.tick_phase == "aligned"),
-        "pre_vote": _PRE_VOTES[protocol.pre_vote],
         "voting": _voting(timeouts, protocol, cluster, start.event),
         "backoff": _backoff(timeouts, protocol, cluster),
         "repoll_ns": ns(protocol.repoll_ms),
@@ -256,6 +254,8 @@ def _voting(
     by_age = protocol.check_quorum and timeouts.detector == "dynatune"
     return VotingConfig(
         voters=[int(i in voters) for i in range(nodes)],
+        quorum=cluster.votes_needed,
+        pre_vote=_PRE_VOTES[protocol.pre_vote],
         lease_ns=[ns(time_ms) for time_ms in leases_ms],
         lease_timeout=[_range((time_ms, time_ms), timeouts)[0] for time_ms in leases_ms],
         sticky={"off": 0, "until-own-timer": constants.STICKY_UNTIL_TIMEOUT}.get(
@@ -280,6 +280,7 @@ def _voting(
         checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],
         check_quorum_ns=checks_ns,
         heartbeats_per_check=[-(-time // _heartbeat_ns(timeouts)) for time in checks_ns],
+        own_intervals=int(timeouts.detector == "dynatune"),
         transfers=int(any(event.do == "transfer" for event in events)),
         tie_break=int(protocol.priority == "tie-break"),
         priorities=priorities,

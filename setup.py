@@ -36,10 +36,7 @@ MODULES = {
         "timeout tune"
     ),
     "detector": "dynatune kind on_heartbeat start timeout",
-    "timer_settings": (
-        "choose_fast_paths dynatune first invalid_timeout set_policy use_jitter_window "
-        "use_single_draw"
-    ),
+    "timer_settings": "dynatune first invalid_timeout",
     "timeouts": "apply clear deadline start stop",
     "raft": (
         "become_follower contact forget_leader got_unknown has_message leader let_logs_grow "

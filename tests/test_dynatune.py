@@ -32,7 +32,7 @@ STEADY = {"kind": "steady"}
 
 def new_dynatune(engine: str, nodes: int = 1) -> Any:
     """The engine's `Dynatune` with a configured heartbeat interval of 100 ms."""
-    return engines.load(engine).Detector(nodes, constants.DETECTOR_DYNATUNE, 100 * MS).dynatune
+    return engines.load(engine).Detector(nodes, constants.DETECTOR_DYNATUNE, 100 * MS, 1).dynatune
 
 
 def tuned(engine: str, round_trips: list[int], numbers: list[int] | None = None) -> tuple[int, int]:

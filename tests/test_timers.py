@@ -9,6 +9,7 @@ import raftfast
 from raftfast import Scenario
 from raftfast import engine as engines
 from raftfast.core import constants
+from raftfast.core.config import TimersConfig
 from raftfast.scenarios.timer_policies import masks
 
 TRIALS = 100_000
@@ -81,18 +82,9 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     rng = classes.Rng()
     rng.start_trial(1, 1)
     ms = 1_000_000
-    timer = classes.Timeouts(
-        rng,
-        classes.Clock(rng, 1),
-        classes.Detector(1, 0, ms),
-        1,
-        ms,
-        [1000 * ms, 2000 * ms] * 2,
-        [1],
-    )
-    timer.set_policy(*masks("jitter", "keep"))
-    timer.use_jitter_window()
-    timer.choose_fast_paths()
+    options = TimersConfig(*masks("jitter", "keep"), jitter_window=1)
+    clock, detector = classes.Clock(rng, 1), classes.Detector(1, 0, ms, 1)
+    timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, None)
     timer.clear(0)
     timer.start(0, 0, 1)
     waits = []
@@ -184,7 +176,7 @@ def test_detectors_with_random_heartbeats(engine: str, count: int) -> None:
     classes = engines.load(engine)
     silences = []
     for kind in (constants.DETECTOR_EWMA, constants.DETECTOR_PHI, constants.DETECTOR_ATEN):
-        detector = classes.Detector(2, kind, 50 * ms)
+        detector = classes.Detector(2, kind, 50 * ms, 1)
         detector.start(1, 0)
         for at in np.cumsum(gaps):
             detector.on_heartbeat(1, int(at))

@@ -53,6 +53,44 @@ class VotingConfig(Struct, frozen=True):
     priorities: Sequence[int] = ()
 
 
+class TimersConfig(Struct, frozen=True):
+    """The timer policy and its options, for `core.timeouts.Timeouts`. Times are in ns or ticks.
+
+    - `redraw_on`, `restart_on`: the events, as bits, that draw a new timeout and those that restart
+      the last one.
+    - `single_draw`: draw one timeout per server and trial, and use it always (policy "boot").
+      Candidates use the same random number, unless they have their `own_candidate_range`.
+    - `jitter_window`: keep a timeout for as long as the range is wide (MongoDB). A restart draws a
+      new timeout only after this window, or if the range changes (`Timeouts.redraw_jitter`).
+    - `free_running`: followers' timers run on when they hear from a leader (hashicorp/raft, Ratis).
+      An expired timer counts only if the last contact is old enough: the minimum timeout ago (1),
+      or the timeout that expired (2).
+    - `each_tick`: draw anew at each tick after the minimum timeout (etcd 2.3, `isElectionTimeout`).
+      At d ticks past the minimum, of m in the range, the timer expires with a probability of d/m.
+    - `first_ranges`: [low, high) of every server's first timeout after it boots, if that differs.
+    - `fast_forward`: that timeout is shorter by so much (etcd).
+    - `start_factor`: a follower's free-running timeouts are so many times as long after the server
+      boots. That ends when the server campaigns, or after one such timeout, when it looks at its
+      last contact at once (Vault, `SetupCluster`).
+    - `rank_delay`: added to every timeout for each server with a longer log (Redis Cluster).
+    - `has_backoff`: `Timeouts.set_backoff` lengthens candidates' timeouts, up to `timeout_max`.
+    """
+
+    redraw_on: int
+    restart_on: int
+    single_draw: int = 0
+    own_candidate_range: int = 0
+    jitter_window: int = 0
+    free_running: int = 0
+    each_tick: int = 0
+    first_ranges: list[int] = []
+    fast_forward: int = 0
+    start_factor: float = 1.0
+    rank_delay: int = 0
+    has_backoff: int = 0
+    timeout_max: int = 0
+
+
 class WritesConfig(Struct, frozen=True):
     """The writes of clients' entries, for `core.disks.Disks`: rows of `distributions`, or -1.
 
@@ -68,8 +106,8 @@ class WritesConfig(Struct, frozen=True):
 class BackoffConfig(Struct, frozen=True):
     """How long a server waits before it campaigns again, for `core.backoff.Backoff`.
 
-    `step` and `timeout_max` are in the unit of the timeouts; `passive` is 1 for servers that never
-    campaign; `top_priority` is the highest priority of a voter.
+    `step` is in the unit of the timeouts; `passive` is 1 for servers that never campaign;
+    `top_priority` is the highest priority of a voter.
     """
 
     kind: int
@@ -79,7 +117,6 @@ class BackoffConfig(Struct, frozen=True):
     factor: float
     step: int
     step_ns: int
-    timeout_max: int
     wait_max_ns: int
 
 
@@ -123,19 +160,8 @@ class EngineConfig(Struct, frozen=True):
     distinct_logs: int
     timeout_ranges: list[int]
     heartbeat_ns: int
-    redraw_on: int
-    restart_on: int
-    single_draw: int
-    own_candidate_range: int
-    jitter_window: int
-    free_running: int
-    each_tick: int
+    timers: TimersConfig
     detector: int
-    first_ranges: list[int] | None
-    fast_forward: int
-    start_factor: float
-    rank_delay: int
-    ranked: int
     poll_range: tuple[int, int]
     tick_ns: int
     tick_aligned: int

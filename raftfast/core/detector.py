@@ -21,14 +21,13 @@ class Detector:
       distribution with the mean of the gaps plus 3 s and their standard deviation, at least 100 ms
       (Akka's phi accrual detector with its defaults: threshold 8, acceptable pause 3 s)
     - DETECTOR_ATEN: 1.5 times the gap that 99 % of all gaps do not exceed (rabbitmq/aten)
-    - DETECTOR_DYNATUNE: see dynatune.py, which does all the work
+    - DETECTOR_DYNATUNE: see dynatune.py, which does all the work and has this `capacity`
     """
 
-    def __init__(self, nodes: int, kind: int, heartbeat_ns: int) -> None:
-        self.nodes = nodes
+    def __init__(self, nodes: int, kind: int, heartbeat_ns: int, capacity: int) -> None:
         self.kind = kind
         self.heartbeat_ns = heartbeat_ns
-        self.dynatune = Dynatune(nodes, int(kind == DETECTOR_DYNATUNE), heartbeat_ns)
+        self.dynatune = Dynatune(nodes, int(kind == DETECTOR_DYNATUNE), heartbeat_ns, capacity)
         slots = nodes * GAPS_MAX if kind > 0 and not self.dynatune.enabled else 1
         self.gaps = integers(slots)
         self.count = integers(nodes)

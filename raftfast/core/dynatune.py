@@ -52,7 +52,7 @@ class Dynatune:
     attachment whose slot was used again sets `overflowed`, and the trial has no result.
     """
 
-    def __init__(self, nodes: int, enabled: int, heartbeat_ns: int) -> None:
+    def __init__(self, nodes: int, enabled: int, heartbeat_ns: int, capacity: int) -> None:
         self.nodes = nodes
         self.enabled = enabled
         self.heartbeat_ns = heartbeat_ns
@@ -87,10 +87,6 @@ class Dynatune:
         self.received_at = integers(nodes)
         self.received_number = 0
         self.received_value = 0
-        self.set_capacity(1)
-
-    def set_capacity(self, capacity: int) -> None:
-        """Allocate the slots for attachments."""
         self.capacity = capacity
         slots = capacity if self.enabled else 1
         self.attachment = integers(slots)

@@ -50,18 +50,11 @@ class Parts:
         self.trace_buffer = TraceBuffer(trace_capacity, nodes)
         self.clock = Clock(self.rng, nodes)
         self.clock.configure(config)
+        detector = Detector(nodes, config.detector, config.heartbeat_ns, queue_capacity)
         self.timeouts = Timeouts(
-            self.rng,
-            self.clock,
-            Detector(nodes, config.detector, config.heartbeat_ns),
-            nodes,
-            config.heartbeat_ns,
-            config.timeout_ranges,
-            config.up,
+            self.clock, detector, config.timeout_ranges, config.up, config.timers, config.strategy
         )
-        self.timeouts.configure(config)
-        self.dynatune = self.timeouts.dynatune
-        self.dynatune.set_capacity(queue_capacity)
+        self.dynatune = detector.dynatune
         self.uses_dynatune = self.dynatune.enabled
         self.raft = RaftServers(config.voting)
         self.leases = Leases(self.clock, self.dynatune, self.raft)
@@ -137,7 +130,7 @@ class Parts:
         self.eligible = integers(config.eligible)
         self.logs = integers(config.logs)
         self.distinct_logs = config.distinct_logs
-        self.ranked = config.ranked
+        self.ranked = int(config.timers.rank_delay > 0)
         self.crash = config.crash
         self.steady = config.steady
         self.synchronised = config.synchronised

@@ -58,7 +58,7 @@ class QuietTime:
             and not ends_with_leader
             # Each heartbeat matters to these.
             and not config.detector
-            and not (config.jitter_window and config.tick_ns > 0)
+            and not (config.timers.jitter_window and config.tick_ns > 0)
             and config.strategy is None
             # Each message takes a random time, or may close a connection.
             and self.server_queue.process < 0

@@ -81,12 +81,12 @@ class Undisturbed:
             and not config.detector
         )
         self.ends_trial = int(config.stop_on == STOP_ON_LEADER and not config.steady)
-        shortest = min(config.timeout_ranges[0::2] + (config.first_ranges or [])[0::2])
+        shortest = min(config.timeout_ranges[0::2] + config.timers.first_ranges[0::2])
         # By a clock that ticks, a timeout can be shorter, but not by half.
         shortest_ns = shortest // 2 * max(config.tick_ns, 1)
         self.longest_ns = int(shortest_ns * (1.0 - 1e-6 * config.drift_ppm))
-        restarts = (config.redraw_on | config.restart_on) & VOTE_GRANTED
-        self.voting_restarts = int(restarts > 0 and not config.free_running)
+        restarts = (self.timeouts.redraw_on | self.timeouts.restart_on) & VOTE_GRANTED
+        self.voting_restarts = int(restarts > 0 and not self.timeouts.free_running)
 
     def settle_first(self) -> int:
         """Settle the first campaign of a trial before it begins, if it decides the trial.

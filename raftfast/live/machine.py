@@ -12,7 +12,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from ..core import constants
-from ..core.config import VotingConfig
+from ..core.config import TimersConfig, VotingConfig
 from ..engine import load
 from ..limits import NODES_MAX, SEED_MAX, ns
 from ..scenarios.timer_policies import SIMPLE_POLICIES, masks, ranges
@@ -170,18 +170,13 @@ class Raft:
         )
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
-        self._timeouts = chosen.Timeouts(
-            rng,
-            clock,
-            chosen.Detector(self._nodes, 0, heartbeat_ns),
-            self._nodes,
-            heartbeat_ns,
-            drawn * self._nodes,
-            up,
+        detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
+        options = TimersConfig(
+            *classes,
+            single_draw=int(timer == "boot"),
+            own_candidate_range=int(candidate is not None),
         )
-        self._timeouts.set_policy(*classes)
-        if timer == "boot":
-            self._timeouts.use_single_draw(int(candidate is not None))
+        self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, None)
         self._timeouts.clear(0)
         self._raft.become_follower(
             self._server, first_term, first_vote, constants.NONE, self._now_ns

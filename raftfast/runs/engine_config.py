@@ -15,7 +15,14 @@ from typing import Any, TypeVar
 
 from .. import engine
 from ..core import constants
-from ..core.config import BackoffConfig, EngineConfig, LeaseConfig, VotingConfig, WritesConfig
+from ..core.config import (
+    BackoffConfig,
+    EngineConfig,
+    LeaseConfig,
+    TimersConfig,
+    VotingConfig,
+    WritesConfig,
+)
 from ..limits import ns
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
@@ -170,9 +177,6 @@ def _server_fields(
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
-    redraw_on, restart_on = masks(
-        timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate
-    )
     return {
         "nodes": nodes,
         "up": [int(i not in down) for i in range(nodes)],
@@ -181,19 +185,8 @@ def _server_fields(
         "distinct_logs": int(cluster.log == "distinct"),
         "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
         "heartbeat_ns": _heartbeat_ns(timeouts),
-        "redraw_on": redraw_on,
-        "restart_on": restart_on,
-        "single_draw": int(timeouts.timer == "boot"),
-        "own_candidate_range": int(timeouts.candidate_ms is not None),
-        "jitter_window": int(timeouts.timer == "jitter"),
-        "free_running": {"poll": 1, "poll-own-draw": 2}.get(timeouts.timer, 0),
+        "timers": _timers(timeouts, protocol, nodes),
         "detector": _constant("DETECTOR", timeouts.detector),
-        "each_tick": int(timeouts.timer == "redraw-each-tick"),
-        "first_ranges": _first_ranges(timeouts, protocol, nodes),
-        "fast_forward": _in_timer_units(timeouts.fast_forward_ms, timeouts),
-        "start_factor": timeouts.start_factor,
-        "rank_delay": _in_timer_units(timeouts.rank_ms, timeouts),
-        "ranked": int(timeouts.rank_ms > 0),
         "poll_range": (ns(timeouts.poll_ms[0]), ns(timeouts.poll_ms[1])),
         "tick_ns": ns(timeouts.tick_ms),
         "tick_aligned": int(timeouts.tick_phase == "aligned"),
@@ -299,7 +292,6 @@ def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> Backof
         factor=timeouts.backoff_factor,
         step=_in_timer_units(timeouts.backoff_ms, timeouts),
         step_ns=ns(timeouts.backoff_ms),
-        timeout_max=_in_timer_units(timeouts.backoff_max_ms, timeouts),
         wait_max_ns=ns(timeouts.backoff_max_ms),
     )
 
@@ -310,6 +302,23 @@ def _priorities(protocol: Protocol, nodes: int) -> list[int]:
 
 
 # Timeouts.
+
+
+def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
+    return TimersConfig(
+        *masks(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate),
+        single_draw=int(timeouts.timer == "boot"),
+        own_candidate_range=int(timeouts.candidate_ms is not None),
+        jitter_window=int(timeouts.timer == "jitter"),
+        free_running={"poll": 1, "poll-own-draw": 2}.get(timeouts.timer, 0),
+        each_tick=int(timeouts.timer == "redraw-each-tick"),
+        first_ranges=_first_ranges(timeouts, protocol, nodes),
+        fast_forward=_in_timer_units(timeouts.fast_forward_ms, timeouts),
+        start_factor=timeouts.start_factor,
+        rank_delay=_in_timer_units(timeouts.rank_ms, timeouts),
+        has_backoff=int(timeouts.backoff != "none"),
+        timeout_max=_in_timer_units(timeouts.backoff_max_ms, timeouts),
+    )
 
 
 def _heartbeat_ns(timeouts: Timeouts) -> int:
@@ -351,10 +360,10 @@ def _election_and_candidate(
     return tuple(end for pair in pairs for end in _range(pair, timeouts))
 
 
-def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int] | None:
+def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
     """[low, high) of every server's first timeout after its start, if it differs."""
     if timeouts.first_ms is None:
-        return None
+        return []
     ends = _range(timeouts.first_ms, timeouts)
     return [end + delay for delay in _escape_delays(timeouts, protocol, nodes) for end in ends]
 

@@ -51,7 +51,7 @@ MODULES = {
     "server_queue": "",
     "disks": "",
     "safety": (
-        "broken check_change check_leader check_vote clear configure overflowed set_follower "
+        "broken check_change check_leader check_vote clear overflowed set_follower "
         "start_votes violations"
     ),
     "counters": "",

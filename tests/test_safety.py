@@ -186,7 +186,7 @@ def test_each_invariant_by_itself(engine):
     safety_type = engines.load(engine).Safety
 
     def fresh():
-        safety = safety_type(3, 100)
+        safety = safety_type([1, 1, 1], 0, 100)
         safety.clear()
         for server in range(3):
             safety.set_follower(server, 5, constants.NONE)
@@ -235,8 +235,7 @@ def test_each_invariant_by_itself(engine):
 
 def test_recorded_votes_count_once_and_only_from_voters(engine):
     """Servers 3 and 4 are learners, and every server may forget its vote."""
-    safety = engines.load(engine).Safety(5, 100)
-    safety.configure([1, 1, 1, 0, 0], 1)
+    safety = engines.load(engine).Safety([1, 1, 1, 0, 0], 1, 100)
     safety.clear()
     for server in range(5):
         safety.set_follower(server, 5, constants.NONE)

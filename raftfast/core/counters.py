@@ -23,25 +23,22 @@ class Counters:
     A campaign in the term `terms` or above sets `overflowed`.
     """
 
-    def __init__(self, nodes: int, terms: int) -> None:
+    def __init__(self, nodes: int, loses_state: int, terms: int) -> None:
         self.nodes = nodes
         self.terms = terms
         self.highest_term = 0
         self.had_campaign = array("b", bytes(terms))
-        self.loses_state = 0
+        self.loses_state = loses_state  # Servers can then campaign twice in one term.
         self.counted_candidate = array("b", bytes(nodes))
         self.clear(1)
-
-    def expect_lost_state(self) -> None:
-        """Start a trial in which servers can lose their term, and so campaign twice in one term."""
-        self.loses_state = 1
-        for i in range(self.nodes):
-            self.counted_candidate[i] = 0
 
     def clear(self, first_term: int) -> None:
         """Start a trial at t = 0, without a leader."""
         for term in range(self.highest_term + 1):
             self.had_campaign[term] = 0
+        if unlikely(self.loses_state):
+            for i in range(self.nodes):
+                self.counted_candidate[i] = 0
         self.highest_term = 0
         self.overflowed = 0
         self.first_term = first_term
@@ -99,11 +96,6 @@ class Counters:
             self.counted_candidate[server] = 1
         elif term < self.first_term and not self.had_campaign[term]:
             self.led_terms += 1
-
-    def start_with_leader(self) -> None:
-        """Count the leader that the trial starts with."""
-        self.leaders_elected = 1
-        self.leaders = 1
 
     def record_leader(self, first_of_term: int, at: int) -> None:
         """Count a new leader, elected at `at` (ns).

@@ -75,9 +75,8 @@ class Parts:
         self.server_queue = ServerQueue(self.distributions, self.queue, config)
         self.disks = Disks(self.network, self.leases, self.timeouts, self.server_queue, config)
         self.clients_write = int(config.writes.interval != NONE)
-        self.safety = Safety(nodes, term_capacity)
-        self.safety.configure(config.voting.voters, config.loses_state)
-        self.counters = Counters(nodes, term_capacity)
+        self.safety = Safety(config.voting.voters, config.loses_state, term_capacity)
+        self.counters = Counters(nodes, config.loses_state, term_capacity)
         self.can_be_busy = self.server_queue.can_be_busy
         self.has_writes = self.server_queue.has_writes
         self.configure_start(config)
@@ -142,7 +141,6 @@ class Parts:
 
     def configure_faults(self, config: EngineConfig) -> None:
         """Set up the faults of the scenario, and find out whether it needs extra checks."""
-        self.loses_state = config.loses_state
         self.faults = Faults(self.disks, self.safety, self.counters, self.stop, config)
         self.has_faults = int(self.faults.rows > 0)
         self.lease_holder = LeaseHolder(self.rng, config.lease)

@@ -173,11 +173,6 @@ class RaftServers:
         self.lease_until[server] = until
         self.sticky_until[server] = sticky_until
 
-    def reset(self) -> None:
-        """Make every server a follower in term 0, with contact at time 0. Logs are kept."""
-        for i in range(self.nodes):
-            self.become_follower(i, 0, NONE, NONE, 0)
-
     def set_log(self, server: int, log: int) -> None:
         """Set the length of a server's log. Only the order of the lengths matters."""
         self.log[server] = log

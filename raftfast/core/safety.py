@@ -28,17 +28,21 @@ class Safety:
     - `leader_of_term[term]` is the id of the leader plus 1, or 0.
     - `close_check_limit`: a leader needs a closer check if twice its votes do not exceed this.
 
-    If `keeps_votes`, two more arrays hold the votes of every term, at term * nodes + server:
-    `votes_cast` is the id that the server voted for last plus 1, `votes_received` the number of
-    votes that the server got from voters.
+    `voters` is 1 for the servers that vote. If some do not, or servers can lose their vote and so
+    vote twice (`loses_state`), `keeps_votes` is 1. Two more arrays then hold the votes of every
+    term, at term * nodes + server: `votes_cast` is the id that the server voted for last plus 1,
+    `votes_received` the number of votes that the server got from voters.
     """
 
-    def __init__(self, nodes: int, terms: int) -> None:
+    def __init__(self, voters: list[int], loses_state: int, terms: int) -> None:
+        nodes = len(voters)
         self.nodes = nodes
-        self.voters = nodes
-        self.close_check_limit = nodes
+        self.voter = integers(voters)
+        self.voters = sum(voters)
         self.terms = terms
-        self.keeps_votes = 0
+        self.keeps_votes = int(loses_state or self.voters < nodes)
+        # `vote_count` includes votes of servers that do not vote: check every leader closely.
+        self.close_check_limit = 2 * nodes if self.keeps_votes else nodes
         self.highest_term = 0
         self.role = [0] * SERVERS_SIZE
         self.term = [0] * SERVERS_SIZE
@@ -46,25 +50,11 @@ class Safety:
         self.vote_count = [0] * SERVERS_SIZE
         self.vote_term = [0] * SERVERS_SIZE
         self.leader_of_term = array("i", bytes(4 * terms))
-        self.voter = integers([1] * nodes)
         self.last_vote_term = 0
-        self.votes_cast = array("h", bytes(2))
-        self.votes_received = array("h", bytes(2))
+        kept = terms * nodes if self.keeps_votes else 1
+        self.votes_cast = array("h", bytes(2 * kept))
+        self.votes_received = array("h", bytes(2 * kept))
         self.clear()
-
-    def configure(self, voters: list[int], loses_state: int) -> None:
-        """Set which servers vote (1 or 0 each), and whether servers can lose their vote.
-
-        If some do not vote, or can vote twice, the votes of every term are kept.
-        """
-        self.voter = integers(voters)
-        self.voters = sum(voters)
-        if loses_state or self.voters < self.nodes:
-            self.keeps_votes = 1
-            # `vote_count` includes votes of servers that do not vote: check every leader closely.
-            self.close_check_limit = 2 * self.nodes
-            self.votes_cast = array("h", bytes(2 * self.terms * self.nodes))
-            self.votes_received = array("h", bytes(2 * self.terms * self.nodes))
 
     def clear(self) -> None:
         """Start a trial: no term has had a leader, and nothing is violated."""
@@ -91,11 +81,6 @@ class Safety:
         self.voted_for[server] = voted_for
         self.vote_term[server] = NO_TERM
 
-    def reset(self) -> None:
-        """Make every server a follower in term 0 that has not voted, without checks."""
-        for i in range(self.nodes):
-            self.set_follower(i, 0, NONE)
-
     def set_leader(self, server: int, term: int) -> None:
         """Set the initial state of the leader of `term`, without checks."""
         self.set_follower(server, term, server)
@@ -103,10 +88,11 @@ class Safety:
         self.record_leader(server, term)
 
     def record_leader(self, server: int, term: int) -> None:
-        """Record that `server` was elected in `term` before the trial, without checks."""
+        """Record that `server` was elected in `term`, without checks."""
         if term < self.terms:
             self.leader_of_term[term] = server + 1
-            self.highest_term = term
+            if term > self.highest_term:
+                self.highest_term = term
 
     # Checks of a change.
 
@@ -183,9 +169,7 @@ class Safety:
             if self.leader_of_term[term] != server + 1:
                 self.report(TWO_LEADERS)
             return 0
-        self.leader_of_term[term] = server + 1
-        if term > self.highest_term:
-            self.highest_term = term
+        self.record_leader(server, term)
         return 1
 
     def check_majority(self, server: int, term: int, votes: int, votes_granted: int) -> None:

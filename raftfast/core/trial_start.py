@@ -51,13 +51,11 @@ class TrialStart(Parts):
             self.availability.start()
 
     def start_optional_features(self) -> None:
-        """Start what only some trials have: traced timers, kept votes, lost state and faults."""
+        """Start what only some trials have: traced timers, kept votes and faults."""
         if self.trace_buffer.enabled:
             self.trace_timers(0)
         if self.safety.keeps_votes:
             self.safety.start_votes()
-        if self.loses_state:
-            self.counters.expect_lost_state()
         if self.has_faults:
             self.faults.start(self.crashed)
 
@@ -65,8 +63,8 @@ class TrialStart(Parts):
         """Start with all servers as followers in term 0, whose timers start at t = 0."""
         # After a trial that was settled at once, no server has changed since its start.
         if not self.is_fresh:
-            self.raft.reset()
-            self.safety.reset()
+            for i in range(self.nodes):
+                self.enter(i, 0, NONE, NONE, 0)
         if self.ranked:
             self.rank_logs(NONE)
         self.timeouts.start_all()
@@ -136,7 +134,7 @@ class TrialStart(Parts):
         # leader before they have received a heartbeat.
         self.raft.start_as_leader(leader, 1, 0, left)
         self.safety.set_leader(leader, 1)
-        self.counters.start_with_leader()
+        self.counters.record_leader(0, 0)  # Its term had no campaign, and so does not count.
         self.stop.start_with_leader(leader, 1)
         if self.clock.tick_ns > 0:
             self.clock.align_ticks(leader, broadcast)

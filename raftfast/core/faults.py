@@ -308,7 +308,7 @@ class Faults:
         if not self.network.alive[server]:
             return
         self.trace(TRACE_CRASH, server, now)
-        self.network.set_alive(server, 0)
+        self.network.alive[server] = 0
         if self.raft.role[server] == LEADER:
             self.remove_leader(server, now)
         self.raft.stop(server)
@@ -339,7 +339,7 @@ class Faults:
             self.raft.lose_state(server)
             self.safety.check_change(server, 0, NONE)
         self.trace(TRACE_RESTART, server, now)
-        self.network.set_alive(server, 1)
+        self.network.alive[server] = 1
         term = self.raft.term[server]
         self.raft.become_follower(server, term, self.raft.voted_for[server], NONE, now)
         if self.leases.enabled:

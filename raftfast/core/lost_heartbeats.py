@@ -8,7 +8,6 @@ from .arrays import floats, integers
 from .constants import *
 from .functions import *
 from .network import Network
-from .rng import Rng
 
 
 class LostHeartbeats:
@@ -18,9 +17,10 @@ class LostHeartbeats:
     `running` ones lead to servers that run, and so answer.
     """
 
-    def __init__(self, rng: Rng, network: Network, nodes: int) -> None:
-        self.rng = rng
+    def __init__(self, network: Network) -> None:
         self.network = network
+        self.rng = self.network.rng
+        nodes = self.network.nodes
         self.size = 0
         self.running = 0
         self.first = 0  # the ordinal of the next heartbeat
@@ -86,18 +86,15 @@ class LostHeartbeats:
 
     def lost_requests(self, j: int, rounds: int) -> int:
         """Return how many of the next `rounds` heartbeats are lost on link `j`."""
-        lost = 0
-        key = self.keys[j]
-        loss = self.losses[j]
-        for i in range(self.first, self.first + rounds):
-            lost += self.rng.draw(key, i) < loss
-        return lost
+        return self.count(self.keys[j], self.losses[j], self.first, rounds)
 
     def lost_answers(self, j: int, answers: int) -> int:
         """Return how many of the next answers of the server at the end of link `j` are lost."""
+        return self.count(self.answer_keys[j], self.answer_losses[j], self.first_answer[j], answers)
+
+    def count(self, key: int, loss: float, first: int, messages: int) -> int:
+        """Return how many of the `messages` from the ordinal `first` on are lost on a link."""
         lost = 0
-        key = self.answer_keys[j]
-        loss = self.answer_losses[j]
-        for i in range(self.first_answer[j], self.first_answer[j] + answers):
+        for i in range(first, first + messages):
             lost += self.rng.draw(key, i) < loss
         return lost

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from array import array
-
 from .arrays import floats, integers
 from .config import EngineConfig
 from .connections import Connections
@@ -59,12 +57,8 @@ class Network:
         self.per_link = int(config.link_latencies is not None)
         self.dynamic = int(len(config.faults) > 0)  # servers can crash, and links can change
         self.repoll_denied = config.repoll_denied
-        self.sent = 0
-        self.lost = 0
-        self.overflowed = 0
-        self.simple = 0
         self.set_latency(config.latency, config.probabilities)
-        self.alive = [0] * SERVERS_SIZE
+        self.alive = [0] * SERVERS_SIZE  # 1 if a server runs; otherwise it receives nothing
         # The number of messages of each kind that each server has sent, which is the ordinal of
         # their random numbers. Counts below `send_counts_base` are left from earlier trials and
         # mean 0, so that `clear` need not touch them.
@@ -81,7 +75,7 @@ class Network:
             self.link_latency = config.link_latencies
             self.link_loss = config.link_losses
             self.link_duplicate = config.link_duplicates
-        self.set_all_alive(self.up)
+        self.revive()
 
     def set_latency(self, latency: int, probabilities: list[float]) -> None:
         """Set the latency (a row), and the probabilities of loss and duplication, of all links."""
@@ -131,7 +125,7 @@ class Network:
                 self.heard_at[i] = 0
         if self.dynamic:
             self.heal()
-            self.set_all_alive(self.up)
+            self.revive()
         if self.ordered:
             for i in range(self.nodes * self.nodes):
                 self.last_arrival[i] = 0
@@ -143,14 +137,10 @@ class Network:
                 if leader not in (i, j):
                     self.heard_at[i * self.nodes + j] = -NEVER
 
-    def set_all_alive(self, up: array[int]) -> None:
-        """Set for every server whether it runs (1 or 0)."""
+    def revive(self) -> None:
+        """Let all servers run that are `up` at the start of a trial."""
         for i in range(self.nodes):
-            self.alive[i] = up[i]
-
-    def set_alive(self, server: int, alive: int) -> None:
-        """Set whether `server` runs (1 or 0). A server that does not run receives nothing."""
-        self.alive[server] = alive
+            self.alive[i] = self.up[i]
 
     def can_reach(self, sender: int, to: int) -> int:
         """Return whether a message from `sender` can arrive at `to`.
@@ -225,6 +215,10 @@ class Network:
         """Return the probability that a message on a link is lost."""
         return self.link_loss[sender * self.nodes + to] if self.per_link else self.loss
 
+    def latency_row(self, pair: int) -> int:
+        """Return the distribution of the latency of a link."""
+        return self.link_latency[pair] if self.per_link else self.latency
+
     def latency_of(self, packet: int, ordinal: int) -> int:
         """Return how long a message takes now, in ns, if it is not lost."""
         if self.simple:
@@ -235,17 +229,15 @@ class Network:
     def sample_latency(self, packet: int, ordinal: int) -> int:
         """Return the same as `latency_of`, in a trial that is not `simple`."""
         pair = sender_of(packet) * self.nodes + receiver_of(packet)
-        latency = self.link_latency[pair] if self.per_link else self.latency
         extra_delay = self.extra_delay[pair] if self.dynamic else 0
         key = random_key(DRAW_LATENCY, link_key(packet))
-        return self.distributions.sample(latency, key, ordinal) + extra_delay
+        return self.distributions.sample(self.latency_row(pair), key, ordinal) + extra_delay
 
     def longest_latency(self, sender: int, to: int) -> int:
         """Return the longest time that a message on a link can take now, in ns."""
         pair = sender * self.nodes + to
-        latency = self.link_latency[pair] if self.per_link else self.latency
         extra_delay = self.extra_delay[pair] if self.dynamic else 0
-        return self.distributions.longest[latency] + extra_delay
+        return self.distributions.longest[self.latency_row(pair)] + extra_delay
 
     def send_outbox_later(self, at: int) -> None:
         """Send the message in the outbox at `at` (ns), over the links as they are then."""
@@ -304,7 +296,7 @@ class Network:
     @inline
     def send(self, to: int, packet: int, term: int, at: int, ordinal: int) -> None:
         """Send a message to one server, or drop it if that server can never run again."""
-        if not self.alive[to] and not (self.dynamic and self.up[to]):
+        if not self.alive[to] and not self.can_restart(to):
             self.drop(packet, term, at)
         elif not self.simple:
             self.send_checked(packet, term, at, ordinal)
@@ -324,9 +316,9 @@ class Network:
         if self.dynamic and self.blocked[pair] > 0:
             self.lose(pair, packet, term, at, ordinal)
             return
-        loss = self.link_loss[pair] if self.per_link else self.loss
+        loss = self.loss_of(sender, receiver_of(packet))
         duplicate = self.link_duplicate[pair] if self.per_link else self.duplicate
-        latency = self.link_latency[pair] if self.per_link else self.latency
+        latency = self.latency_row(pair)
         extra_delay = self.extra_delay[pair] if self.dynamic else 0
         if self.idle_timeout_ns > 0 and self.is_idle(sender, receiver_of(packet), at):
             self.drop(packet, term, at)
@@ -370,9 +362,8 @@ class Network:
         """Lose a message on its link. With TCP, it is sent again later, if the connection lasts."""
         again_at = NEVER
         if self.tcp:
-            latency = self.link_latency[pair] if self.per_link else self.latency
             key = random_key(DRAW_LATENCY, link_key(packet))
-            round_trip = 2 * self.distributions.sample(latency, key, ordinal)
+            round_trip = 2 * self.distributions.sample(self.latency_row(pair), key, ordinal)
             again_at = self.connections.record_loss(pair, round_trip, at)
         if again_at == NEVER:
             self.drop(packet, term, at)
@@ -436,8 +427,7 @@ class Network:
         key = random_key(DRAW_BROADCAST, make_packet(APPEND_REQUEST, sender, to, 0))
         if self.uniform_latency:
             return self.low + self.rng.below_short(key, 0, self.span)
-        latency = self.link_latency[sender * self.nodes + to] if self.per_link else self.latency
-        return self.distributions.sample(latency, key, 0)
+        return self.distributions.sample(self.latency_row(sender * self.nodes + to), key, 0)
 
     def past_round_trip(self, leader: int, to: int, ago: int, process: int) -> int:
         """Return the round-trip time in ns of a heartbeat that was sent before the trial.
@@ -450,8 +440,7 @@ class Network:
         for is_response in range(2):
             sender = to if is_response else leader
             receiver = leader if is_response else to
-            pair = sender * self.nodes + receiver
-            latency = self.link_latency[pair] if self.per_link else self.latency
+            latency = self.latency_row(sender * self.nodes + receiver)
             loss = self.loss_of(sender, receiver)
             link = make_packet(
                 APPEND_RESPONSE if is_response else APPEND_REQUEST, sender, receiver, 0

@@ -40,7 +40,7 @@ class QuietTime:
         self.network = self.disks.network
         self.server_queue = self.disks.server_queue
         self.stop = stop
-        self.lost = LostHeartbeats(self.network.rng, self.network, self.raft.nodes)
+        self.lost = LostHeartbeats(self.network)
         self.nodes = self.disks.nodes
         self.enabled = 0
         self.events = 0  # skipped in this trial

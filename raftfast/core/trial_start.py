@@ -95,7 +95,7 @@ class TrialStart(Parts):
             if not self.synchronised and i != leader:
                 contact += self.network.broadcast_delay(leader, i)
             self.enter(i, 1, leader, leader, contact)
-            self.network.set_alive(i, self.network.up[i])
+            self.network.alive[i] = self.network.up[i]
             if self.uses_leases and (self.steady or i != leader):
                 self.leases.renew(i, contact)
             if self.network.up[i] and i != leader:
@@ -106,7 +106,7 @@ class TrialStart(Parts):
             self.keep_leader(leader, broadcast)
         else:
             self.crashed = leader
-            self.network.set_alive(leader, 0)
+            self.network.alive[leader] = 0
             if self.trace_buffer.enabled:
                 self.trace_buffer.record(0, TRACE_INITIAL_CRASH, leader, NONE, 0, 1, 0, broadcast)
 

@@ -35,7 +35,7 @@ class Clock:
         self.phase = integers(nodes)  # when one of the ticks is
         self.last_tick = integers(nodes)  # at or before `looked_at`
         self.looked_at = integers(nodes)
-        self.rate = floats(nodes)  # ns per ns of the server's clock
+        self.rate = floats([1.0] * nodes)  # ns that pass while the server's clock advances by one
         self.stalled_from = integers(nodes)  # the last stall: see `stall`
         self.stalled_until = integers(nodes)
         self.next_poll_at = integers(nodes)
@@ -68,9 +68,7 @@ class Clock:
                 u = self.rng.draw(random_key(DRAW_DRIFT, i), 0) * UNIT_SCALE
                 self.rate[i] = 1.0 + self.drift * (2.0 * u - 1.0)
             if self.tick_ns > 0:
-                self.tick[i] = self.tick_ns
-                if self.drift > 0.0:
-                    self.tick[i] = self.drifted(i, self.tick_ns)
+                self.tick[i] = self.drifted(i, self.tick_ns)
                 offset = self.rng.below(random_key(DRAW_TICK_PHASE, phase_of), 0, self.tick[i])
                 # A tick before any timer starts, so that `expires_at` divides no negative numbers:
                 # C and Python round these differently.
@@ -145,41 +143,35 @@ class Clock:
         message that arrives with a tick is handled before it. It does not count if the timer
         expired at this tick and starts again (`expired`).
         """
-        at = now
-        if self.tick_ns > 0:
-            tick = self.tick[server]
-            # Several timeouts often start at once, and a division takes as long as all the rest.
-            if now != self.looked_at[server]:
-                self.looked_at[server] = now
-                phase = self.phase[server]
-                self.last_tick[server] = phase + (now - phase) // tick * tick
-            last_tick = self.last_tick[server]
-            if not expired and last_tick == now:
-                last_tick -= tick
-            at = last_tick + timeout * tick
-            if unlikely(now < self.stalled_until[server]):
-                at = self.after_stall(server, at, now)
-        elif self.drift > 0.0:
-            at += self.drifted(server, timeout)
-        else:
-            at += timeout
+        if self.tick_ns == 0:
+            return now + self.drifted(server, timeout)
+        tick = self.tick[server]
+        # Several timeouts often start at once, and a division takes as long as all the rest.
+        if now != self.looked_at[server]:
+            self.looked_at[server] = now
+            phase = self.phase[server]
+            self.last_tick[server] = phase + (now - phase) // tick * tick
+        last_tick = self.last_tick[server]
+        if not expired and last_tick == now:
+            last_tick -= tick
+        at = last_tick + timeout * tick
+        if unlikely(now < self.stalled_until[server]):
+            at = self.after_stall(server, at, now)
         return at
 
     def shortest(self, server: int, timeout: int) -> int:
         """Return the least time, in ns, after which a timeout of `server` can be over."""
         if self.tick_ns > 0:
             return (timeout - 1) * self.tick[server]
-        return self.drifted(server, timeout) if self.drift > 0.0 else timeout
+        return self.drifted(server, timeout)
 
     def drifted(self, server: int, wait_ns: int) -> int:
         """Return how long `wait_ns` by the clock of `server` takes, in ns."""
+        if self.drift == 0.0:
+            return wait_ns
         # Never 0: ticks of 0 ns would divide by zero, and heartbeats 0 ns apart would never end.
         duration = to_int(wait_ns * self.rate[server])
         return 1 if duration == 0 and wait_ns > 0 else duration
-
-    def rate_of(self, server: int) -> float:
-        """Return how many ns pass while the clock of `server` advances by one."""
-        return self.rate[server] if self.drift > 0.0 else 1.0
 
     def next_heartbeat(self, server: int, wait_ns: int, expired: int, now: int) -> int:
         """Return when a leader sends its next heartbeat, `wait_ns` by its clock after `now`.
@@ -188,9 +180,7 @@ class Clock:
         """
         if self.tick_ns > 0:
             return self.expires_at(server, wait_ns // self.tick_ns, expired, now)
-        if self.drift > 0.0:
-            wait_ns = self.drifted(server, wait_ns)
-        return self.next_poll(server, now + wait_ns, now)
+        return self.next_poll(server, now + self.drifted(server, wait_ns), now)
 
     def next_poll(self, server: int, at: int, now: int) -> int:
         """Return when `server` first looks at its timers at `at` or later."""

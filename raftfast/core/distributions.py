@@ -44,7 +44,6 @@ class Distributions:
 
     def load(self, rows: list[DistributionRow], pool: list[float]) -> None:
         """Replace the table by these rows and this pool."""
-        self.size = len(rows)
         self.kind = integers([row[0] for row in rows])
         self.base = integers([row[1] for row in rows])
         self.a = floats([row[2] for row in rows])
@@ -54,7 +53,7 @@ class Distributions:
         self.start = integers([row[6] for row in rows])
         self.count = integers([row[7] for row in rows])
         self.pool = floats(pool or [0.0])
-        self.longest = integers([self.find_longest(row) for row in range(self.size)])
+        self.longest = integers([self.find_longest(row) for row in range(len(rows))])
 
     def find_longest(self, row: int) -> int:
         """Return a time in ns that no value of a distribution exceeds.
@@ -74,7 +73,7 @@ class Distributions:
         elif self.c[row] > 0.0:
             longest = DURATION_MAX_NS  # only of writes; `quantile` could round 1 - u to 0
         elif kind != CONSTANT:
-            x = self.quantile(row, kind, 1.0 - 0.5 * HALF_UNIT_SCALE)
+            x = self.quantile(row, kind, (1 << 53) - 1)
             # Rounding may make a value slightly longer than that of the largest random number.
             longest = to_int(min(x * (1.0 + 1e-9) + 1.0, 1.0 * DURATION_MAX_NS))
         return self.base[row] + longest
@@ -117,8 +116,7 @@ class Distributions:
         if kind == SAMPLES:
             i = self.start[row] + self.rng.below(key, ordinal, self.count[row])
             return base + to_int(self.pool[i])
-        draw = self.rng.draw(key, ordinal)
-        x = self.quantile(row, kind, ((draw >> 1) + 0.5) * HALF_UNIT_SCALE)
+        x = self.quantile(row, kind, self.rng.draw(key, ordinal))
         if x > DURATION_MAX_NS:
             x = DURATION_MAX_NS
         return base + to_int(x)
@@ -128,8 +126,7 @@ class Distributions:
 
         What happens once in years needs longer times than `sample` returns.
         """
-        u = ((self.rng.draw(key, ordinal) >> 1) + 0.5) * HALF_UNIT_SCALE
-        x = self.quantile(row, EXPONENTIAL, u)
+        x = self.quantile(row, EXPONENTIAL, self.rng.draw(key, ordinal))
         return self.base[row] + (to_int(x) if x < DELAY_MAX else DELAY_MAX)
 
     def last_within(self, row: int, limit: int) -> int:
@@ -139,15 +136,16 @@ class Distributions:
         high = 1 << 53
         while high - low > 1:
             draw = (low + high) >> 1
-            x = self.quantile(row, self.kind[row], ((draw >> 1) + 0.5) * HALF_UNIT_SCALE)
+            x = self.quantile(row, self.kind[row], draw)
             if x < limit - self.base[row] + 1:
                 low = draw
             else:
                 high = draw
         return low
 
-    def quantile(self, row: int, kind: int, u: float) -> float:
-        """Return the quantile at `u` in (0, 1) of an unbounded distribution, in ns, at least 0."""
+    def quantile(self, row: int, kind: int, draw: int) -> float:
+        """Return the quantile of an unbounded distribution at a `Rng.draw`, in ns, at least 0."""
+        u = ((draw >> 1) + 0.5) * HALF_UNIT_SCALE  # in (0, 1)
         if self.c[row] > 0.0:
             u = self.c[row] + u * (1.0 - self.c[row])
         if kind == EXPONENTIAL:

@@ -242,7 +242,7 @@ class Dynatune:
     def interval_by_clock(self, pair: int, rate: float) -> int:
         """Return how long the interval of a leader and follower lasts by the leader's clock, in ns.
 
-        `pair` is leader * nodes + follower; `rate` is `Clock.rate_of` the leader.
+        `pair` is leader * nodes + follower; `rate` is `Clock.rate` of the leader.
         """
         return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
 

@@ -245,7 +245,7 @@ class Ensemble(TrialStart):
 
     def schedule_repoll(self, server: int, now: int) -> None:
         """Schedule the next repoll of a candidate, `repoll_ns` after `now` by its clock."""
-        at = now + to_int(self.repoll_ns * self.clock.rate_of(server))
+        at = now + to_int(self.repoll_ns * self.clock.rate[server])
         ballot = self.server_queue.candidacy_numbers[server]
         self.queue.push(at, make_packet(REPOLL, 0, server, ballot), 0)
 

@@ -307,8 +307,7 @@ class QuietTime:
         for i in range(self.nodes):
             if i == leader or not self.network.alive[i]:
                 continue
-            span = self.timeouts.election_span[i]
-            window = self.clock.drifted(i, span) if self.clock.drift > 0.0 else span
+            window = self.clock.drifted(i, self.timeouts.election_span[i])
             drawn_at = self.timeouts.drawn_at[i]
             draws = 0
             heartbeat = 0

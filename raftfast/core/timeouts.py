@@ -142,7 +142,7 @@ class Timeouts(TimerSettings):
         self.last_contact[server] = at - self.heartbeat_ns
         self.slow_until[server] = 0
         if self.dynatune.enabled and self.nodes > 1:
-            at = self.dynatune.schedule(server, self.clock.rate_of(server))
+            at = self.dynatune.schedule(server, self.clock.rate[server])
             self.due[server] = at if at > 0 else 0
 
     def start_stopped(self, server: int) -> None:
@@ -219,7 +219,7 @@ class Timeouts(TimerSettings):
         `expired` is above 0 if its timer expired at `now`.
         """
         if self.dynatune.enabled and self.nodes > 1:
-            at = self.dynatune.send_due(server, self.clock.rate_of(server), now)
+            at = self.dynatune.send_due(server, self.clock.rate[server], now)
             return self.clock.next_poll(server, at, now)
         return self.clock.next_heartbeat(server, self.heartbeat_ns, expired, now)
 
@@ -228,7 +228,7 @@ class Timeouts(TimerSettings):
 
         Only Dynatune needs this.
         """
-        at = self.dynatune.on_response(server, follower, self.clock.rate_of(server), now)
+        at = self.dynatune.on_response(server, follower, self.clock.rate[server], now)
         at = self.clock.next_poll(server, at if at > now else now, now)
         # NEVER: the timer has expired, but the server is busy. It sends the heartbeat as soon as
         # it is free; starting the timer again would cancel that.
@@ -448,7 +448,7 @@ class Timeouts(TimerSettings):
     def start_fixed(self, server: int, wait_ns: int, now: int) -> None:
         """Let the timer of `server` expire after `wait_ns` by its clock, without a draw."""
         self.draw_pending[server] = 0
-        at = now + to_int(wait_ns * self.clock.rate_of(server))
+        at = now + to_int(wait_ns * self.clock.rate[server])
         self.set_due(server, self.clock.next_poll(server, at, now))
 
     def stop(self, server: int) -> None:

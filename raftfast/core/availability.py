@@ -75,7 +75,7 @@ class Availability:
         if former == NONE or self.lease_holder.back_at < now:
             return
         self.lease_holder.back_at = self.ready_at(former, now)
-        self.lease_holder.hands_over = self.is_running(former) and self.is_transferring(former)
+        self.lease_holder.hands_over = self.is_running(former) and self.raft.is_transferring(former)
         if not self.network.alive[former]:
             self.lease_holder.former = NONE
 
@@ -107,7 +107,7 @@ class Availability:
 
         It does not accept them before it has persisted its vote, and during a transfer.
         """
-        if self.queue.is_leader_pending(leader) or self.is_transferring(leader):
+        if self.queue.is_leader_pending(leader) or self.raft.is_transferring(leader):
             return 0
         return self.has_quorum(leader, NEVER)
 
@@ -130,10 +130,6 @@ class Availability:
             if at < first and self.has_quorum(server, at):
                 first = at
         return first
-
-    def is_transferring(self, server: int) -> int:
-        """Return whether `server` is handing over its leadership."""
-        return self.raft.transferring_in[server] == self.raft.term[server]
 
     def is_running(self, server: int) -> int:
         """Return whether `server` is neither down nor paused."""

@@ -269,18 +269,16 @@ class Ensemble(TrialStart):
         self.on_timeout(server)
         return server
 
-    def is_overdue(self, server: int) -> int:
-        """Return whether an expired free-running timer counts. That of a follower may not."""
-        if self.raft.role[server] != FOLLOWER:
-            return 1
-        return self.timeouts.is_overdue(server, self.now)
-
     def on_timeout(self, server: int) -> None:
         """Let the state machine handle an expired timer.
 
-        A free-running timer may not count yet (`is_overdue`), and backoff may make the server wait.
+        A follower's free-running timer may not count yet, and backoff may make the server wait.
         """
-        if unlikely(self.timeouts.free_running) and not self.is_overdue(server):
+        if (
+            unlikely(self.timeouts.free_running)
+            and self.raft.role[server] == FOLLOWER
+            and not self.timeouts.is_overdue(server, self.now)
+        ):
             self.raft.clear_outputs(self.now)
             return
         if unlikely(self.backoff.enabled) and not self.backoff.should_campaign(server, self.now):
@@ -293,7 +291,7 @@ class Ensemble(TrialStart):
         if (
             unlikely(self.clients_write)
             and self.raft.role[server] == LEADER
-            and self.raft.transferring_in[server] != self.raft.term[server]
+            and not self.raft.is_transferring(server)
         ):
             self.raft.new_entries = self.disks.has_new_entries(self.now)
         self.raft.on_timeout(server, self.now)
@@ -374,7 +372,7 @@ class Ensemble(TrialStart):
             if self.raft.timer_events:
                 self.trace_roles(server, now)
         if self.safety.keeps_votes:
-            self.check_vote(server)
+            self.safety.check_vote(server, self.raft.term[server], self.raft.voted_for[server])
         if self.clients_write:
             self.disks.resume(server, now)
         at = now
@@ -405,13 +403,6 @@ class Ensemble(TrialStart):
         self.trace_buffer.record(
             now, TRACE_ROLE, server, before, role, self.raft.term[server], 0, 0
         )
-
-    def check_vote(self, server: int) -> None:
-        """Check a new vote, if votes are kept (`Safety.keeps_votes`)."""
-        term = self.raft.term[server]
-        voted_for = self.raft.voted_for[server]
-        if term != self.safety.term[server] or voted_for != self.safety.voted_for[server]:
-            self.safety.check_vote(server, term, voted_for)
 
     def continue_candidacy(self, server: int, timer_events: int, at: int) -> None:
         """Update the backoff of `server`, and schedule its repolls if it is a candidate.

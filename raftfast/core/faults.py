@@ -118,7 +118,8 @@ class Faults:
             server = receiver_of(packet)
             if self.do[row] == PARTITION and self.who[row] == NONE:
                 server = NONE
-            return self.apply(row, self.reverse(self.do[row]), server, sender_of(packet), now)
+            self.apply(row, self.reverse(self.do[row]), server, sender_of(packet), now)
+            return server
         do = self.do[row]
         to = self.to[row]
         is_link = do in (BLOCK, SLOW)
@@ -219,8 +220,8 @@ class Faults:
             return RESUME
         return -do
 
-    def apply(self, row: int, do: int, server: int, to: int, now: int) -> int:
-        """Apply the fault `do`, or undo it if `do` is negative. Return `server`."""
+    def apply(self, row: int, do: int, server: int, to: int, now: int) -> None:
+        """Apply the fault `do`, or undo it if `do` is negative."""
         if do == CRASH:
             self.crash(server, now)
         elif do == RESTART:
@@ -235,7 +236,6 @@ class Faults:
             if self.trace_buffer.enabled:
                 self.trace_buffer.record(now, TRACE_LINKS, server, to, do, 0, self.amount[row], 0)
             self.change_links(row, do, server, to)
-        return server
 
     def change_links(self, row: int, do: int, server: int, to: int) -> None:
         """Apply the fault `do` of links, or undo it if `do` is negative."""
@@ -304,9 +304,7 @@ class Faults:
                     self.network.block_link(i, j, by)
 
     def crash(self, server: int, now: int) -> None:
-        """Stop a server. Its term, vote and log survive; everything else is lost."""
-        if not self.network.alive[server]:
-            return
+        """Stop a running server. Its term, vote and log survive; everything else is lost."""
         self.trace(TRACE_CRASH, server, now)
         self.network.alive[server] = 0
         if self.raft.role[server] == LEADER:

@@ -93,11 +93,9 @@ class Parts:
         self.is_fresh = 0  # the servers are still as at the start of a trial
         # The server of the last event, which may continue with its queue.
         self.last_server = NONE
-        self.uses_slow_path = 0
         self.cancelled = 0
         self.status = DONE
         self.now = 0
-        self.crashed = NONE
 
     def reconfigure(self, config: EngineConfig) -> None:
         """Change to a configuration that differs only in `config.RECONFIGURABLE`."""
@@ -119,7 +117,7 @@ class Parts:
         # An expired timer begins a campaign, whatever happened before.
         self.settles_first = int(
             self.undisturbed.enabled
-            and self.undisturbed.ends_trial
+            and self.stop.ends_with_leader
             and not self.timeouts.free_running
             and not self.backoff.enabled
         )
@@ -148,13 +146,11 @@ class Parts:
         self.availability = Availability(
             self.network, self.server_queue, self.lease_holder, can_fail
         )
-        self.has_optional_features = 0
-        if (
+        self.has_optional_features = int(
             self.can_be_busy
             or self.repoll_ns > 0
             or self.has_faults
             or self.safety.keeps_votes
             or self.uses_dynatune
             or config.tcp
-        ):
-            self.has_optional_features = 1
+        )

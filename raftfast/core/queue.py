@@ -70,7 +70,7 @@ class Queue:
         `term` is the term of this delivery until the next `pop`.
         """
         if self.size > 0:
-            return self.pop_from_heap()
+            return self.pop_heap()
         i = self.first
         last = self.window_size - 1
         self.window_size = last
@@ -195,14 +195,6 @@ class Queue:
         self.push_heap(at, packet, tag)
         self.next_at = self.heap_at[0]
 
-    def pop_from_heap(self) -> int:
-        """Remove the next delivery from the heap and return its packet."""
-        packet = self.heap_packet[0]
-        self.term = self.heap_tag[0] & (TERM_LIMIT - 1)
-        self.pop_heap()
-        self.next_at = self.heap_at[0] if self.size > 0 else NEVER
-        return packet
-
     def push_heap(self, at: int, packet: int, tag: int) -> None:
         """Insert a delivery into the binary heap. If the heap is full, set `overflowed` instead."""
         i = self.size
@@ -222,8 +214,10 @@ class Queue:
         self.heap_packet[i] = packet
         self.heap_tag[i] = tag
 
-    def pop_heap(self) -> None:
-        """Remove the first delivery from the binary heap."""
+    def pop_heap(self) -> int:
+        """Remove the next delivery from the binary heap and return its packet."""
+        packet = self.heap_packet[0]
+        self.term = self.heap_tag[0] & (TERM_LIMIT - 1)
         last = self.size - 1
         self.size = last
         at = self.heap_at[last]
@@ -248,3 +242,5 @@ class Queue:
         self.heap_at[i] = at
         self.heap_packet[i] = self.heap_packet[last]
         self.heap_tag[i] = tag
+        self.next_at = self.heap_at[0] if last > 0 else NEVER
+        return packet

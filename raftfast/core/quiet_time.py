@@ -52,10 +52,9 @@ class QuietTime:
 
     def configure(self, config: EngineConfig) -> None:
         """Find out whether trials of `config`, an `EngineConfig`, can have quiet time at all."""
-        ends_with_leader = config.stop_on == STOP_ON_LEADER and not config.steady
         self.enabled = int(
             not config.every_event
-            and not ends_with_leader
+            and not self.stop.ends_with_leader
             # Each heartbeat matters to these.
             and not config.detector
             and not (config.timers.jitter_window and config.tick_ns > 0)

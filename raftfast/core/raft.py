@@ -314,7 +314,8 @@ class RaftServers:
         elif self.role[server] != CANDIDATE:
             return
         elif term == self.term[server] and granted:
-            if self.count_vote(server, sender) >= self.quorum and self.has_enough_answers(server):
+            self.count_vote(server, sender)
+            if self.has_won(server):
                 self.become_leader(server)
         elif (
             unlikely(self.counts_refusals)
@@ -394,9 +395,8 @@ class RaftServers:
             self.on_higher_term(server, term)
         elif self.role[server] == PRE_CANDIDATE:
             if granted_term == proposed:
-                if self.count_vote(server, sender) >= self.quorum and self.has_enough_answers(
-                    server
-                ):
+                self.count_vote(server, sender)
+                if self.has_won(server):
                     self.become_candidate(server)
             elif granted_term == 0 and self.counts_refusals:
                 self.count_refusal(server, sender)
@@ -492,12 +492,14 @@ class RaftServers:
 
     # Options of candidates and leaders.
 
-    def has_enough_answers(self, server: int) -> int:
-        """Return whether a candidate with a quorum of votes may stop waiting for further answers.
+    def has_won(self, server: int) -> int:
+        """Return whether a candidate has a quorum of votes and needs no further answers.
 
-        It may at once, unless `wait_for` is WAIT_FOR_ALL (all voters must have answered) or
+        It needs none, unless `wait_for` is WAIT_FOR_ALL (all voters must have answered) or
         WAIT_FOR_HIGHER (all voters of higher priority).
         """
+        if not self.has_vote_quorum(server):
+            return 0
         if unlikely(self.wait_for):
             if self.wait_for == WAIT_FOR_HIGHER:
                 return self.has_higher_priority_answers(server)
@@ -540,7 +542,7 @@ class RaftServers:
             # In Ratis (`LeaderElection`), one refusal by a higher priority loses the election.
             self.timer_events |= ELECTION_LOST | LEADER_STEP_DOWN
             self.role[server] = FOLLOWER
-        elif self.wait_for and self.has_vote_quorum(server) and self.has_enough_answers(server):
+        elif self.wait_for and self.has_won(server):
             self.win(server)
         # This refusal puts a quorum out of reach. Later ones are not reported again.
         elif self.votes_refused[server] == self.voters - self.quorum + 1:
@@ -634,6 +636,10 @@ class RaftServers:
         self.transferring_in[server] = self.term[server]
         self.send(TIMEOUT_NOW, server, transferee, self.term[server], self.log[server])
 
+    def is_transferring(self, server: int) -> int:
+        """Return whether `server` is handing over its leadership."""
+        return self.transferring_in[server] == self.term[server]
+
     def clear_transfers(self) -> None:
         """Forget the leadership transfers of the previous trial."""
         for i in range(self.nodes):
@@ -656,7 +662,7 @@ class RaftServers:
         if unlikely(self.persists_pre_votes):
             self.to_persist |= PERSIST_CANDIDACY
         self.reset_votes(server)
-        if self.votes_granted[server] >= self.quorum:
+        if self.has_vote_quorum(server):
             self.become_candidate(server)
         else:
             term = self.term[server] + self.term_step[server]
@@ -671,7 +677,7 @@ class RaftServers:
         self.to_persist |= PERSIST_CANDIDACY
         self.timer_events |= CAMPAIGN
         self.reset_votes(server)
-        if self.votes_granted[server] >= self.quorum:
+        if self.has_vote_quorum(server):
             self.become_leader(server)
         else:
             self.send(VOTE_REQUEST, server, self.vote_targets, self.term[server], self.log[server])
@@ -726,14 +732,13 @@ class RaftServers:
             self.granted_by[word] = 0
             self.refused_by[word] = 0
 
-    def count_vote(self, server: int, sender: int) -> int:
-        """Count a granted vote, once per sender, and return the number of votes so far."""
+    def count_vote(self, server: int, sender: int) -> None:
+        """Count a granted vote, once per sender."""
         word = server * BALLOT_WORDS + (sender >> 6)
         bit = bit_of(sender)
         if not self.granted_by[word] & bit:
             self.granted_by[word] |= bit
             self.votes_granted[server] += 1
-        return self.votes_granted[server]
 
     def send_heartbeat(self, server: int) -> None:
         """Send a heartbeat, an append request, to the followers."""

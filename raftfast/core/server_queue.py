@@ -65,7 +65,6 @@ class ServerQueue:
         self.free_slot = NONE
         for i in range(self.nodes):
             self.head[i] = NONE
-            self.tail[i] = NONE
             self.process_count[i] = 0
             self.write_count[i] = 0
             self.clear_server(i)
@@ -153,7 +152,7 @@ class ServerQueue:
     def persist(self, server: int, to_persist: int, now: int) -> int:
         """Write what a handler changed, one write after the other.
 
-        Returns when the last write is done, in ns. `Disks.write` then lets the server wait for it.
+        Returns when the last write is done, in ns. `Disks.wait_for_write` then holds the server up.
         """
         at = max(now, self.writing_until[server])
         if self.write >= 0 and to_persist & (PERSIST_CANDIDACY | PERSIST_TERM | PERSIST_VOTE):

@@ -3,7 +3,6 @@
 from .clock import Clock
 from .detector import Detector
 from .distributions import Distributions
-from .dynatune import Dynatune
 from .ensemble import Ensemble
 from .histogram import HistogramBuilder
 from .queue import Queue
@@ -16,7 +15,6 @@ __all__ = [
     "Clock",
     "Detector",
     "Distributions",
-    "Dynatune",
     "Ensemble",
     "HistogramBuilder",
     "Queue",

@@ -29,6 +29,7 @@ class Stop:
         self.network = network
         self.nodes = config.nodes
         self.rule = config.stop_on
+        self.ends_with_leader = int(self.rule == STOP_ON_LEADER and not config.steady)
         self.loses_state = config.loses_state
         self.stable_ns = config.stable_ns
         self.duration_ns = config.duration_ns
@@ -74,10 +75,8 @@ class Stop:
             self.election_ns = at
             if self.rule == STOP_ON_FOLLOWED:
                 self.await_followers(at)
-            elif at + self.stable_ns < self.limit_ns:
-                self.until = at + self.stable_ns
             else:
-                self.until = self.limit_ns
+                self.until = min(at + self.stable_ns, self.limit_ns)
 
     def await_followers(self, at: int) -> None:
         """Wait until all servers that the leader can reach now follow it, learners included.

@@ -31,10 +31,9 @@ class TraceBuffer:
         self.enabled = 0
         self.nodes = nodes
         self.capacity = capacity
-        self.size = 0
-        self.overflowed = 0
         self.rows = integers(8 * capacity)
         self.expiry = integers(nodes)  # of the election timer in the last TRACE_TIMER
+        self.clear()
 
     def clear(self) -> None:
         """Remove all rows."""

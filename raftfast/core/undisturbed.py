@@ -46,7 +46,7 @@ class Undisturbed:
         self.stop = stop
         self.nodes = self.network.nodes
         self.enabled = 0
-        self.ends_trial = 0  # the first leader does
+        self.ends_trial = self.stop.ends_with_leader
         self.longest_ns = 0  # of a campaign during which no timer can start and expire
         self.voting_restarts = 0  # a server that votes starts its timer anew
         self.events = 0  # settled in this trial
@@ -80,7 +80,6 @@ class Undisturbed:
             and config.strategy is None
             and not config.detector
         )
-        self.ends_trial = int(config.stop_on == STOP_ON_LEADER and not config.steady)
         shortest = min(config.timeout_ranges[0::2] + config.timers.first_ranges[0::2])
         # By a clock that ticks, a timeout can be shorter, but not by half.
         shortest_ns = shortest // 2 * max(config.tick_ns, 1)

@@ -338,6 +338,7 @@ class Timeouts(TimerSettings):
 
     # Timeouts.
 
+    @inline
     def draw(self, server: int) -> int:
         """Return the timeout of `server`, in ns or ticks, after drawing it if that is pending."""
         if self.draw_pending[server]:

@@ -97,7 +97,7 @@ STEP_DOWN_TIMERS: Mapping[str, str] = {"keep": LEAVE, "redraw": REDRAW}
 def masks(
     timer: str, step_down_timer: str, redraw_on_precandidate: bool | None = None
 ) -> tuple[int, int]:
-    """The arguments of `Timeouts.set_policy`: bit masks of the events that redraw and that restart.
+    """Bit masks of the events that redraw and of those that restart, as `TimersConfig` has them.
 
     `redraw_on_precandidate` overrides what the policy does when a server asks for pre-votes. No
     policy covers the events HEARTBEAT_SENT and TIMER_EXPIRED. Raises ValueError, naming the

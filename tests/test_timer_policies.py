@@ -11,7 +11,7 @@ from raftfast.live.machine import (
     VoteRequest,
     VoteResponse,
 )
-from raftfast.scenarios.timer_policies import masks, ranges
+from raftfast.scenarios.timer_policies import policy, ranges
 
 from .machines import MS, candidate, server
 
@@ -97,6 +97,10 @@ def test_a_clock_that_goes_back_is_ignored(engine: str) -> None:
     assert 250 * MS <= again < 400 * MS
     assert raft.on_timeout(again + 5).must_persist
     assert raft.on_timeout(again).messages == ()
+
+
+def masks(*names: str) -> tuple[int, int]:
+    return policy(*names).redraw_on, policy(*names).restart_on
 
 
 def test_the_masks_of_redraw_and_keep() -> None:

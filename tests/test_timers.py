@@ -9,8 +9,7 @@ import raftfast
 from raftfast import Scenario
 from raftfast import engine as engines
 from raftfast.core import constants
-from raftfast.core.config import TimersConfig
-from raftfast.scenarios.timer_policies import masks
+from raftfast.scenarios.timer_policies import policy
 
 TRIALS = 100_000
 
@@ -82,7 +81,7 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     rng = classes.Rng()
     rng.start_trial(1, 1)
     ms = 1_000_000
-    options = TimersConfig(*masks("jitter", "keep"), jitter_window=1)
+    options = policy("jitter", "keep")
     clock, detector = classes.Clock(rng, 1), classes.Detector(1, 0, ms, 1)
     timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, None)
     timer.clear(0)

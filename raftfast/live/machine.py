@@ -11,11 +11,13 @@ from collections.abc import Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ..core import constants
-from ..core.config import TimersConfig, VotingConfig
+from ..core.config import VotingConfig
 from ..engine import load
 from ..limits import NODES_MAX, SEED_MAX, ns
-from ..scenarios.timer_policies import SIMPLE_POLICIES, masks, ranges
+from ..scenarios.timer_policies import SIMPLE_POLICIES, policy, ranges
 from .messages import (
     FORMATS,
     AppendRequest,
@@ -155,7 +157,7 @@ class Raft:
         candidate = None if candidate_ms is None else bounds("candidate_ms", candidate_ms)
         heartbeat_ns = ns(milliseconds("heartbeat_ms", heartbeat_ms))
         asks = flag("pre_vote", pre_vote)
-        classes = masks(timer, step_down_timer)
+        options = replace(policy(timer, step_down_timer), own_candidate_range=int(bool(candidate)))
         if timer not in SIMPLE_POLICIES:
             raise ValueError(f"timer: must be one of {', '.join(SIMPLE_POLICIES)}, not {timer!r}")
         drawn = [ns(end) for pair in ranges(timer, election, candidate) for end in pair]
@@ -171,11 +173,6 @@ class Raft:
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
-        options = TimersConfig(
-            *classes,
-            single_draw=int(timer == "boot"),
-            own_candidate_range=int(candidate is not None),
-        )
         self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, None)
         self._timeouts.clear(0)
         self._raft.become_follower(

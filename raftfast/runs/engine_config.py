@@ -13,6 +13,8 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, TypeVar
 
+from msgspec.structs import replace
+
 from .. import engine
 from ..core import constants
 from ..core.config import (
@@ -39,7 +41,7 @@ from ..scenarios.schema import (
     Stop,
     Timeouts,
 )
-from ..scenarios.timer_policies import masks, ranges
+from ..scenarios.timer_policies import policy, ranges
 from .distribution_table import DistributionTable, share_above
 
 T = TypeVar("T")
@@ -305,13 +307,9 @@ def _priorities(protocol: Protocol, nodes: int) -> list[int]:
 
 
 def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
-    return TimersConfig(
-        *masks(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate),
-        single_draw=int(timeouts.timer == "boot"),
+    return replace(
+        policy(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate),
         own_candidate_range=int(timeouts.candidate_ms is not None),
-        jitter_window=int(timeouts.timer == "jitter"),
-        free_running={"poll": 1, "poll-own-draw": 2}.get(timeouts.timer, 0),
-        each_tick=int(timeouts.timer == "redraw-each-tick"),
         first_ranges=_first_ranges(timeouts, protocol, nodes),
         fast_forward=_in_timer_units(timeouts.fast_forward_ms, timeouts),
         start_factor=timeouts.start_factor,

@@ -17,15 +17,17 @@ from .fault_events import check_events
 from .layers import Given
 from .messages import show
 from .schema import LINKS, SERVERS, Cluster, Node, Stop, Timeouts
+from .timer_policies import POLICIES
 from .values import NANOSECOND_MS, short_ids
 
 _POLLS_MAX = 100_000  # during one timeout
+_FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)
 
 NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "stop.duration_ms": ("stop.on", ("duration",)),
     "stop.stable_ms": ("stop.on", ("stable",)),
     "protocol.check_quorum_ms": ("protocol.check_quorum", (True, "periodic")),
-    "timeouts.start_factor": ("timeouts.timer", ("poll", "poll-own-draw")),
+    "timeouts.start_factor": ("timeouts.timer", _FREE_RUNNING),
     "protocol.check_quorum_factor": ("protocol.check_quorum", (True, "periodic")),
     "protocol.recheck_ms": ("protocol.check_quorum", (True,)),
     "timeouts.escape_ms": ("protocol.priority", ("escape",)),
@@ -141,11 +143,11 @@ def _check_servers(given: Given, structs: Mapping[str, Any]) -> None:
 
 def _check_timer(given: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
-    has_ticks = timeouts.tick_ms > 0
+    policy, has_ticks = POLICIES[timeouts.timer], timeouts.tick_ms > 0
     both = ("timeouts.timer", "timeouts.tick_ms")
-    if timeouts.timer == "redraw-each-tick" and not has_ticks:
+    if policy.each_tick and not has_ticks:
         raise given.error(f'timer "{timeouts.timer}" needs a tick_ms above 0', *both)
-    if timeouts.timer in ("poll", "poll-own-draw", "jitter") and has_ticks:
+    if (policy.free_running or policy.jitter_window) and has_ticks:
         raise given.error(f'timer "{timeouts.timer}" needs tick_ms = 0', *both)
     for name in ("rank_ms", "escape_ms", "fast_forward_ms", "backoff_ms"):
         is_used = name != "backoff_ms" or timeouts.backoff == "lost-elections"

@@ -9,95 +9,51 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from ..core import constants
+from ..core.config import TimersConfig
 
-REDRAW = "redraw"
-"""The timer restarts with a newly drawn timeout."""
+# Events of `core.constants`, as bits. If several happen at once, a redraw takes precedence; those
+# that a policy does not name leave the timer running.
+_HEARD = constants.CONTACT | constants.VOTE_GRANTED
+_EXPIRED = constants.CAMPAIGN_SKIPPED | constants.PRE_CAMPAIGN
+_BEGINS = constants.START | constants.LEADER_STEP_DOWN
 
-RESTART = "restart"
-"""The timer restarts with the timeout it already has."""
-
-LEAVE = "leave"
-"""The timer continues."""
-
-TimerPolicy = Mapping[int, str]
-"""What each timer event of `core.constants` does to the timer.
-
-If several events happen at once, a redraw takes precedence.
-"""
-
-_REDRAW: TimerPolicy = {
-    constants.START: REDRAW,
-    constants.CONTACT: REDRAW,
-    constants.VOTE_GRANTED: REDRAW,
-    constants.NEW_TERM: LEAVE,
-    constants.CANDIDATE_STEP_DOWN: LEAVE,
-    constants.LEADER_STEP_DOWN: REDRAW,
-    constants.FOLLOW_LEADER: LEAVE,
-    constants.CAMPAIGN_SKIPPED: REDRAW,
-    constants.PRE_CAMPAIGN: REDRAW,
-    constants.CAMPAIGN: REDRAW,
-}
-# As in etcd, where reset() draws at a change of term or role. Heartbeats and votes only restart.
-_KEEP: TimerPolicy = {
-    constants.START: REDRAW,
-    constants.CONTACT: RESTART,
-    constants.VOTE_GRANTED: RESTART,
-    constants.NEW_TERM: REDRAW,
-    constants.CANDIDATE_STEP_DOWN: LEAVE,
-    constants.LEADER_STEP_DOWN: REDRAW,
-    constants.FOLLOW_LEADER: REDRAW,
-    constants.CAMPAIGN_SKIPPED: RESTART,
-    constants.PRE_CAMPAIGN: RESTART,
-    constants.CAMPAIGN: REDRAW,
-}
-
+_REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.CAMPAIGN, restart_on=0)
 # Heartbeats and granted votes do not affect a free-running timer; a change of role in a term does.
-_FREE_RUNNING: TimerPolicy = {
-    **_REDRAW,
-    constants.CONTACT: LEAVE,
-    constants.VOTE_GRANTED: LEAVE,
-    constants.FOLLOW_LEADER: REDRAW,
-}
-# As in MongoDB (`DelayableTimeoutCallbackWithJitter`), where jitter does not depend on the role.
-# Only a leader that steps down always draws.
-_JITTER: TimerPolicy = {
-    **_REDRAW,
-    constants.CONTACT: RESTART,
-    constants.VOTE_GRANTED: RESTART,
-    constants.CAMPAIGN_SKIPPED: RESTART,
-    constants.PRE_CAMPAIGN: RESTART,
-    constants.CAMPAIGN: RESTART,
-}
+_FREE_RUNNING = _BEGINS | _EXPIRED | constants.CAMPAIGN | constants.FOLLOW_LEADER
 
-POLICIES: Mapping[str, TimerPolicy] = {
+POLICIES: Mapping[str, TimersConfig] = {
     "redraw": _REDRAW,
-    "keep": _KEEP,
-    "poll": _FREE_RUNNING,
-    "poll-own-draw": _FREE_RUNNING,
-    "boot": _REDRAW,
+    # As in etcd, where reset() draws at a change of term or role. Other events only restart.
+    "keep": TimersConfig(
+        redraw_on=_BEGINS | constants.CAMPAIGN | constants.NEW_TERM | constants.FOLLOW_LEADER,
+        restart_on=_HEARD | _EXPIRED,
+    ),
+    "poll": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=1),
+    "poll-own-draw": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=2),
+    "boot": replace(_REDRAW, single_draw=1),
     "fixed": _REDRAW,
-    "jitter": _JITTER,
-    "redraw-each-tick": _REDRAW,
+    # As in MongoDB (`DelayableTimeoutCallbackWithJitter`), where jitter does not depend on the
+    # role. Only a leader that steps down always draws.
+    "jitter": TimersConfig(
+        redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.CAMPAIGN, jitter_window=1
+    ),
+    "redraw-each-tick": replace(_REDRAW, each_tick=1),
 }
-"""Every timer policy by its name in a scenario, for `step_down_timer = "keep"`.
-
-Some policies share a table and differ elsewhere: `boot` redraws its first timeout every time, a
-`jitter` that is older than its window is redrawn at a restart, and `redraw-each-tick` draws from
-another distribution.
-"""
+"""Every timer policy by its name in a scenario, for `step_down_timer = "keep"`."""
 
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
 """The policies that `live.machine.Raft` offers: they need no part of the simulator."""
 
-STEP_DOWN_TIMERS: Mapping[str, str] = {"keep": LEAVE, "redraw": REDRAW}
-"""What happens to the timer of a candidate that steps down, by the name in a scenario."""
+_STEP_DOWN = {"keep": 0, "redraw": constants.CANDIDATE_STEP_DOWN}
 
 
-def masks(
+def policy(
     timer: str, step_down_timer: str, redraw_on_precandidate: bool | None = None
-) -> tuple[int, int]:
-    """Bit masks of the events that redraw and of those that restart, as `TimersConfig` has them.
+) -> TimersConfig:
+    """One of POLICIES, with what happens to the timer of a candidate that steps down.
 
     `redraw_on_precandidate` overrides what the policy does when a server asks for pre-votes. No
     policy covers the events HEARTBEAT_SENT and TIMER_EXPIRED. Raises ValueError, naming the
@@ -105,15 +61,16 @@ def masks(
     """
     if timer not in POLICIES:
         raise ValueError(f"timer: must be one of {', '.join(POLICIES)}, not {timer!r}")
-    if step_down_timer not in STEP_DOWN_TIMERS:
-        names = ", ".join(STEP_DOWN_TIMERS)
+    if step_down_timer not in _STEP_DOWN:
+        names = ", ".join(_STEP_DOWN)
         raise ValueError(f"step_down_timer: must be one of {names}, not {step_down_timer!r}")
-    rows = {**POLICIES[timer], constants.CANDIDATE_STEP_DOWN: STEP_DOWN_TIMERS[step_down_timer]}
-    if redraw_on_precandidate is not None:
-        rows[constants.PRE_CAMPAIGN] = REDRAW if redraw_on_precandidate else RESTART
-    redraw_on = sum(event for event, rule in rows.items() if rule == REDRAW)
-    restart_on = sum(event for event, rule in rows.items() if rule == RESTART)
-    return redraw_on, restart_on
+    found, asks = POLICIES[timer], constants.PRE_CAMPAIGN
+    redraw_on, restart_on = found.redraw_on | _STEP_DOWN[step_down_timer], found.restart_on
+    if redraw_on_precandidate:
+        redraw_on, restart_on = redraw_on | asks, restart_on & ~asks
+    elif redraw_on_precandidate is not None:
+        redraw_on, restart_on = redraw_on & ~asks, restart_on | asks
+    return replace(found, redraw_on=redraw_on, restart_on=restart_on)
 
 
 def ranges(

@@ -212,11 +212,6 @@ def _compare_scenarios(
     from .run import report_violations
 
     scenarios = [side.load() for side in sides]
-    if sides[0].source.builtin and _have_other_faults(scenarios):
-        advise(
-            f"the faults of {sides[0].source.builtin} last longer where the election timeout is "
-            "longer; to compare timeouts, give all the same [[scenario.event]]"
-        )
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
     begin = settings.trials or scenarios[first].trials
@@ -236,6 +231,11 @@ def _compare_scenarios(
     labels = {side.name: side.label for side in sides if side.label}
     report = ComparisonReport(compared, varied=sides[0].keys, labels=labels)
     show(report, begin, compared.sides[0].seed)
+    if sides[0].source.builtin and _have_other_faults(scenarios):
+        advise(
+            f"the faults of {sides[0].source.builtin} last longer where the election timeout is "
+            "longer; to compare timeouts, give all the same [[scenario.event]]"
+        )
     sources = {side.name: side.source for side in sides}
     for one in compared.sides:
         if one.violations and one.result is not None:

@@ -108,7 +108,7 @@ def _choices(kind: Any) -> tuple[str, ...]:
 
 def _described(kind: Any) -> str:
     """Return the outermost description in an annotation, or else its limits or choices."""
-    for meta in getattr(kind, "__metadata__", ()):
+    for meta in reversed(getattr(kind, "__metadata__", ())):  # The outermost one comes last.
         if meta.description:
             return str(meta.description)
         high = f"{meta.le:g}" if meta.lt is None else f"below {meta.lt:g}"

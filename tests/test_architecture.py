@@ -44,13 +44,13 @@ def modules(path: Path, *, with_types: bool = True) -> set[str]:
     """
     folder = path.relative_to(ROOT).parent.parts
     names = set()
-    waiting: list[ast.AST] = [ast.parse(path.read_text(encoding="utf-8"))]
+    waiting: list[ast.AST] = [*_tree(path).body]
     while waiting:
         node = waiting.pop()
-        if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING":
+        if isinstance(node, ast.If) and getattr(node.test, "id", "") == "TYPE_CHECKING":
             waiting += node.body if with_types else []
             continue
-        waiting += ast.iter_child_nodes(node)
+        waiting += (x for x in ast.iter_child_nodes(node) if not isinstance(x, ast.expr))
         if isinstance(node, ast.Import):
             found = [one.name for one in node.names]
         elif isinstance(node, ast.ImportFrom):
@@ -65,6 +65,12 @@ def modules(path: Path, *, with_types: bool = True) -> set[str]:
     return names
 
 
+@cache
+def _tree(path: Path) -> ast.Module:
+    return ast.parse(path.read_text(encoding="utf-8"))
+
+
+@cache
 def _file(module: str) -> Path | None:
     """The source of a module of raftfast; None for the name of a function, for example."""
     path = ROOT.joinpath(*module.split("."))

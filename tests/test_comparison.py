@@ -244,7 +244,9 @@ ANY = [
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize("scenario", ANY)
 def test_any_two_scenarios_can_be_compared(scenario, seed):
-    for other in ANY:
+    # Each two are compared paired in one order, and unpaired in the other.
+    at = ANY.index(scenario)
+    for other in ANY[at:] if seed == 1 else ANY[: at + 1]:
         for row in compare(trials(scenario, 60), trials(other, 60, seed)):
             assert json.dumps(row.to_dict(), allow_nan=False)
             (low, high), (floor, top) = row.ci95, row.ratio_ci95

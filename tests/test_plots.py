@@ -359,18 +359,14 @@ def test_run_prints_the_same_with_a_picture(tmp_path: Path) -> None:
     assert picture.read_bytes().startswith(b"\x89PNG")
 
 
-def test_compare_sweep_and_top_write_pictures(tmp_path: Path) -> None:
-    out = str(tmp_path / "results.db")
-    for name, *arguments in (
-        ("compare", "etcd-3.4", "etcd-3.5", "-n", "50"),
-        ("sweep", "-P", "cluster.nodes=3..5", "-n", "50", "-o", out),
-        ("top", out, "--by", "messages"),
-    ):
-        picture = tmp_path / f"{name}.svg"
-        done = raftfast(name, *arguments, "--plot", str(picture))
-        assert (done.returncode, done.stderr) == (0, ""), done.stderr
-        assert done.stdout
-        assert picture.read_text(encoding="utf-8").endswith("</svg>\n")
+def test_a_sweep_writes_a_picture(tmp_path: Path) -> None:
+    """test_docs.py draws those of the other commands."""
+    picture = tmp_path / "sweep.svg"
+    words = ["-P", "cluster.nodes=3..5", "-n", "50", "-o", str(tmp_path / "results.db")]
+    done = raftfast("sweep", *words, "--plot", str(picture))
+    assert (done.returncode, done.stderr) == (0, ""), done.stderr
+    assert done.stdout
+    assert picture.read_text(encoding="utf-8").endswith("</svg>\n")
 
 
 def test_wrong_files_are_refused_before_the_work(

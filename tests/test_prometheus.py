@@ -135,12 +135,9 @@ def assert_history(data: ClusterData) -> None:
     assert len(data.members) == 3
 
 
-def test_months_of_a_cluster(prometheus: str) -> None:
-    assert_history(read_cluster(prometheus=f"{prometheus}/?job=prod"))
-
-
-def test_a_cluster_that_is_not_scraped_any_more(prometheus, monkeypatch):
+def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, monkeypatch):
     before = read_cluster(prometheus=f"{prometheus}/?job=prod")
+    assert_history(before)
     monkeypatch.setattr(time, "time", lambda: END_S + 86_400)
     data = read_cluster(prometheus=f"{prometheus}/?job=prod")
     assert_history(data)
@@ -287,7 +284,9 @@ def test_no_address(address: str) -> None:
 
 def test_the_password_is_in_no_answer(prometheus: str) -> None:
     address = prometheus.replace("//", f"//admin:{PASSWORD}@")
-    done = command("tune", "--prometheus", f"{address}/?job=prod", "--format", "md")
+    done = command(
+        "tune", "--prometheus", f"{address}/?job=prod", "--since", "2d", "--format", "md"
+    )
     assert done.returncode == 0, done.stderr
     assert PASSWORD not in done.stdout + done.stderr
     assert "--prometheus" in done.stdout

@@ -16,9 +16,10 @@ from functools import lru_cache
 
 import numpy as np
 
+from .complete import quantiles
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
 from .intervals import Z, quantile_ranks
-from .summary import SURVIVAL_SLACK, Floats
+from .summary import SURVIVAL_SLACK, Floats, Ordered
 
 _POINTS, _STEP = 4181, 2584
 """Two consecutive Fibonacci numbers: their lattice fills the unit square evenly."""
@@ -76,7 +77,7 @@ class Sample:
         smallest value with at least this share of the trials at or below it.
         """
         if self.seen == self.size:
-            return float(np.quantile(self.ascending, share))
+            return float(quantiles(self.size, [share], Ordered(self.ascending).pick)[0])
         rank = max(1, math.ceil(self.size * (share - SURVIVAL_SLACK)))
         return float(self.ascending[rank - 1]) if rank <= self.seen else None
 
@@ -161,7 +162,10 @@ def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
     is returned as None.
     """
     ends = []
-    for values, order in ((lows, lows.argsort()), (highs, (-highs).argsort())):
+    up = lows.argsort()
+    # To sort takes half of the time of a comparison, and in large samples both are the same.
+    down = up[::-1] if np.array_equal(lows, highs) else (-highs).argsort()
+    for values, order in ((lows, up), (highs, down)):
         index = int(np.searchsorted(_WEIGHTS[order].cumsum(), alpha / 2))
         end = float(values[order[index]])
         ends.append(end if math.isfinite(end) else None)

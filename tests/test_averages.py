@@ -24,7 +24,7 @@ KEY = "timeouts.election_ms"
 @pytest.fixture(scope="module")
 def compared(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Compared]:
     path = tmp_path_factory.mktemp("averages") / "small.db"
-    with sweep(SPEC, path, jobs=1) as result:
+    with sweep(SPEC, path, jobs=1, executor="threads") as result:
         return path, compare_points(result, KEY)
 
 
@@ -58,7 +58,7 @@ def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) ->
 def test_many_groups_have_only_their_averages() -> None:
     """Otherwise, the tables of the groups push them out of sight."""
     keys = {**SPEC["sweep"], "network.loss": [0.0, 0.1, 0.2, 0.3, 0.4]}
-    with sweep({**SPEC, "trials": 20, "sweep": keys}, jobs=1) as result:
+    with sweep({**SPEC, "trials": 20, "sweep": keys}, jobs=1, executor="threads") as result:
         report = ComparisonReport(compare_points(result, KEY), "small")
     lines = table.text(report).splitlines()
     assert "Each of the 15 groups: --format csv or json" in lines

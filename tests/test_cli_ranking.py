@@ -90,7 +90,9 @@ def test_the_head_of_a_column_has_its_full_name():
     ],
 )
 def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool):
-    with sweep({**SPEC, "trials": 20, "base": {"stop": stop}}, jobs=1) as result:
+    with sweep(
+        {**SPEC, "trials": 20, "base": {"stop": stop}}, jobs=1, executor="threads"
+    ) as result:
         found = rank(result, "rate.availability" if largest else None, count=4)
     assert (found.by, found.largest) == (by, largest)
     values = [row[by] for row in found.rows]
@@ -99,7 +101,7 @@ def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool)
 
 def test_points_with_names():
     point = {"name": "as ever", "cluster": {"nodes": 7}}
-    with sweep({**SPEC, "trials": 20, "point": [point]}, jobs=1) as result:
+    with sweep({**SPEC, "trials": 20, "point": [point]}, jobs=1, executor="threads") as result:
         rows = {row["point"]: row["name"] for row in rank(result, count=20).rows}
         assert rank(result, count=20).keys[0] == "name"
     assert rows == {**dict.fromkeys(range(12)), 12: "as ever"}

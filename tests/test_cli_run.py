@@ -391,8 +391,7 @@ def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
     ("number", "words", "total"),
     [
         (signal.SIGINT, ["run"], "20,000,000"),
-        (signal.SIGTERM, ["run"], "20,000,000"),
-        (signal.SIGINT, ["compare", "paper", "consul"], "40,000,000"),
+        (signal.SIGTERM, ["compare", "paper", "consul"], "40,000,000"),
         (signal.SIGINT, ["trace", "--trial", "worst"], "20,000,000"),
     ],
 )

@@ -64,7 +64,7 @@ KNOWN: dict[str, tuple[dict[str, Any], str, Callable[[Mapping[str, Any]], float]
 
 def of(spec: Mapping[str, Any], by: str, **how: Any) -> Importance:
     base = {"scenario": {"kind": "cold-start"}}
-    with sweep({"trials": 4000, "base": base, **spec}, jobs=1) as result:
+    with sweep({"trials": 4000, "base": base, **spec}, jobs=1, executor="threads") as result:
         return importance(result, by, **how)
 
 

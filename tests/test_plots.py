@@ -149,7 +149,7 @@ def test_any_comparison_fits(count: int, scenario: dict[str, Any], trials: int) 
 
 def swept(*lists: str, trials: int = 100, **tables: Any) -> SweepResult:
     spec = Spec.from_dict({"base": ETCD, **tables}, axes=[*map(parse_list, lists)])
-    return sweep(spec.replace(trials=trials), None, jobs=1)
+    return sweep(spec.replace(trials=trials), None, jobs=1, executor="threads")
 
 
 def test_one_key_with_numbers_is_a_line_with_intervals() -> None:

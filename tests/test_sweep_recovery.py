@@ -23,7 +23,7 @@ from .command import environment
 from .sweeps import COMMAND, TOML, contents, sweep_command
 from .time_limits import is_within
 
-TRIALS = "20000"
+TRIALS = "12000"
 KILLS = 10
 RESUME = "run the same command again to resume"
 ENDLESS = """

@@ -56,11 +56,15 @@ class Timeouts(TimerSettings):
         return at
 
     def start_special(self, server: int, now: int, boots: int) -> int:
-        """Return when the first timer of `server` is due, for settings beyond `start`."""
+        """Return when the first timer of `server` is due, for settings beyond `start`.
+
+        By a fast clock, a timeout of few ticks, or one tuned by Dynatune, may expire before the
+        next heartbeat. It then waits for time 0, as nothing can happen earlier.
+        """
         self.started_at[server] = now
         self.lost[server] = 0
         if self.starts_by_clock:
-            return self.clock.expiry_seen_at(server, self.draw(server), 0, now)
+            return max(0, self.clock.expiry_seen_at(server, self.draw(server), 0, now))
         # A follower that did not boot keeps what Dynatune measured before the trial.
         if self.detector.kind > 0 and (boots or not self.dynatune.enabled):
             self.detector.start(server, now)
@@ -107,10 +111,7 @@ class Timeouts(TimerSettings):
 
         if boots and self.fast_forward > 0:
             timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
-        at = self.clock.expiry_seen_at(server, timeout, 0, now)
-        # By a fast clock, a timeout tuned by Dynatune may expire before the next heartbeat, and
-        # so before time 0, when nothing can happen yet.
-        return 0 if self.dynatune.enabled and at < 0 else at
+        return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
 
     def slow_timeout(self, server: int, draws: int) -> int:
         """Return how long the timeouts of `server` stay longer after its start."""

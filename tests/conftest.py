@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 
+import hypothesis
 import pytest
 
 from raftfast import RaftfastError
@@ -17,6 +18,11 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
 # Shells let what runs in the background ignore it, and some tests interrupt themselves.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+# The same examples each time, or a change would be blamed for what a rare one finds.
+if "RAFTFAST_EXAMPLES" not in os.environ:
+    hypothesis.settings.register_profile("seeded", hypothesis.settings(), derandomize=True)
+    hypothesis.settings.load_profile("seeded")
 
 # Each process would start as many threads as there are cores, for matrices of some ten numbers.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")

@@ -343,6 +343,9 @@ def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed:
     }
     drawn["timeouts"] = {**timeouts, "timer": "redraw", "detector": "dynatune"}
     drawn["node"] = {**drawn["node"], "persistence": "durable", "writes_block": "everything"}
+    if drawn["network"].get("loss", 0) > 0.5:
+        # Tuned heartbeats would pile up behind lost ones by the ten thousand, and take minutes.
+        drawn["network"]["transport"] = "datagram"
     protocol = drawn["protocol"]
     drawn["protocol"] = {**protocol, "check_quorum": bool(protocol.get("check_quorum"))}
     of = Scenario.from_dict(drawn)

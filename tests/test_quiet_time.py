@@ -15,21 +15,9 @@ from raftfast.runs.batch import Worker
 from raftfast.runs.engine_config import EngineConfig, engine_config
 from raftfast.scenarios import builtin, preset
 
+from .shortcuts import assert_shortcuts_change_nothing, outcome
+
 EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "60"))
-
-
-def outcome(scenario: Scenario, trials: int, engine: str | None = None) -> tuple[str, int]:
-    result = run(scenario, trials, jobs=1, engine=engine)
-    return result.digest, result.events
-
-
-def assert_skipping_changes_nothing(
-    scenario: Scenario, trials: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    skipping = outcome(scenario, trials)
-    with monkeypatch.context() as patch:
-        patch.setenv("RAFTFAST_EVERY_EVENT", "1")
-        assert outcome(scenario, trials) == skipping, scenario
 
 
 def built_in(name: str, nodes: int) -> list[Scenario]:
@@ -44,9 +32,9 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
 
 
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
-def test_built_in_scenarios(name, nodes, monkeypatch):
+def test_built_in_scenarios(name, nodes):
     for scenario in built_in(name, nodes):
-        assert_skipping_changes_nothing(scenario, 2, monkeypatch)
+        assert_shortcuts_change_nothing(scenario, 2)
 
 
 def long_running(chance: random.Random) -> dict[str, Any]:
@@ -97,9 +85,9 @@ def long_running(chance: random.Random) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("seed", range(EXAMPLES))
-def test_clusters_that_run_for_long(seed, monkeypatch):
+def test_clusters_that_run_for_long(seed):
     scenario = Scenario.from_dict(long_running(random.Random(seed)))
-    assert_skipping_changes_nothing(scenario, 2, monkeypatch)
+    assert_shortcuts_change_nothing(scenario, 2)
 
 
 def test_both_backends_skip_the_same(both):
@@ -111,7 +99,7 @@ def test_both_backends_skip_the_same(both):
         keys["node"] = {"persist_ms": {"exponential": 8}}
         keys["scenario"]["writes_per_s"] = 1
         scenario = Scenario.from_dict(keys)
-        python, compiled = (outcome(scenario, 1, engine) for engine in both)
+        python, compiled = (outcome(scenario, 1, engine=engine) for engine in both)
         assert python == compiled
 
 

@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 
 import raftfast
 from raftfast import InputError, Scenario
+from raftfast.statistics.columns import UNDIGESTED
 
 from .reference_model import simulate
 from .reference_results import ALL, SEED, Summary, model_digest, simulated, stored
@@ -119,8 +120,7 @@ def _samples(tables: Tables, trials: int) -> dict[str, Values]:
 
 def _compare(model: Mapping[str, Summary], tables: Tables, trials: int) -> None:
     engine = _samples(tables, min(4 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
-    # No client has a lease.
-    assert {*model, "lost_leases", "leaseless_ms"} == engine.keys()
+    assert engine.keys() - model.keys() <= {*UNDIGESTED}
     assert list(_disagreements(model, engine)) == []
 
 

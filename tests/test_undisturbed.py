@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from typing import Any
 
 import pytest
 from hypothesis import assume, given, settings
@@ -16,20 +15,9 @@ from raftfast.runs.worker import Worker
 from raftfast.scenarios import preset
 
 from .scenarios import tables
+from .shortcuts import assert_shortcuts_change_nothing, outcome
 
 EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "80"))
-
-
-def outcome(scenario: Scenario, trials: int, **options: Any) -> tuple[str, int]:
-    result = run(scenario, trials, jobs=1, **options)
-    return result.digest, result.events
-
-
-def assert_settling_changes_nothing(scenario: Scenario, trials: int, **options: Any) -> None:
-    settled = outcome(scenario, trials, **options)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("RAFTFAST_EVERY_EVENT", "1")
-        assert outcome(scenario, trials, **options) == settled, scenario
 
 
 @pytest.mark.parametrize("name", preset.names())
@@ -42,7 +30,7 @@ def test_presets(name):
                 keys = {"cluster": {"nodes": nodes}, "scenario": {"kind": kind}}
                 scenarios.append(Scenario.from_dict({"preset": name, **keys}))
     for scenario in scenarios:
-        assert_settling_changes_nothing(scenario, 300)
+        assert_shortcuts_change_nothing(scenario, 300)
 
 
 @st.composite
@@ -71,7 +59,7 @@ def elections(draw: st.DrawFn) -> Scenario:
 @given(elections())
 def test_random_elections(scenario):
     assume(Worker(engine_config(scenario), "python").ensemble.undisturbed.enabled)
-    assert_settling_changes_nothing(scenario, 100)
+    assert_shortcuts_change_nothing(scenario, 100)
 
 
 def test_most_elections_need_no_events():
@@ -89,3 +77,12 @@ def test_both_backends_settle_the_same(both):
         scenario = Scenario.from_dict({"preset": name, "scenario": {"kind": "leader-crash"}})
         python, compiled = (outcome(scenario, 500, engine=engine) for engine in both)
         assert python == compiled
+
+
+def test_a_fast_clock_elects_nobody_before_the_crash():
+    # Heartbeats wait for the tick at 15 ms, and a timeout of 4 ticks can be over after 13.5 ms.
+    keys = ["timeouts.election_ms=[20, 40]", "timeouts.heartbeat_ms=13", "timeouts.tick_ms=5"]
+    keys += ["node.drift_ppm=1e5", "network.latency_ms=0", "protocol.catch_up_ms=150"]
+    scenario = Scenario.preset("default", [*keys, "scenario.kind=leader-crash"])
+    assert run(scenario, 300).samples["election_ms"].min() == 0
+    assert_shortcuts_change_nothing(scenario, 300)

@@ -29,9 +29,6 @@ if TYPE_CHECKING:
     from ..runs.result import Result
     from ..scenarios.scenario import Scenario
 
-_NOT_RANDOM = ("fixed", "poll", "poll-own-draw")
-"""The timers for which one number as timeouts.election_ms makes sense."""
-
 
 class _WithScenarios(click.Command):
     """A command whose help says what happens in each built-in scenario."""
@@ -117,9 +114,12 @@ def report_violations(result: Result, source: Source, name: str | None = None) -
 
 def _warn_equal_timeouts(scenario: Scenario) -> None:
     """Warn if all servers have the same timeout although their timer is meant to be random."""
+    from ..scenarios.timer_policies import POLICIES
+
     timeouts = scenario.timeouts
     low_ms, high_ms = timeouts.election_ms
-    if low_ms == high_ms and not timeouts.server and timeouts.timer not in _NOT_RANDOM:
+    is_random = timeouts.timer != "fixed" and not POLICIES[timeouts.timer].free_running
+    if low_ms == high_ms and not timeouts.server and is_random:
         advise(
             f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
             f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]"

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ..errors import InputError
 from ..scenarios.messages import Origin, hint
-from ..statistics.columns import COLUMNS, TIMES
+from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
 from ..statistics.summary import FLAGS, RATES
 
 Chosen = Callable[[str], bool]
@@ -19,7 +19,7 @@ COUNTS = tuple(x for x in COLUMNS if x not in (*TIMES, *FLAGS, "leader", "violat
 """Columns whose means are compared."""
 
 OF_LEASES = ("lost_leases", "leaseless_ms")
-ON_REQUEST = ("longest_outage_ms", *OF_LEASES)
+ON_REQUEST = UNDIGESTED
 """Columns that are compared only if they are asked for: the more metrics there are, the larger is
 the corrected p of each, and older results lack them. Lost leases are compared if there are any."""
 

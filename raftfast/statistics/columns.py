@@ -36,6 +36,7 @@ FINAL_IF_LASTING = tuple(name for name in COLUMNS if name != "election_ms")
 _LAST_DIGESTED = "needless_campaigns"
 """Columns that were added after this one have no part in digests, which would otherwise all change
 with each new measurement."""
+UNDIGESTED = COLUMNS[COLUMNS.index(_LAST_DIGESTED) + 1 :]
 
 BLOCK = 5000
 """The number of trials in a block of the digest. It is no power of two, as the columns of a block

@@ -134,6 +134,11 @@ class ClusterData:
         return self.heartbeat_ms or HEARTBEAT_MS
 
     @property
+    def needless(self) -> tuple[int, int]:
+        """How many elections a known stall explains, and how many are unexplained."""
+        return needless(self.elections)
+
+    @property
     def paused_ms(self) -> list[float]:
         """For how long the leader stood still in each stall, on average; ascending."""
         return sorted(stall.paused_ms(self.interval_ms) for stall in self.stalls)

@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from ..clusters.cluster_data import needless
 from ..printable import joined
 from ..tuning.decision import MONTH_DAYS, VOUCHING_DAYS
 from ..units import DAY_MS, DAY_S
@@ -160,7 +159,7 @@ def _trouble(found: Recommendation) -> str:
     data, now = found.cluster.logs, found.present
     if now is None:
         return ""
-    explained, _ = needless(() if data is None else data.elections)
+    explained, _ = (0, 0) if data is None else data.needless
     lengths = [] if data is None else sorted(stall.length_ms for stall in data.stalls)
     if data is None or not lengths or now.timeout_ms > lengths[-1]:
         cost = often(now.expectation.needless_per_month, _NEEDLESS)
@@ -323,7 +322,7 @@ def basis(found: Recommendation, data: ClusterData) -> list[str]:
         seen = f"leaders stalled {stalled}, for up to {about}{time(found.longest_stall_ms)}"
     else:
         seen = f"no leader stalled for over {time(data.stall_threshold_ms or 0.0)}"
-    explained, unexplained = needless(data.elections)
+    explained, unexplained = data.needless
     total = explained + unexplained
     in_vain = f"{_count(total, 'election')} {'was' if total == 1 else 'were'} needless"
     if unexplained and found.reason != "unexplained":

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ..clusters.cluster_data import ClusterData, needless
+from ..clusters.cluster_data import ClusterData
 from ..clusters.reading import SINCE_DAYS, read_cluster
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
@@ -192,7 +192,7 @@ def cluster_scenario(data: ClusterData) -> Scenario:
 
 def evidence_of(data: ClusterData) -> Evidence:
     """What the logs of a cluster tell of needless elections."""
-    explained, unexplained = needless(data.elections)
+    explained, unexplained = data.needless
     # As many as were explained may be stalls, too, that left no line.
     by_stalls = explained + min(explained, unexplained)
     longest_ms = max(data.paused_ms, default=0.0)

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..clusters.cluster_data import ClusterData, needless
+from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.distribution_table import share_above
 from ..scenarios.distributions import Distribution
@@ -95,7 +95,7 @@ def of_cluster(data: ClusterData) -> StallRate:
     Raises InputError if no log of a leader is there, so that nothing is known of stalls.
     """
     seen, days = _observed(data)
-    explained, unexplained = needless(data.elections)
+    explained, unexplained = data.needless
     hidden: list[float] = []
     if known := min(explained, unexplained, seen.size):
         shares = (np.arange(known) + 0.5) / known

@@ -120,7 +120,8 @@ def _samples(tables: Tables, trials: int) -> dict[str, Values]:
 
 def _compare(model: Mapping[str, Summary], tables: Tables, trials: int) -> None:
     engine = _samples(tables, min(4 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
-    assert engine.keys() - model.keys() <= {*UNDIGESTED}
+    # The model has no leases, and need not learn each new metric.
+    assert model.keys() == (engine.keys() - {*UNDIGESTED}) | {"longest_outage_ms"}
     assert list(_disagreements(model, engine)) == []
 
 

@@ -46,7 +46,6 @@ class Undisturbed:
         self.stop = stop
         self.nodes = self.network.nodes
         self.enabled = 0
-        self.ends_trial = self.stop.ends_with_leader
         self.longest_ns = 0  # of a campaign during which no timer can start and expire
         self.voting_restarts = 0  # a server that votes starts its timer anew
         self.events = 0  # settled in this trial
@@ -135,7 +134,11 @@ class Undisturbed:
                 self.pre_answered_at[i] = self.answered_at[i]
             if votes_at == NEVER:
                 return not is_first and self.lose_pre_vote(server)
-        return votes_at >= 0 and self.ends_trial and self.win(server, now, votes_at, is_first)
+        return (
+            votes_at >= 0
+            and self.stop.ends_with_leader
+            and self.win(server, now, votes_at, is_first)
+        )
 
     def ask(self, kind: int, server: int, at: int) -> int:
         """Request votes or pre-votes at `at`; return when `server` has a quorum, or NEVER.

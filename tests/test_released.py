@@ -37,8 +37,8 @@ INTERVALS = {
 CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
-CORRECTED_PRESETS = frozenset({"rabbitmq-ra", "redpanda"})
-"""Those with another digest than in the last release. CHANGELOG.md says why."""
+CORRECTED_PRESETS = {"ac3743c": {"rabbitmq-ra", "redpanda"}, "9de3b53": set()}
+"""By release: the presets that have another digest today. CHANGELOG.md says why."""
 
 ENDED = (
     "2e33496b65511c92c5bb631901fe56778fca0317d34a0a3db4b81cf5060f5ea9",
@@ -212,5 +212,7 @@ def test_earlier_presets_are_known(release: str) -> None:
 
 @compiled
 def test_digests_stay() -> None:
-    now, then = record.digests(), read("ac3743c", "digests")
-    assert {name for name in then if now[name] != then[name]} == CORRECTED_PRESETS
+    now = record.digests()
+    for release, corrected in CORRECTED_PRESETS.items():
+        then = read(release, "digests")
+        assert {name for name in then if now[name] != then[name]} == corrected

@@ -19,11 +19,8 @@ import io
 import json
 import math
 import shlex
-import signal
-import subprocess
 import sys
 import tempfile
-import time
 from itertools import compress
 from pathlib import Path
 from typing import Any
@@ -302,14 +299,18 @@ def store(folder: Path) -> None:
         "check --save baseline.json -q",
     ):
         command(line)
-    sweep = [sys.executable, "-m", "raftfast", "sweep", "long.toml", "-o", "interrupted.db", "-j1"]
-    with subprocess.Popen(sweep, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        time.sleep(5)
-        process.send_signal(signal.SIGINT)
+    with contextlib.suppress(KeyboardInterrupt):
+        raftfast.sweep("long.toml", "interrupted.db", jobs=1, progress=_interrupt)
     (folder / "values.json").write_text(json.dumps(stored_values(Path())), encoding="utf-8")
     for path in (*Path().glob("*.db"), Path("baseline.json")):
         (folder / f"{path.name}.gz").write_bytes(gzip.compress(path.read_bytes(), mtime=0))
         path.unlink()
+
+
+def _interrupt(progress: Any) -> None:
+    """Press Ctrl-C as soon as a point of the sweep is done."""
+    if progress.done:
+        raise KeyboardInterrupt
 
 
 def record(folder: Path) -> None:

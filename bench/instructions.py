@@ -14,7 +14,6 @@ counted here. See bench/README.md.
 from __future__ import annotations
 
 import argparse
-import os
 import shutil
 import sys
 import tempfile
@@ -27,6 +26,7 @@ from bench.baseline import FAILED, FINE, NOT_COMPARABLE, Counts, Row, compare, e
 from bench.commits import CommitError, build_commit, last_commit
 from bench.counting import COUNTER, CountError, count, environment
 from bench.workloads import WORKLOADS
+from raftfast import cores
 
 THRESHOLD_PERCENT = 5.0
 DEPENDS_ON = {name: workload.depends_on for name, workload in WORKLOADS.items()}
@@ -61,7 +61,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--rebuild", action="store_true", help="build the baseline's commit if necessary"
     )
-    parser.add_argument("-j", "--jobs", type=_jobs, default=os.cpu_count() or 1, metavar="N")
+    parser.add_argument("-j", "--jobs", type=_jobs, default=cores.workers(), metavar="N")
     return parser
 
 

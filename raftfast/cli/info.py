@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from .. import formats
+from .. import cores, formats
 from ..reports.document import Listing, Table
 from ..version import VERSION
 from .options import format_option
@@ -49,9 +49,7 @@ def _facts() -> dict[str, Any]:
         "python_built_with": platform.python_compiler(),
         "platform": platform.platform(),
         "cores": os.cpu_count(),
-        "cores_usable": len(os.sched_getaffinity(0))
-        if hasattr(os, "sched_getaffinity")
-        else os.cpu_count(),
+        "cores_usable": cores.usable(),
         "numpy": metadata.version("numpy"),
     }
 

@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .. import formats
+from .. import cores, formats
 from ..errors import InputError
+from ..printable import counted
 from ..reports.words import duration
 from ..sweeps.export import export
 from .options import (
@@ -206,12 +207,12 @@ def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> N
         scenario = spec.scenario(index)
         run(scenario, trials=min(trials, 20), jobs=1)  # The first run is slower.
         seconds += run(scenario, trials=trials, jobs=1).elapsed_s
-    workers = jobs or os.cpu_count() or 1
+    workers = cores.workers(jobs)
     estimate = len(points) * (seconds / len(chosen) * spec.trials / trials + _POINT_S) / workers
     lines = [
         f"{len(points):,} points of {spec.trials:,} trials, {len(points) * spec.trials:,} in total",
-        f"about {duration(estimate)} with {workers} workers ({engine.name()}), estimated from "
-        f"{len(chosen)} points:",
+        f"about {duration(estimate)} with {counted(workers, 'worker')} ({engine.name()}), "
+        f"estimated from {len(chosen)} points:",
     ]
     if spec.adaptive is not None:
         most = spec.adaptive.max_trials

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import threading
 import time
 from collections.abc import Callable
@@ -10,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
+from .. import cores
 from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
@@ -61,7 +61,7 @@ def run_batch(
     engine = engine or engines.name()
     columns = Columns() if onto is None else onto
     left = trials - columns.trials
-    jobs = max(1, min(jobs or os.cpu_count() or 1, left))
+    jobs = max(1, min(cores.workers(jobs), left))
     report = progress or (lambda done, total: None)
     start = time.perf_counter()
     if engine == engines.COMPILED:

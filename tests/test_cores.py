@@ -1,0 +1,47 @@
+"""By default, every command starts one worker for each core that the process may use."""
+
+import os
+import sys
+import threading
+
+import pytest
+
+import raftfast
+from raftfast import cores
+from raftfast.cli import main
+from raftfast.runs import batch
+from raftfast.sweeps import executors
+
+
+@pytest.fixture
+def three_of_many(monkeypatch):
+    monkeypatch.setattr(os, "cpu_count", lambda: 128)
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: {0, 5, 6}, raising=False)
+
+
+def test_a_dry_run_counts_the_usable_cores(three_of_many, capsys):
+    assert main(["sweep", "-L", "cluster.nodes=3,5", "-n", "100", "--dry-run"]) == 0
+    assert " with 3 workers " in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("kind", ["threads", "processes"])
+def test_a_sweep_uses_the_usable_cores(three_of_many, kind):
+    spec = raftfast.Spec.from_dict({"sweep": {"cluster.nodes": [3, 5]}})
+    executor = executors.make(kind, spec, None)
+    executor.close()
+    assert executor.workers == 3
+
+
+def test_a_run_uses_the_usable_cores(three_of_many, monkeypatch, both):
+    started = []
+    start = threading.Thread.start
+    monkeypatch.setattr(batch.Background, "start", lambda self: (started.append(1), start(self)))
+    raftfast.run(trials=100, engine="compiled")
+    assert len(started) == 3
+
+
+def test_windows_allows_61_workers(monkeypatch):
+    monkeypatch.setattr(cores, "usable", lambda: 128)
+    assert cores.workers() == (61 if sys.platform == "win32" else 128)
+    monkeypatch.setattr(sys, "platform", "win32")
+    assert (cores.workers(), cores.workers(4)) == (61, 4)

@@ -48,8 +48,8 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
     without `stop`, its thread runs on in the background until it is done or the process exits.
     """
     thread = Background(work)
-    thread.start()
     try:
+        thread.start()
         while thread.is_alive():
             thread.join(POLL_S)
     except BaseException:

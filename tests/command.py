@@ -15,6 +15,8 @@ from types import MappingProxyType
 
 from raftfast.cli import main
 
+from .time_limits import PATIENCE_S
+
 ROOT = Path(__file__).resolve().parents[1]
 COMMAND = [sys.executable, "-m", "raftfast"]
 
@@ -58,7 +60,7 @@ def raftfast(
         text=True,
         encoding="utf-8",
         errors="surrogateescape",
-        timeout=60,
+        timeout=PATIENCE_S,
         check=False,
         cwd=cwd,
         env=environment(env),

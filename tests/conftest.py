@@ -19,10 +19,15 @@ sys.dont_write_bytecode = False
 # Shells let what runs in the background ignore it, and some tests interrupt themselves.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
-# The same examples each time, or a change would be blamed for what a rare one finds.
-if "RAFTFAST_EXAMPLES" not in os.environ:
-    hypothesis.settings.register_profile("seeded", hypothesis.settings(), derandomize=True)
-    hypothesis.settings.load_profile("seeded")
+# No test may depend on the speed of the machine, so Hypothesis has no deadline and no check of
+# its own speed. It draws the same examples each time, or a change would be blamed for a rare one.
+hypothesis.settings.register_profile(
+    "raftfast",
+    deadline=None,
+    suppress_health_check=[hypothesis.HealthCheck.too_slow],
+    derandomize="RAFTFAST_EXAMPLES" not in os.environ,
+)
+hypothesis.settings.load_profile("raftfast")
 
 # Each process would start as many threads as there are cores, for matrices of some ten numbers.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")

@@ -32,6 +32,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from .command import ROOT, environment, without_advice
+from .time_limits import PATIENCE_S
 
 SECONDS = 20
 MEMORY = 2**30
@@ -72,8 +73,8 @@ class Ended:
     def problem(self) -> str | None:
         """What is wrong with this result, whatever the command read; None if nothing is."""
         lines = without_advice(self.stderr).splitlines()
-        if self.code == -signal.SIGALRM:
-            return f"ran for more than {SECONDS} s"
+        if self.code in (-signal.SIGXCPU, -signal.SIGALRM):
+            return f"took more than {SECONDS} s of CPU time, or hung"
         if self.memory > MEMORY or "out of memory" in self.stderr:
             return f"needs more than {MEMORY // 2**20} MiB"
         if self.code not in range(5):
@@ -253,7 +254,9 @@ def _limit() -> None:
     if sys.platform == "linux":  # Elsewhere only the peak is checked, at the end.
         used = int(Path("/proc/self/statm").read_text().split()[0]) * resource.getpagesize()
         resource.setrlimit(resource.RLIMIT_AS, (used + MEMORY, used + MEMORY))
-    signal.alarm(SECONDS)
+    # The limit is on CPU time, which does not grow when the machine is busy.
+    resource.setrlimit(resource.RLIMIT_CPU, (SECONDS, SECONDS + 1))
+    signal.alarm(PATIENCE_S)
 
 
 def _command(arguments: list[str]) -> int:

@@ -28,7 +28,7 @@ def run(scenario: Scenario, trials: int, seed: int = 1) -> None:
     Worker(engine_config(scenario), "compiled").run(seed, 0, trials)
 
 
-@settings(max_examples=EXAMPLES, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))
 @given(scenarios(), st.integers(0, 2**64 - 1))
 def test_random_scenarios(scenario: Scenario, seed: int) -> None:
     run(scenario, 2, seed)

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from raftfast.errors import InputError
@@ -58,7 +58,6 @@ def test_whole_numbers_stay_whole() -> None:
     assert seeds == [2**60 + 1, 2**60 + 2, 2**60 + 3]
 
 
-@settings(deadline=None)
 @given(
     start=st.integers(-1000, 1000),
     count=st.integers(1, 60),

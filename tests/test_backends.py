@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 import raftfast
@@ -74,7 +74,7 @@ BUSY_DISKS = Scenario.from_dict(
 TINY_TICKS = Scenario.from_dict({"timeouts": {"tick_ms": 1e-6}, "node": {"drift_ppm": 1}})
 
 
-@settings(max_examples=EXAMPLES, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=EXAMPLES)
 @given(scenarios(large=False), st.integers(0, 2**64 - 1))
 @example(SATURATED, 2**64 - 1)
 @example(many_events("bridge", 14), 1)
@@ -186,7 +186,7 @@ TRANSFERS = Scenario.from_dict(
 )
 
 
-@settings(max_examples=EXAMPLES // 2, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=EXAMPLES // 2)
 @given(scenarios(), st.integers(0, 2**64 - 1))
 @example(TRANSFERS, 1)
 @example(STALE_LEADER, 2)

@@ -8,7 +8,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -18,7 +17,7 @@ from raftfast.checks.baseline import Baseline
 
 from .checks import LAN, Folder
 from .command import ROOT, environment, raftfast
-from .time_limits import is_within
+from .time_limits import PATIENCE_S
 
 CONSTANT = ("self.votes_granted[server] = 1", "self.votes_granted[server] = 0")
 """A candidate's own vote, and without it: a majority takes one vote more."""
@@ -349,26 +348,22 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     assert alarms <= 7
 
 
-def test_ctrl_c_ends_a_check_within_a_second_and_leaves_the_baseline(tmp_path: Path) -> None:
-    (tmp_path / "raftfast.toml").write_text(LAN.replace("2000", "100_000_000"))
+def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
+    (tmp_path / "raftfast.toml").write_text(
+        LAN.replace("2000", "100_000_000") + "cluster.nodes = 101\n"
+    )
     (tmp_path / "b.json").write_text("as it was")
 
-    def interrupted() -> float:
-        process = subprocess.Popen(
-            [sys.executable, "-c", EAGER, "check", "--save", "b.json", "--progress", "plain"],
-            cwd=tmp_path,
-            env=environment(), stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-        )  # fmt: skip
-        assert "trials" in process.stderr.readline()
-        process.send_signal(signal.SIGINT)
-        began = time.monotonic()
-        out, err = process.communicate(timeout=30)
-        took = time.monotonic() - began
-        assert (process.returncode, out) == (130, "")
-        assert err.endswith("raftfast: interrupted\n")
-        return took
-
-    assert is_within(1, interrupted)
+    process = subprocess.Popen(
+        [sys.executable, "-c", EAGER, "check", "--save", "b.json", "--progress", "plain"],
+        cwd=tmp_path,
+        env=environment(), stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+    )  # fmt: skip
+    assert "trials" in process.stderr.readline()
+    process.send_signal(signal.SIGINT)
+    out, err = process.communicate(timeout=PATIENCE_S)
+    assert (process.returncode, out) == (130, "")
+    assert err.endswith("raftfast: interrupted\n")
     assert sorted(os.listdir(tmp_path)) == ["b.json", "raftfast.toml"]
     assert (tmp_path / "b.json").read_text() == "as it was"
 

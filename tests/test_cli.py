@@ -24,6 +24,7 @@ from raftfast.cli import main, options
 from raftfast.cli.options import Source
 
 from .command import COMMAND, ROOT, environment, raftfast, without_advice
+from .time_limits import PATIENCE_S
 
 HEAVY = ("numpy", "scipy", "rich", "msgspec")
 
@@ -367,17 +368,16 @@ def test_live_scales_the_heartbeat_with_the_timeouts(
     assert _live_call(monkeypatch, *arguments)[0].timeouts.heartbeat_ms == wanted_ms
 
 
-def test_live_elects_a_leader_and_ends_in_time() -> None:
+def test_live_ends_after_the_given_time() -> None:
     begun = time.monotonic()
     done = raftfast("live", "--for", "700ms", "-p", "timeouts.election_ms=[100, 200]")
-    assert 0.7 <= time.monotonic() - begun < 10
+    assert time.monotonic() - begun >= 0.7
     assert done.returncode == 0
     assert done.stderr == ""
-    assert "elected with" in done.stdout
-    assert "follows leader" in done.stdout
+    assert "stopped after" in done.stdout
 
 
-def test_live_ends_cleanly_at_an_interrupt() -> None:
+def test_live_elects_a_leader_and_ends_cleanly_at_an_interrupt() -> None:
     arguments = [*COMMAND, "live", "-p", "timeouts.election_ms=[100, 200]"]
     pipe = subprocess.PIPE
     with subprocess.Popen(
@@ -385,8 +385,10 @@ def test_live_ends_cleanly_at_an_interrupt() -> None:
     ) as process:
         assert process.stdout is not None
         assert "3 of 3 servers run" in process.stdout.readline()
+        for news in ("elected with", "follows leader"):
+            assert any(news in line for line in iter(process.stdout.readline, ""))
         process.send_signal(2)
-        out, err = process.communicate(timeout=10)
+        out, err = process.communicate(timeout=PATIENCE_S)
     assert process.returncode == 0
     assert err == ""
     assert "stopped after" in out.splitlines()[-1]

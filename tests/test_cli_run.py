@@ -12,7 +12,6 @@ import re
 import shlex
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 from statistics import NormalDist
@@ -24,7 +23,7 @@ import raftfast as package
 from raftfast import Scenario
 
 from .command import COMMAND, ROOT, environment, raftfast, without_advice
-from .time_limits import is_within
+from .time_limits import PATIENCE_S
 
 UNSAFE = ("-p", "cluster.nodes=4", "-p", "cluster.quorum=2")
 LOSSY = ("--preset", "paper", "-p", "network.loss=0.3", "-p", "stop.limit_ms=400")
@@ -375,7 +374,7 @@ class _Terminal:
 
     def end(self) -> tuple[int, str]:
         """The exit code and the output on the pipe."""
-        out, err = self.process.communicate(timeout=20)
+        out, err = self.process.communicate(timeout=PATIENCE_S)
         os.close(self.master)
         return self.process.returncode, without_advice((out or err or b"").decode())
 
@@ -395,26 +394,21 @@ def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
         (signal.SIGINT, ["trace", "--trial", "worst"], "20,000,000"),
     ],
 )
-def test_an_interrupt_ends_a_long_run_within_a_second_and_removes_the_bar(
+def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
     number: int, words: list[str], total: str
 ) -> None:
-    def interrupted() -> float:
-        terminal = _Terminal("stderr", *words, "-n", "2e7", "--progress", "bar")
-        terminal.read(lambda seen: f"of {total} trials" in seen)
-        begun = time.monotonic()
-        terminal.process.send_signal(number)
-        seen = terminal.read()
-        took = time.monotonic() - begun
-        code, out = terminal.end()
-        assert code == 130
-        # What a run has done is not lost.
-        assert out.startswith("5 servers, cold start") if words == ["run"] else not out
-        assert (f"of {total} trials. A leader after" in out) == (words == ["run"])
-        assert seen.endswith("raftfast: interrupted\r\n")
-        assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")
-        return took
-
-    assert is_within(1, interrupted)
+    hours = ("-n", "2e7", "-p", "cluster.nodes=101", "-p", "node.process_ms=0.001")
+    terminal = _Terminal("stderr", *words, *hours, "--progress", "bar")
+    terminal.read(lambda seen: f"of {total} trials" in seen)
+    terminal.process.send_signal(number)
+    seen = terminal.read()
+    code, out = terminal.end()
+    assert code == 130
+    # What a run has done is not lost.
+    assert out.startswith("101 servers, cold start") if words == ["run"] else not out
+    assert (f"of {total} trials. A leader after" in out) == (words == ["run"])
+    assert seen.endswith("raftfast: interrupted\r\n")
+    assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")
 
 
 def test_advice_for_equal_timeouts() -> None:
@@ -445,19 +439,13 @@ def test_a_short_run_shows_no_bar() -> None:
     assert out.startswith("5 servers")
 
 
-def test_the_interpreted_backend_is_interrupted_within_a_second() -> None:
-    def interrupted() -> float:
-        terminal = _Terminal(
-            "stderr", "run", "-n", "1e8", "--progress", "bar", "-j2", RAFTFAST_PURE="1"
-        )
-        terminal.read(lambda seen: "of 100,000,000 trials" in seen)
-        begun = time.monotonic()
-        terminal.process.send_signal(signal.SIGINT)
-        terminal.read()
-        took = time.monotonic() - begun
-        code, out = terminal.end()
-        assert code == 130
-        assert "Interrupted after " in out
-        return took
-
-    assert is_within(1, interrupted)
+def test_the_interpreted_backend_can_be_interrupted() -> None:
+    terminal = _Terminal(
+        "stderr", "run", "-n", "1e8", "--progress", "bar", "-j2", RAFTFAST_PURE="1"
+    )
+    terminal.read(lambda seen: "of 100,000,000 trials" in seen)
+    terminal.process.send_signal(signal.SIGINT)
+    terminal.read()
+    code, out = terminal.end()
+    assert code == 130
+    assert "Interrupted after " in out

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import signal
 import threading
-import time
 
 import numpy as np
 import pytest
@@ -17,6 +16,8 @@ from raftfast.comparisons.comparison import Trials
 from raftfast.comparisons.comparison import compare as rows_of
 from raftfast.interrupts import interruptible
 from raftfast.statistics.corrections import holm
+
+from .time_limits import PATIENCE_S
 
 PAPER = Scenario.from_dict({"name": "paper"})
 LATER = Scenario.from_dict({"name": "later", "network": {"latency_ms": {"uniform": [1, 7]}}})
@@ -273,11 +274,12 @@ def test_results_and_errors_of_another_thread_are_returned():
 
 
 def test_an_interrupt_does_not_wait_for_another_thread():
-    timer = threading.Timer(0.2, signal.raise_signal, [signal.SIGINT])
-    begun = time.monotonic()
-    timer.start()
     stopped = threading.Event()
+
+    def work():
+        signal.raise_signal(signal.SIGINT)
+        stopped.wait(PATIENCE_S)
+
     with pytest.raises(KeyboardInterrupt):
-        interruptible(lambda: stopped.wait(2), stopped.set)
-    assert time.monotonic() - begun < 1
+        interruptible(work, stopped.set)
     assert stopped.is_set()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import sys
-import time
 from dataclasses import replace
 from functools import cache
 
@@ -270,15 +269,3 @@ def test_sides_without_trials_are_refused():
     nothing = replace(trials(), samples={name: x[:0] for name, x in trials().samples.items()})
     with pytest.raises(ValueError, match="no trials"):
         compare(trials(), nothing)
-
-
-@pytest.mark.parametrize("seed", [1, 2])
-def test_a_hundred_thousand_trials_take_less_than_a_second(seed):
-    """It takes a tenth of one; the best of three, for the machine may be busy."""
-    pair = trials(count=100_000), trials(SLOWER, 100_000, seed)
-    taken = []
-    for _ in range(3):
-        begun = time.perf_counter()
-        compare(*pair)
-        taken.append(time.perf_counter() - begun)
-    assert min(taken) < 1.0

@@ -35,7 +35,7 @@ def expected_bin(value: int) -> int:
     return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
 
 
-@settings(deadline=None, max_examples=40)
+@settings(max_examples=40)
 @given(columns())
 def test_bins_and_sums_equal_plain_counting(both, values):
     keys = Counter()
@@ -72,7 +72,7 @@ def test_every_value_has_a_bin_and_every_bin_a_value():
     assert [expected_bin(int(center)) for center in centers] == list(range(HISTOGRAM_BINS))
 
 
-@settings(deadline=None, max_examples=15)
+@settings(max_examples=15)
 @given(columns(), st.lists(st.integers(0, 400), max_size=4), st.integers(0, 5))
 def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     count = values.shape[1]
@@ -105,7 +105,7 @@ def test_the_histogram_does_not_depend_on_blocks(both, share, again):
             )
 
 
-@settings(deadline=None, max_examples=15)
+@settings(max_examples=15)
 @given(columns(), columns())
 def test_a_cleared_builder_is_as_new(engine, values, others):
     builder = counted(new_builder(engine), values)

@@ -98,7 +98,7 @@ def test_nested_mixture(tmp_path: Path) -> None:
     assert mixed.answered is None
 
 
-@settings(max_examples=30, deadline=None)
+@settings(max_examples=30)
 @given(st.lists(st.integers(1, 1000), min_size=1, max_size=50))
 def test_weights_normalised_in_floating_point_are_accepted(shares: list[int]) -> None:
     total = sum(shares)
@@ -204,7 +204,7 @@ JUNK = st.recursive(
 )
 
 
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=50)
 @given(JUNK)
 def test_random_values_are_valid_or_give_one_line(spec: object) -> None:
     try:
@@ -300,7 +300,7 @@ def test_samples_keep_the_order_of_the_file(tmp_path: Path, text: str) -> None:
     assert read == Distribution("samples", (), plus_ms=1.0, values_ms=(3.0, 1.5, 0.0))
 
 
-@settings(max_examples=30, deadline=None)
+@settings(max_examples=30)
 @given(st.lists(st.floats(0, 1e9), min_size=1))
 def test_samples_are_read_exactly(
     tmp_path_factory: pytest.TempPathFactory, values: list[float]

@@ -335,7 +335,7 @@ def test_a_restarted_server_uses_the_configured_timeout(engine: str) -> None:
 # Both backends, and invalid combinations.
 
 
-@settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=15, suppress_health_check=list(HealthCheck))
 @given(tables(large=False), st.integers(0, 2**64 - 1))
 def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed: int) -> None:
     timeouts = {

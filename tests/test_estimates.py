@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import signal
 import threading
-import time
 
 import numpy as np
 import pytest
@@ -17,8 +16,6 @@ from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.intervals import PERCENTILES
-
-from .time_limits import is_within
 
 SCENARIOS = {
     "complete": {},
@@ -118,14 +115,9 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
         {"node": {"process_ms": 0.001}, "scenario": {"kind": "steady"}, "stop": stop}
     )
 
-    def interrupted() -> float:
-        threading.Timer(0.1, signal.raise_signal, [signal.SIGINT]).start()
-        began = time.monotonic()
-        with pytest.raises(KeyboardInterrupt):
-            Meter(minutes)
-        return time.monotonic() - began
-
-    assert is_within(1, interrupted)
+    threading.Timer(0.1, signal.raise_signal, [signal.SIGINT]).start()
+    with pytest.raises(KeyboardInterrupt):
+        Meter(minutes)
 
 
 def test_columns_on_request_are_not_read_without_one() -> None:

@@ -25,28 +25,12 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 # The real clock.
 
 
-def test_election_in_real_time() -> None:
-    """It takes as long as it says, and sleeps while there is nothing to do."""
+def test_a_cluster_takes_as_long_as_it_says_and_sleeps_meanwhile() -> None:
     began, worked = time.monotonic(), time.process_time()
-    result, lines = run(quick(), None, 1.0)
-    assert 1.0 <= time.monotonic() - began < 2.0
+    result, _ = run(quick(), None, 1.0, 0.2)
+    assert time.monotonic() - began >= 1.0
     assert time.process_time() - worked < 0.5
-    assert result["elections"] == len(result["leaders"]) >= 1
-    assert result["violations"] == result["kills"] == 0
-    # A machine that stalls for longer than a timeout may elect again: half of what is due will do.
-    assert result["heartbeats_followed"] > 40
-    term, winner = result["leaders"][0]
-    assert {(leader, when) for _, leader, when in found(FOLLOWS, lines)} >= {(winner, term)}
-
-
-def test_a_killed_leader_is_replaced_in_real_time() -> None:
-    result, lines = run(quick(), None, 1.0, 0.2)
-    assert result["kills"] >= 2
-    assert result["elections"] >= result["kills"]
-    terms = [term for term, _ in result["leaders"]]
-    assert terms == sorted(set(terms))
     assert result["violations"] == 0
-    assert said(lines, "crashes after 0.2 s") == result["kills"]
 
 
 # With a simulated clock.

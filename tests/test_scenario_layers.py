@@ -387,7 +387,8 @@ tables = st.fixed_dictionaries(
 
 
 @settings(
-    max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
+    max_examples=50,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(written=tables)
 def test_round_trip(written: dict[str, Any], tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from raftfast.sweeps.sweeping import sweep
 
 from .command import without_advice
 from .sweeps import SPEC, TOML, contents, sweep_command
+from .time_limits import PATIENCE_S
 
 BIG = {**SPEC, "trials": 20_000}
 
@@ -56,11 +57,11 @@ def cluster():
 def _await_workers(address: str, count: int) -> None:
     from distributed import Client
 
-    until = time.monotonic() + 60
+    until = time.monotonic() + PATIENCE_S
     while True:
         try:
             with Client(address, timeout=5) as client:
-                client.wait_for_workers(count, timeout=30)
+                client.wait_for_workers(count, timeout=PATIENCE_S)
             return
         except OSError:
             assert time.monotonic() < until
@@ -101,7 +102,7 @@ def test_dask_gives_the_same_results_over_tcp_also_when_a_worker_is_killed(clust
             os.kill(workers[0].pid, signal.SIGKILL)
 
     sweep(BIG, killed, executor="dask", scheduler=address, progress=kill).close()
-    assert workers[0].wait(10) == -signal.SIGKILL
+    assert workers[0].wait(PATIENCE_S) == -signal.SIGKILL
     assert contents(killed) == contents(here)
     # The other worker will do: starting a cluster takes seconds.
     refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
@@ -137,12 +138,12 @@ def test_a_cluster_of_this_machine_is_interrupted_quietly(tmp_path):
     command = sweep_command(spec, out, "-n", "1e9", "-j", "2", "--executor", "dask")
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
     try:
-        until = time.monotonic() + 60
+        until = time.monotonic() + PATIENCE_S
         while not (out.exists() and out.stat().st_size and _trials(out)):
             assert time.monotonic() < until
             time.sleep(0.1)
         os.killpg(process.pid, signal.SIGINT)
-        _, errors = process.communicate(timeout=60)
+        _, errors = process.communicate(timeout=PATIENCE_S)
     finally:
         # Whatever went wrong, a billion trials a point must not go on.
         with suppress(ProcessLookupError):

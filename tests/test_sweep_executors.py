@@ -18,6 +18,7 @@ from raftfast.sweeps.sweeping import sweep
 
 from .command import environment
 from .sweeps import SPEC, contents
+from .time_limits import PATIENCE_S
 
 SCRIPT = """
 import multiprocessing, sys
@@ -37,7 +38,7 @@ def script(folder, **parts):
         [sys.executable, str(path)],
         capture_output=True,
         text=True,
-        timeout=120,
+        timeout=PATIENCE_S,
         check=False,
         env=environment(),
     )
@@ -66,7 +67,7 @@ def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
         futures = [workers.submit([Piece(point, 0, 100_000)]) for point in range(12)]
         wait(futures, return_when=FIRST_COMPLETED)
         workers.stop()
-        assert not wait(futures, timeout=60).not_done
+        assert not wait(futures, timeout=PATIENCE_S).not_done
         finished = [outcome.piece.point for future in futures for outcome in future.result()]
         assert finished
     finally:
@@ -78,7 +79,7 @@ def test_a_suspended_worker_is_not_waited_for():
     worker = workers._pool.submit(os.getpid).result()
     os.kill(worker, signal.SIGSTOP)
     # Should it be waited for, the test ends all the same.
-    resumed = threading.Timer(5, os.kill, (worker, signal.SIGCONT))
+    resumed = threading.Timer(PATIENCE_S, os.kill, (worker, signal.SIGCONT))
     resumed.start()
     workers.close()
     assert resumed.is_alive()

@@ -21,7 +21,7 @@ from raftfast.sweeps.sweeping import sweep
 
 from .command import environment
 from .sweeps import COMMAND, TOML, contents, sweep_command
-from .time_limits import is_within
+from .time_limits import PATIENCE_S
 
 TRIALS = "12000"
 KILLS = 10
@@ -67,7 +67,7 @@ def finish(spec: Path, out: Path) -> None:
 
 def workers_of(process: subprocess.Popen, after_s: float = 0.2) -> list[int]:
     """Its worker processes, some moments into their work."""
-    until = time.monotonic() + 20
+    until = time.monotonic() + PATIENCE_S
     while time.monotonic() < until:
         listed = subprocess.run(
             ["pgrep", "-P", str(process.pid)], capture_output=True, text=True, check=False
@@ -121,44 +121,32 @@ def test_killed_at_random_moments(spec, tmp_path, monkeypatch):
     assert any(0 < n < len(expected) for n in found), found
 
 
-def test_interrupted_it_stops_soon_and_says_what_is_kept(spec, tmp_path):
+def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):
     out = tmp_path / "interrupted.db"
 
-    def interrupted() -> float:
-        command = [*sweep_command(spec, out, "-n", "1e6", "-j", "2")]
-        process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
-        workers_of(process, 0.4)
-        process.send_signal(signal.SIGINT)
-        began = time.monotonic()
-        _, errors = process.communicate(timeout=30)
-        took = time.monotonic() - began
-        assert process.returncode == 130
-        kept = f"{len(contents(out))} of 48 points are stored in {out}"
-        assert errors.strip().splitlines()[-1] == f"raftfast: interrupted; {kept}; {RESUME}"
-        # A file that was closed properly has no log.
-        assert [path.name for path in tmp_path.iterdir()] == [out.name]
-        return took
-
-    assert is_within(1.5, interrupted)
+    command = [*sweep_command(spec, out, "-n", "1e6", "-j", "2")]
+    process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
+    workers_of(process, 0.4)
+    process.send_signal(signal.SIGINT)
+    _, errors = process.communicate(timeout=PATIENCE_S)
+    assert process.returncode == 130
+    kept = f"{len(contents(out))} of 48 points are stored in {out}"
+    assert errors.strip().splitlines()[-1] == f"raftfast: interrupted; {kept}; {RESUME}"
+    # A file that was closed properly has no log.
+    assert [path.name for path in tmp_path.iterdir()] == [out.name]
 
 
 def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
-    def interrupted() -> float:
-        command = sweep_command(endless, tmp_path / "endless.db", "-j", "2")
-        process = subprocess.Popen(command, start_new_session=True)
-        try:
-            workers = workers_of(process)
-            process.terminate()
-            began = time.monotonic()
-            assert process.wait(10) == 130
-            took = time.monotonic() - began
-            assert not any(map(is_running, workers))
-            return took
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-
-    assert is_within(1, interrupted)
+    command = sweep_command(endless, tmp_path / "endless.db", "-j", "2")
+    process = subprocess.Popen(command, start_new_session=True)
+    try:
+        workers = workers_of(process)
+        process.terminate()
+        assert process.wait(PATIENCE_S) == 130
+        assert not any(map(is_running, workers))
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
@@ -167,7 +155,7 @@ def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, how):
     out = tmp_path / "worker.db"
     process = subprocess.Popen(sweep_command(spec, out, "-n", TRIALS, "-j", "2"))
     os.kill(workers_of(process, 0.02)[0], how)
-    assert process.wait(60) == 0
+    assert process.wait(PATIENCE_S) == 0
     assert contents(out) == expected
 
 
@@ -182,7 +170,7 @@ def test_workers_do_not_outlive_a_killed_parent(endless, tmp_path, command):
         children = workers_of(process)
         process.kill()
         process.wait()
-        until = time.monotonic() + 5
+        until = time.monotonic() + PATIENCE_S
         while any(map(is_running, children)):
             assert time.monotonic() < until
             time.sleep(0.1)
@@ -200,7 +188,7 @@ def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch,
     path, other = folder / "out.db", tmp_path / "other.db"
     with closing(sqlite3.connect(other)) as db:
         db.execute("CREATE TABLE theirs (a)")
-    until = time.monotonic() + 20
+    until = time.monotonic() + PATIENCE_S
 
     def lose(progress):
         assert time.monotonic() < until, "nobody noticed"

@@ -1,15 +1,7 @@
-"""Limits of time on machines that others use, too."""
+"""The one limit of time in the tests, none of which may depend on the speed of the machine.
 
-from __future__ import annotations
+To show that something ends early, a test gives it work that would take hours.
+"""
 
-from collections.abc import Callable
-
-TRIES = 3
-
-
-def is_within(limit_s: float, attempt: Callable[[], float]) -> bool:
-    """Whether an attempt, which returns the seconds that count, keeps to a limit once in three.
-
-    Somebody else may take the processor away for a while; a fault takes as long every time.
-    """
-    return any(attempt() < limit_s for _ in range(TRIES))
+PATIENCE_S = 300
+"""How long a test waits for something that takes a second, before it concludes that it hangs."""

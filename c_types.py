@@ -7,12 +7,16 @@ gets, a local variable the widest type of all its values. What cannot be told ne
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 INTEGER, UNSIGNED, FLOAT = "int64_t", "uint64_t", "double"
-WIDTHS = ("", INTEGER, UNSIGNED, FLOAT)
+MASK = "Mask"
+VECTORS = (MASK, "Ints", "Words", "Floats")
+"""The types of core/vectors.py, which have the same names in C."""
+WIDTHS = ("", INTEGER, UNSIGNED, FLOAT, *VECTORS)
 ANNOTATIONS = {
     "None": "void",
     "int": INTEGER,
@@ -24,31 +28,45 @@ ANNOTATIONS = {
     "array[float]": f"{FLOAT}[::1]",
     "list[int]": f"{INTEGER}[]",
     "list[float]": f"{FLOAT}[]",
+    "list[Ints]": "Ints*",
+    "list[Floats]": "Floats*",
 }
-C_TYPES = {name for name in ANNOTATIONS.values() if not name.endswith("[]")}
+C_TYPES = {*VECTORS, *(name for name in ANNOTATIONS.values() if not name.endswith("[]"))}
 ITEMS = {"b": "signed char", "h": "short", "i": "int", "q": INTEGER, "Q": UNSIGNED, "d": FLOAT}
 ARRAYS = {"integers": f"{INTEGER}[::1]", "floats": f"{FLOAT}[::1]"}
-RESULTS = ARRAYS | {
-    "log": FLOAT,
-    "exp": FLOAT,
-    "sqrt": FLOAT,
-    "strategy_function": "strategy_pointer",
-}
-"""Of functions that do not return an integer."""
+_C_FUNCTION = re.compile(r"^    (\w+) (\w+)\(", re.MULTILINE)
+
+
+class Method(NamedTuple):
+    """A method, the types of the names in it, and whether it becomes a C function."""
+
+    path: Path
+    node: ast.FunctionDef
+    names: Mapping[str, str]
+    is_compiled: bool
 
 
 class Declarations:
     """Declares one class after the other. A class comes after those that it uses.
 
     `config` is the module whose classes hold the settings. They remain Python objects.
+    `functions` is the text of the .pxd files that declare the functions written in C.
     """
 
     def __init__(
-        self, constants: Mapping[str, int | float], config: Path, modules: Collection[Path]
+        self,
+        constants: Mapping[str, int | float],
+        config: Path,
+        modules: Collection[Path],
+        functions: str = "",
     ) -> None:
-        self.constants = {
+        self.values = constants
+        self.constants = {"WIDTH": INTEGER} | {
             name: FLOAT if isinstance(value, float) else UNSIGNED if value >= 1 << 63 else INTEGER
             for name, value in constants.items()
+        }
+        self.results = {"log": FLOAT, "exp": FLOAT, "sqrt": FLOAT} | {
+            name: result for result, name in _C_FUNCTION.findall(functions)
         }
         self.members = {  # the types of the attributes and methods of each class
             node.name: {
@@ -58,6 +76,7 @@ class Declarations:
             }
             for node in _classes(config)
         }
+        self.methods: dict[str, dict[str, Method]] = {}  # of each class, also inherited ones
         self.bases = {ast.unparse(b) for path in modules for n in _classes(path) for b in n.bases}
 
     def declare(self, path: Path, visible: Collection[str]) -> str:
@@ -66,13 +85,16 @@ class Declarations:
         Python code can use its `visible` members. Ends the build with the file and line of a name
         whose type cannot be told.
         """
-        (node,) = _classes(path)
+        node, *others = _classes(path)
+        if others:
+            stop(path, others[0].lineno, "a module has one class: move this one to another module")
         methods = [node for node in node.body if isinstance(node, ast.FunctionDef)]
         bases = [ast.unparse(base) for base in node.bases]
         inherited = {name: kind for base in bases for name, kind in self.members[base].items()}
         members = self.members[node.name] = inherited | {
             method.name: _annotated(method.returns) for method in methods
         }
+        self.methods[node.name] = {k: v for base in bases for k, v in self.methods[base].items()}
         is_base = node.name in self.bases
         attributes: dict[str, int] = {}  # the line of the first assignment
         lines = []
@@ -81,18 +103,24 @@ class Declarations:
             names = {"self": node.name, **parameters}
             variables: dict[str, int] = {}
             for target, value, annotation in _assignments(method):
-                found = _annotated(annotation) if annotation else self.type_of(value, names)
+                found = self.type_of(value, names)
+                if annotation and isinstance(value, ast.BinOp) and isinstance(value.left, ast.List):
+                    found = found.replace(INTEGER, _annotated(annotation).strip("*[]"))
+                elif annotation:
+                    found = _annotated(annotation)
                 match target:
                     case ast.Attribute(value=ast.Name(id="self"), attr=name):
                         attributes.setdefault(name, target.lineno)
                         members[name] = members.get(name) or found
                         if found == FLOAT != members[name]:  # C would cut off the fraction.
-                            _stop(path, target.lineno, f"{name} is an integer elsewhere")
+                            stop(path, target.lineno, f"{name} is an integer elsewhere")
                     case ast.Name(id=name):
                         variables.setdefault(name, target.lineno)
                         names[name] = _widest(names.get(name, ""), found)
             # A subclass could replace a method that Python sees: C would look it up at each call.
-            if _is_compiled(method) and not (is_base and method.name in visible):
+            is_compiled = _is_compiled(method) and not (is_base and method.name in visible)
+            self.methods[node.name][method.name] = Method(path, method, names, is_compiled)
+            if is_compiled:
                 _check(path, variables, names)
                 local = ", ".join(f"{v}={names[v]}" for v in variables if v not in parameters)
                 lines += [f"    @cython.locals({local})"] if local else []
@@ -118,21 +146,30 @@ class Declarations:
         match node:
             case ast.Constant(value=value):
                 return FLOAT if isinstance(value, float) else INTEGER
-            case ast.Compare() | ast.UnaryOp(op=ast.Not()):
+            case ast.Compare(left=left, comparators=others):
+                return MASK if widest(left, *others) in VECTORS else INTEGER
+            case ast.UnaryOp(op=ast.Not()):
                 return INTEGER
             case ast.Name(id=name):
                 return names.get(name) or self.constants.get(name, "")
             case ast.Attribute(value=owner, attr=name):
                 return self.members.get(self.type_of(owner, names), {}).get(name, "")
             case ast.Subscript(value=array):
-                item = self.type_of(array, names).partition("[")[0]
+                item = self.type_of(array, names).partition("[")[0].removesuffix("*")
                 return item if item in WIDTHS else INTEGER
             case ast.Call(func=ast.Name(id="array"), args=[ast.Constant(value=code), *_]):
                 return f"{ITEMS[code]}[::1]"
             case ast.Call(func=ast.Name(id="min" | "max"), args=[first, second]):
                 return widest(first, second)
             case ast.Call(func=ast.Name(id=name)):
-                return name if name in self.members else RESULTS.get(name, INTEGER)
+                result = ARRAYS.get(name) or self.results.get(name, "int")
+                return (
+                    name
+                    if name in self.members
+                    else INTEGER
+                    if result in ("int", "bint")
+                    else result
+                )
             case ast.Call(func=method):
                 return self.type_of(method, names)
             case ast.BinOp(left=ast.List(), right=size):
@@ -170,8 +207,8 @@ def _assignments(
         match node:
             case ast.Assign(targets=[target], value=value) | ast.AugAssign(target, _, value):
                 yield target, value, None
-            case ast.AnnAssign(target=target, annotation=annotation):
-                yield target, target, annotation
+            case ast.AnnAssign(target=target, annotation=annotation, value=value):
+                yield target, value or target, annotation
             case ast.For(target=target):  # over a range
                 yield target, ast.Constant(0), None
 
@@ -191,10 +228,11 @@ def _is_compiled(method: ast.FunctionDef) -> bool:
 def _check(path: Path, lines: Mapping[str, int], types: Mapping[str, str]) -> None:
     for name, line in lines.items():
         if not types[name]:
-            _stop(path, line, f"cannot tell the type of {name}: annotate it")
+            stop(path, line, f"cannot tell the type of {name}: annotate it")
 
 
-def _stop(path: Path, line: int, problem: str) -> NoReturn:
+def stop(path: Path, line: int, problem: str) -> NoReturn:
+    """End the build with a message that names the file and the line."""
     raise SystemExit(f"{path}:{line}: {problem}")
 
 

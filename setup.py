@@ -1,13 +1,17 @@
-"""Builds the extension raftfast._compiled.simulator from the modules of raftfast/core.
+"""Builds the extensions in raftfast._compiled from the modules of raftfast/core.
 
-The modules are joined into one file: a C compiler inlines only what it sees in one file, and apart
-they simulate a tenth to a fifth fewer elections a second. `join_modules` says what else it changes,
-and `c_types.py` finds their C types.
+`simulator` has all of them. On x86-64, `avx2` and `avx512` have the lanes again, compiled for these
+vector instructions; raftfast/engine.py chooses among them at run time.
+
+The modules of an extension are joined into one file: a C compiler inlines only what it sees in one
+file, and apart they simulate a tenth to a fifth fewer elections a second. `c_types.py` finds their
+C types, and `c_subset.py` refuses code that would mean something else in C.
 """
 
 import contextlib
 import io
 import os
+import platform
 import re
 import runpy
 import subprocess
@@ -21,6 +25,7 @@ from Cython.Compiler.Errors import CompileError
 from setuptools import Extension, setup
 
 sys.path.insert(0, "")
+from c_subset import Subset
 from c_types import Declarations
 
 # The modules in the order in which they use each other, with the names that Python code sees: those
@@ -62,14 +67,37 @@ MODULES = {
     "lease_holder": "",
     "availability": "",
     "faults": "",
-    "parts": "dynatune events now safety status timeouts trace_buffer",
+    "parts": "dynatune events lanes_row now safety status timeouts trace_buffer",
     "trial_start": "",
-    "ensemble": "cancel run run_trial",
+    "ensemble": "cancel next_replay run run_trial",
+}
+VECTOR_MODULES = {
     "histogram": "add clear overflowed read_bins read_sums trials",
+    "lane_rng": "",
+    "lane_distributions": "",
+    "lane_links": "",
+    "lane_servers": "",
+    "lane_ballot": "",
+    "lane_election": "",
+    "lanes": "settle",
+}
+VECTOR_FLAGS = {
+    "avx2": ["-DWIDTH=4", "-mavx2"],
+    "avx512": ["-DWIDTH=8", "-mavx512f", "-mavx512dq"],
 }
 CORE = Path("raftfast/core")
 COMPILED = Path("raftfast/_compiled")
 JOINED = Path("build/joined/raftfast/_compiled")
+C_FUNCTIONS = ("functions.pxd", "vectors.pxd")
+# BUILD tells the extensions of one build from older ones. With the options in it, the file is also
+# compiled again when they change.
+CODE_HEAD = """\
+import cython
+from array import array
+SOURCES = "{digest}"
+BUILD = "{digest} {options}"
+def runs_width(width): return supports_width(width)
+"""
 TYPES_HEAD = f"""\
 cimport cython
 from libc.math cimport exp, log, sqrt
@@ -103,12 +131,12 @@ GCC_FLAGS = [
     "-fno-peel-loops",
     "-finline-limit=1000",
 ]
-# RAFTFAST_DEBUG=1: built in seconds, and slow; an index out of bounds raises an error or ends the
-# process. RAFTFAST_SANITIZE=1: so does every overflow, and every access to memory that is not
-# allocated (.ci/run).
+# RAFTFAST_DEBUG=1: built in seconds, and slow; an index out of bounds, an overflow or a shift that
+# is too wide raises an error or ends the process. RAFTFAST_SANITIZE=1: so does every access to
+# memory that is not allocated (.ci/run).
 DEBUG = os.environ.get("RAFTFAST_DEBUG") == "1"
 if DEBUG:
-    CHECKS = ["-fsanitize=bounds", "-fno-sanitize-recover", "-O0", "-g1"]
+    CHECKS = ["-fsanitize=undefined,float-cast-overflow", "-fno-sanitize-recover", "-O0", "-g1"]
 elif os.environ.get("RAFTFAST_SANITIZE") == "1":
     CHECKS = ["-fsanitize=address,undefined", "-O1", "-g1"]
 else:
@@ -120,7 +148,7 @@ DIRECTIVES = {
     "boundscheck": DEBUG,
     "show_performance_hints": not DEBUG,  # Thousands of lines would hide an error.
     "wraparound": False,
-    "cdivision": True,
+    "cdivision": False,  # `//` and `%` round down, as in Python.
     "initializedcheck": False,
     "freethreading_compatible": True,
     # Nobody pickles or inspects these classes. Without that they compile a quarter faster.
@@ -162,34 +190,35 @@ def write(path: Path, text: str) -> None:
         path.write_text(text, encoding="utf-8")
 
 
-def join_modules() -> dict[int, Path]:
+def join_modules(extension: str, modules: dict[str, str]) -> dict[int, Path]:
     """Write the joined module and its types. Returns after which of its lines each file begins."""
     values = runpy.run_path(str(CORE / "constants.py"))
     constants = {name: value for name, value in values.items() if isinstance(value, int | float)}
-    declarations = Declarations(
-        constants, CORE / "config.py", [CORE / f"{name}.py" for name in MODULES]
-    )
-    functions = (COMPILED / "functions.pxd").read_text(encoding="utf-8")
-    types = [TYPES_HEAD, c_constants(constants), functions]
+    functions = "\n".join((COMPILED / name).read_text("utf-8") for name in C_FUNCTIONS)
+    paths = {name: CORE / f"{name}.py" for name in modules}
+    declarations = Declarations(constants, CORE / "config.py", paths.values(), functions)
+    classes = [declarations.declare(paths[name], modules[name].split()) for name in modules]
+    Subset(declarations).check(paths.values())
+    declared = "\n".join([TYPES_HEAD, c_constants(constants), functions, *classes])
+    if DEBUG:  # The caller of a `noexcept` function never learns of an index out of bounds.
+        declared = re.sub(r" noexcept nogil$", " nogil", declared, flags=re.MULTILINE)
+
     digest = runpy.run_path(str(COMPILED / "sources.py"))["digest"]()
-    # The checks are in the file because it is not compiled again unless it has changed.
-    code = f'import cython  # {CHECKS}\nfrom array import array\nSOURCES = "{digest}"\n'
+    code = CODE_HEAD.format(digest=digest, options=" ".join([*FLAGS, *CHECKS]))
     begins = {}
-    for name, visible in {"arrays": "", **MODULES}.items():
-        path = CORE / f"{name}.py"
+    for path in (CORE / "arrays.py", *paths.values()):
         begins[code.count("\n")] = path
         text = path.read_text(encoding="utf-8")
         begin = re.search(r"^(class|def) ", text, re.MULTILINE).start()
         code += "\n" * text.count("\n", 0, begin) + text[begin:]
-        types += [declarations.declare(path, visible.split())] if name in MODULES else []
+    # Objects with vectors get an allocator that aligns them, and that the collector does not know.
+    code = code.replace("\n\n\nclass Lane", "\n@cython.no_gc\n@cython.cclass\nclass Lane")
+    code += "".join(f"align_instances({name})\n" for name in re.findall(r"\nclass (Lane\w*)", code))
     # Lists of zeros are C arrays, which have them from the start.
-    code = re.sub(r"^( +)self\.\w+ = \[0\] \* ", r"\1pass  # ", code, flags=re.MULTILINE)
+    code = re.sub(r"^( +)self\.\w+(: \S+)? = \[0\] \* ", r"\1pass  # ", code, flags=re.MULTILINE)
     code = code.replace("with nogil:", "with cython.nogil:").replace("    @inline\n", "\n")
-    declared = "\n".join(types)
-    if DEBUG:  # The caller of a `noexcept` function never learns of an index out of bounds.
-        declared = re.sub(r" noexcept nogil$", " nogil", declared, flags=re.MULTILINE)
-    write(JOINED / "simulator.pxd", declared)
-    write(JOINED / "simulator.py", code)
+    write(JOINED / f"{extension}.pxd", declared)
+    write(JOINED / f"{extension}.py", code)
     write(JOINED / "__init__.py", "")
     write(JOINED.parent / "__init__.py", "")
     return begins
@@ -202,35 +231,48 @@ def with_real_lines(errors: str, begins: dict[int, Path]) -> str:
         begin = max(line for line in begins if line < int(match[1]))
         return f"{begins[begin]}:{int(match[1]) - begin}"
 
-    return re.sub(r"\S*simulator\.py:(\d+)", real, errors)
+    return re.sub(r"\S*_compiled\S\w+\.py:(\d+)", real, errors)
+
+
+def translate(name: str, modules: dict[str, str], flags: list[str]) -> Extension:
+    """Translate modules to the C source of one extension, to be compiled with further `flags`."""
+    begins = join_modules(name, modules)
+    flags = [*FLAGS, *CHECKS, *flags, *(["-DCHECKS_PLACES"] if CHECKS else [])]
+    extension = Extension(
+        f"raftfast._compiled.{name}",
+        [str(JOINED / f"{name}.py")],
+        include_dirs=[str(COMPILED)],
+        # The defaults of MSVC do: /O2, and /fp:precise, which reorders nothing.
+        extra_compile_args=[] if sys.platform == "win32" else flags,
+        extra_link_args=CHECKS[:1],
+    )
+    messages = io.StringIO()
+    try:
+        with contextlib.redirect_stderr(messages):
+            (extension,) = cythonize(
+                extension,
+                build_dir="build",
+                include_path=["build/joined"],
+                compiler_directives=DIRECTIVES,
+                emit_linenums=bool(CHECKS),
+            )
+    except CompileError:
+        sys.exit(1)
+    finally:
+        sys.stderr.write(with_real_lines(messages.getvalue(), begins))
+    # Without a C compiler the install succeeds and the interpreted backend runs, unless this
+    # is set. It must be set here: cythonize() loses it.
+    extension.optional = os.environ.get("RAFTFAST_REQUIRE_COMPILED") != "1"
+    return extension
 
 
 if not is_clang():
     FLAGS += GCC_FLAGS
-begins = join_modules()
-messages = io.StringIO()
-try:
-    with contextlib.redirect_stderr(messages):
-        extensions = cythonize(
-            Extension(
-                "raftfast._compiled.simulator",
-                [str(JOINED / "simulator.py")],
-                # The defaults of MSVC do: /O2, and /fp:precise, which reorders nothing.
-                extra_compile_args=[] if sys.platform == "win32" else FLAGS + CHECKS,
-                extra_link_args=CHECKS[:1],
-            ),
-            build_dir="build",
-            include_path=["build/joined"],
-            compiler_directives=DIRECTIVES,
-            emit_linenums=bool(CHECKS),
-        )
-except CompileError:
-    sys.exit(1)
-finally:
-    sys.stderr.write(with_real_lines(messages.getvalue(), begins))
-for extension in extensions:
-    # Without a C compiler the install succeeds and the interpreted backend runs, unless this
-    # is set. It must be set here: cythonize() loses it.
-    extension.optional = os.environ.get("RAFTFAST_REQUIRE_COMPILED") != "1"
+extensions = [translate("simulator", MODULES | VECTOR_MODULES, [])]
+# MSVC, which builds for Windows, has no vector types with operators. The checks of the debug build
+# cannot return from a function that returns a vector.
+if platform.machine() in ("x86_64", "amd64") and sys.platform != "win32" and not DEBUG:
+    lanes = {"rng": "", "distributions": "", **VECTOR_MODULES}
+    extensions += [translate(name, lanes, flags) for name, flags in VECTOR_FLAGS.items()]
 
-setup(ext_modules=extensions)
+setup(ext_modules=extensions, options={"build_ext": {"parallel": 2}})

@@ -8,16 +8,20 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from itertools import islice
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from raftfast import InputError, Scenario
+from raftfast import engine as engines
+from raftfast.histograms.histograms import Histograms
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset
 
+from . import lane_scenarios
 from .scenarios import scenarios
 
 EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "400"))
@@ -32,6 +36,15 @@ def run(scenario: Scenario, trials: int, seed: int = 1) -> None:
 @given(scenarios(), st.integers(0, 2**64 - 1))
 def test_random_scenarios(scenario: Scenario, seed: int) -> None:
     run(scenario, 2, seed)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    for scenario, first in islice(lane_scenarios.scenarios(seed), EXAMPLES // 20):
+        for path in engines.vector_paths("compiled"):
+            monkeypatch.setenv("RAFTFAST_VECTORS", path)
+            values, _ = Worker(engine_config(scenario), "compiled").run(seed, first, 77)
+            Histograms.from_blocks([values], "compiled")
 
 
 @pytest.mark.parametrize("nodes", SERVERS)

@@ -20,11 +20,12 @@ from raftfast.histograms import bins
 from raftfast.histograms.histograms import PERCENTILES, Histograms, merge, new_builder
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
-from raftfast.statistics import intervals, summary
+from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES
 from raftfast.sweeps.points import summary_of
 
 from .columns import CENSORED, TOP, columns, draw, samples
+from .plain_summary import plain_summary
 
 SHARE = 1 / 2048
 """How far a quantile may lie from the sample's, relative to it."""
@@ -213,7 +214,7 @@ def check_quantiles(found, expected, share, ended=()):
 def test_a_summary_says_what_the_samples_say(values):
     limit_ms = 1e9
     metrics, rates = histograms(values).summary(limit_ms=limit_ms)
-    expected, expected_rates = summary.summary(samples(values), limit_ms=limit_ms)
+    expected, expected_rates = plain_summary(samples(values), limit_ms=limit_ms)
     assert strict([metrics, rates]) == [metrics, rates]
     assert rates == expected_rates
     assert list(metrics) == list(expected)
@@ -269,7 +270,7 @@ def test_equal_large_values_are_known_exactly():
 def test_a_summary_of_no_trials_is_that_of_no_samples():
     metrics, rates = EMPTY.summary(limit_ms=1.0)
     none = {name: np.array([]) for name in COLUMNS}
-    expected, expected_rates = summary.summary(none, limit_ms=1.0)
+    expected, expected_rates = plain_summary(none, limit_ms=1.0)
     for entry in metrics.values():
         assert entry.pop("p99.99") is None
     assert (metrics, rates) == (expected, expected_rates)
@@ -300,12 +301,12 @@ def check_censored(values, limit_ms, outage_ms=None):
     how = {"limit_ms": limit_ms, "outage_ms": outage_ms}
     metrics, rates = histograms(values).summary(**how)
     assert strict([metrics, rates]) == [metrics, rates]
-    expected, expected_rates = summary.summary(samples(values), **how)
+    expected, expected_rates = plain_summary(samples(values), **how)
     assert rates == expected_rates
     sooner, later = values.copy(), values.copy()
     for row, low, high in zip(values, sooner, later, strict=True):
         low[censored], high[censored] = spread(row[censored])
-    least, most = (summary.summary(samples(each), **how)[0] for each in (sooner, later))
+    least, most = (plain_summary(samples(each), **how)[0] for each in (sooner, later))
     final = FINAL if outage_ms is None else FINAL_IF_LASTING
     shared = 0
     for name, entry in metrics.items():
@@ -353,7 +354,7 @@ def test_trials_cut_at_the_limit_are_after_all_others(values, data):
         if name in TIMES:
             values[column, censored] = data.draw(st.sampled_from([-1, limit_ns]))
     metrics, _ = histograms(values).summary(limit_ms=limit_ns / 1e6)
-    expected, _ = summary.summary(samples(values), limit_ms=limit_ns / 1e6)
+    expected, _ = plain_summary(samples(values), limit_ms=limit_ns / 1e6)
     for name in TIMES:
         ended = values[COLUMNS.index(name), ~censored]
         check_quantiles(metrics[name], expected[name], 1.0001 * SHARE, ended)
@@ -368,7 +369,7 @@ def test_which_was_first_in_a_bin_is_not_a_matter_of_bias():
     values[0] = rng.integers(150_000_000, 300_000_000, 200_000)
     values[CENSORED] = rng.random(200_000) < 0.7
     metrics, _ = histograms(values).summary(limit_ms=300.0)
-    expected, _ = summary.summary(samples(values), limit_ms=300.0)
+    expected, _ = plain_summary(samples(values), limit_ms=300.0)
     for name in ("p10", "p50", "p90", "restricted_mean"):
         assert near(metrics["election_ms"][name], expected["election_ms"][name], SHARE)
 
@@ -379,7 +380,7 @@ def test_quantiles_of_times_are_within_a_bin_of_the_samples_however_many_are_cut
     scenario = Scenario.from_dict({"network": {"loss": 0.6}, "stop": {"limit_ms": 300}})
     values, _ = Worker(engine_config(scenario), raftfast.backend).run(seed, 0, trials)
     metrics, _ = histograms(values).summary(limit_ms=300.0)
-    expected, _ = summary.summary(samples(values), limit_ms=300.0)
+    expected, _ = plain_summary(samples(values), limit_ms=300.0)
     assert 0.3 < values[CENSORED].mean() < 0.9
     for name in TIMES:
         check_quantiles(metrics[name], expected[name], 1.0001 * SHARE)

@@ -22,8 +22,9 @@ from raftfast.statistics.summary import (
     quantile_ranks,
     rate,
     summarise,
-    summary,
 )
+
+from .plain_summary import plain_summary
 
 REPETITIONS = 2000
 GATE = 0.02
@@ -312,7 +313,7 @@ def batch(censored):
 
 
 def test_a_summary_names_every_metric_and_rate():
-    metrics, rates = summary(batch(censored=False), limit_ms=1000.0)
+    metrics, rates = plain_summary(batch(censored=False), limit_ms=1000.0)
     assert strict([metrics, rates]) == [metrics, rates]
     assert list(metrics) == [n for n in COLUMNS if n not in ("censored", "split_first_term")]
     assert all(set(entry) == KEYS for entry in metrics.values())
@@ -330,7 +331,7 @@ def test_a_summary_names_every_metric_and_rate():
 
 
 def test_a_summary_with_a_censored_trial_restricts_times_to_the_limit_and_counts_to_their_top():
-    metrics, rates = summary(batch(censored=True), limit_ms=1000.0)
+    metrics, rates = plain_summary(batch(censored=True), limit_ms=1000.0)
     assert strict([metrics, rates]) == [metrics, rates]
     assert rates["censored"] == rate(1, 6)
     assert rates["multi_term"] == rate(2, 6)
@@ -348,11 +349,11 @@ def test_what_is_final_has_ended_in_a_censored_trial_too():
     columns = {name: np.zeros(4) for name in COLUMNS}
     columns["censored"] = np.array([0.0, 1.0, 1.0, 0.0])
     columns["detect_ms"] = np.array([100.0, 160.0, 120.0, 140.0])
-    entry = summary(columns, limit_ms=200.0)[0]["detect_ms"]
+    entry = plain_summary(columns, limit_ms=200.0)[0]["detect_ms"]
     assert entry == {**summarise(columns["detect_ms"]), "restricted_mean": 130.0}
     assert (entry["count"], entry["mean"], entry["p50"], entry["max"]) == (4, 130.0, 130.0, 160.0)
     columns["detect_ms"][2] = math.nan  # nobody had noticed by the limit
-    entry = summary(columns, limit_ms=200.0)[0]["detect_ms"]
+    entry = plain_summary(columns, limit_ms=200.0)[0]["detect_ms"]
     assert (entry["count"], entry["mean"], entry["p50"], entry["p90"]) == (3, None, 140.0, None)
     assert entry["restricted_mean"] == pytest.approx((100 + 140 + 160 + 200) / 4)
 
@@ -362,7 +363,7 @@ def test_a_summary_in_which_every_trial_is_censored():
     columns["censored"] = np.ones(4)
     for name in TIMES:
         columns[name] = np.full(4, np.nan)
-    metrics, rates = summary(columns, limit_ms=1000.0)
+    metrics, rates = plain_summary(columns, limit_ms=1000.0)
     assert strict([metrics, rates]) == [metrics, rates]
     assert {entry["count"] for entry in metrics.values()} == {0}
     assert metrics["election_ms"]["restricted_mean"] == 1000.0
@@ -370,7 +371,7 @@ def test_a_summary_in_which_every_trial_is_censored():
 
 
 def test_a_summary_of_no_trials():
-    metrics, rates = summary({name: np.array([]) for name in COLUMNS}, limit_ms=1000.0)
+    metrics, rates = plain_summary({name: np.array([]) for name in COLUMNS}, limit_ms=1000.0)
     assert all(entry == EMPTY for entry in metrics.values())
     assert all(entry == {"value": None, "ci95": None} for entry in rates.values())
 

@@ -34,14 +34,14 @@ cdef extern from *:
     #if defined(__GNUC__)
     static inline int bit_length(uint64_t x) { return 64 - __builtin_clzll(x); }
     #define unlikely(x) __builtin_expect(!!(x), 0)
-    #define inlined_void __attribute__((__always_inline__)) void
-    #define inlined_int64_t __attribute__((__always_inline__)) int64_t
+    #define ALWAYS_INLINE __attribute__((__always_inline__))
     #else
     static inline int bit_length(uint64_t x) { int n = 0; while (x) { n++; x >>= 1; } return n; }
     #define unlikely(x) ((x) != 0)
-    #define inlined_void void
-    #define inlined_int64_t int64_t
+    #define ALWAYS_INLINE
     #endif
+    #define inlined_void ALWAYS_INLINE void
+    #define inlined_int64_t ALWAYS_INLINE int64_t
     """
     ctypedef void inlined_void
     ctypedef int64_t inlined_int64_t

@@ -11,7 +11,9 @@ _FOLDER = Path(__file__).parent
 
 def digest() -> str:
     """A digest of the files that `setup.py` compiles."""
-    files = sorted([*(_FOLDER.parent / "core").glob("*.py"), *_FOLDER.glob("*.pxd")])
+    files = sorted(
+        [*(_FOLDER.parent / "core").glob("*.py"), *_FOLDER.glob("*.pxd"), *_FOLDER.glob("*.h")]
+    )
     return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
 
 

@@ -24,7 +24,11 @@ _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
 @click.command("info", short_help="Show the version, the backend and the system.")
 @format_option(*formats.FORMATS)
 def command() -> None:
-    """Show the version, the backend and why it is in use, the compilers, and the system."""
+    """Show the version, the backend and why it is in use, the compilers, and the system.
+
+    vector_path names the instructions with which several trials run at once: avx512, avx2, or
+    portable for none. All paths give the same results.
+    """
     facts = _facts()
     rows = [[name, "unknown" if value is None else str(value)] for name, value in facts.items()]
     report = Listing(
@@ -44,6 +48,7 @@ def _facts() -> dict[str, Any]:
         "version": VERSION,
         "backend": backend,
         "why": engine.reason(),
+        "vector_path": engine.vector_path(),
         "extensions_built_with": built,
         "python": f"{platform.python_implementation()} {platform.python_version()}",
         "python_built_with": platform.python_compiler(),

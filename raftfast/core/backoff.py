@@ -152,9 +152,9 @@ class Backoff:
         `KafkaRaftClient.binaryExponentialElectionBackoffMs`.
         """
         power = self.lost_elections[server] if self.lost_elections[server] < 21 else 21
-        times = self.rng.below(
-            random_key(DRAW_BACKOFF, server), self.backoff_count[server], 1 << power
-        )
+        span = 1
+        span <<= power
+        times = self.rng.below(random_key(DRAW_BACKOFF, server), self.backoff_count[server], span)
         self.backoff_count[server] += 1
         timeout = self.capped_product(times, self.step_ns)
         self.backing_off[server] = 1

@@ -202,6 +202,58 @@ class EngineConfig(Struct, frozen=True):
     every_event: int = 0
 
 
+class LaneConfig(Struct, frozen=True):
+    """What `core.lanes.Lanes` needs to know about a scenario; `lane_config.py` derives it.
+
+    All servers have the same settings. Ranges of timeouts are [low, low + span), in ticks or ns.
+
+    - `running`: the ids of the servers that are up, including a leader that will crash.
+    - `longest_ns`: an election of up to this length ends before any timer that starts during it.
+    - `voting_restarts`: a server that grants a vote starts its timer again.
+    - `pre_vote_redraws`: a pre-candidate draws a new timeout instead of keeping its last one.
+    - `knows_next_timeout`: lanes can tell when a server acts again after a lost pre-vote.
+    - `lease_ns`: how long a server refuses pre-votes after the last heartbeat.
+    - `sticky_ns`, `pre_vote_sticky_ns`: how long it refuses votes and pre-votes after the last
+      heartbeat, unless its own timer expires earlier. LATE is for ever, and -LATE is not at all.
+    - `latencies`: rows of `distributions`, one for all links or one for each.
+    - `loss_ends`: likewise, the least `Rng.draw` with which a message is not lost.
+    - `write`: the row for the time that writing a term and vote takes, or NONE.
+    - `writes_block_receiving`: messages that arrive during a write wait for its end.
+    """
+
+    nodes: int
+    running: list[int]
+    quorum: int
+    crash: int
+    synchronised: int
+    heartbeat_ns: int
+    limit_ns: int
+    longest_ns: int
+    tick_ns: int
+    tick_aligned: int
+    election_low: int
+    election_span: int
+    candidate_low: int
+    candidate_span: int
+    free_running: int
+    voting_restarts: int
+    pre_vote: int
+    pre_vote_redraws: int
+    knows_next_timeout: int
+    lease_ns: int
+    sticky_ns: int
+    pre_vote_sticky_ns: int
+    silent_refusals: int
+    steps_down_on_rejection: int
+    distributions: list[DistributionRow]
+    pool: list[float]
+    latencies: list[int]
+    loss_ends: list[int]
+    tcp: int
+    write: int
+    writes_block_receiving: int
+
+
 RECONFIGURABLE = {
     "distributions", "pool", "latency", "probabilities", "timeout_ranges", "heartbeat_ns",
     "voting.lease_ns", "voting.lease_timeout", "voting.sticky_ns", "voting.sticky_timeout",

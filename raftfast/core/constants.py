@@ -115,6 +115,7 @@ CANCELLED = 5
 DELAY_FULL = 6  # the extra delays of a link exceed DELAY_MAX
 TIMEOUT_REFUSED = 7  # a custom timeout strategy returned an invalid timeout
 UNKNOWN_EVENT = 8  # no handler exists for a packet or a fault, which is a mistake in raftfast
+LANES_DIFFER = 9  # the event loop contradicts lanes, which is a mistake in raftfast
 
 # Events in the trace of a trial (trace_buffer.py).
 TRACE_SENT = 0
@@ -136,6 +137,7 @@ TRACE_TIMER = 15
 
 # The columns of a trial's results, named as in raftfast's output. `Ensemble.write_row` writes them,
 # with -1 for a missing value. Times are in nanoseconds here, also in the columns named `_MS`.
+COLUMNS_SIZE = 20
 (
     COLUMN_ELECTION_MS,
     COLUMN_DETECT_MS,
@@ -157,7 +159,7 @@ TRACE_TIMER = 15
     COLUMN_LONGEST_OUTAGE_MS,
     COLUMN_LOST_LEASES,
     COLUMN_LEASELESS_MS,
-) = range(20)
+) = range(COLUMNS_SIZE)
 
 # Invariants of Raft that a trial can violate (bits, safety.py).
 TERM_WENT_BACK = 1
@@ -256,6 +258,25 @@ ENTRY_SHIFT = 15  # entries are numbered by the time at which a leader appends t
 ROUNDS_MAX = 1 << 16
 MISSES_MAX = 5  # lost heartbeats in a row that are skipped, if the timeouts allow so many
 DELAY_MAX = 10**18  # of a link; its sum with any time of a trial fits 64 bits
+
+# Lanes (lanes.py).
+LANE_SERVERS = 16  # the largest cluster
+LANE_RIVALS = 4  # the most servers that campaign at the same time
+LANE_ROUNDS = 12  # the most pre-campaigns, one after the other
+LANE_BLOCK = 1024  # the number of trials whose further attempts are collected into vectors
+LANE_PROBE = 32  # the first block, which shows whether lanes are worth their time
+LATE = 1 << 60  # the time of what does not happen; up to seven of these can be added
+ROW_BITS = 32  # an entry of `Lanes.waiting` has a row, and above it the ids of rivals
+ROW_MASK = (1 << ROW_BITS) - 1
+RIVAL_BITS = 4
+RIVAL_MASK = (1 << RIVAL_BITS) - 1
+REPLAY_EVERY = 1000  # `Ensemble.next_replay` says which settled trials are replayed
+# Lanes approximate exponential and lognormal times within this relative error, times 1 + sigma.
+APPROXIMATION_ERROR = 1e-10
+APPROXIMATED_TAIL = 0.0005  # the least u * (1 - u) for which they approximate the normal quantile
+LOG_2 = 0.6931471805599453
+LOG2_E = 1.4426950408889634
+SQRT_2 = 1.4142135623730951
 
 # Histograms (histogram.py): each value below EXACT_END has its own bin. From there on, each octave
 # has OCTAVE_BINS bins.

@@ -82,10 +82,12 @@ class Distributions:
         """Return whether a row is UNIFORM or CONSTANT, the kinds of `low_of` and `span_of`."""
         return self.kind[row] in (CONSTANT, UNIFORM)
 
+    @inline
     def low_of(self, row: int) -> int:
         """Return the lowest value of a uniform or constant distribution, in ns."""
         return self.base[row] + to_int(self.a[row])
 
+    @inline
     def span_of(self, row: int) -> int:
         """Return the width of a uniform distribution in ns, 0 for a constant."""
         return to_int(self.b[row])

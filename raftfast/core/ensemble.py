@@ -26,11 +26,14 @@ class Ensemble(TrialStart):
         """Make `run` return after at most 4096 more events. Any thread may call this."""
         self.cancelled = 1
 
-    def run(self, seed: uint64, first: int, count: int, columns: array[int]) -> int:
+    def run(
+        self, seed: uint64, first: int, count: int, columns: array[int], settled: array[int]
+    ) -> int:
         """Run the trials first .. first + count - 1, and write their results to `columns`.
 
         Column c of the trial first + i is `columns[c * count + i]` (int64; times in ns, -1 if
-        missing).
+        missing). If `settled[i]` is above 0, lanes have written that trial's results already
+        (lanes.py), and `settled[i]` is its number of events. Only a sample of such trials is run.
 
         Returns the number of finished trials. It is less than `count` if a trial could not be
         finished or `cancel` was called; `status` then says why.
@@ -39,10 +42,61 @@ class Ensemble(TrialStart):
         self.columns = columns
         self.stride = count
         with nogil:
-            while done < count and self.run_trial(seed, first + done) == DONE:
-                self.write_row(done)
+            self.status = DONE
+            replay_at = self.next_replay(first) - first
+            while done < count:
+                events = settled[done]
+                if events == 0:
+                    if self.run_trial(seed, first + done) != DONE:
+                        break
+                    self.write_row(done)
+                elif unlikely(done == replay_at):
+                    if self.replay(seed, first + done, done, events) != DONE:
+                        break
+                else:
+                    self.events += events
+                if unlikely(done == replay_at):
+                    replay_at = self.next_replay(first + done + 1) - first
                 done += 1
         return done
+
+    def next_replay(self, trial: int) -> int:
+        """Return the first trial from `trial` on that is replayed if lanes have settled it.
+
+        These are the multiples of REPLAY_EVERY, and the powers of two below REPLAY_EVERY.
+        """
+        multiple = trial + (-trial) % REPLAY_EVERY
+        if trial > REPLAY_EVERY:
+            return multiple
+        power = 1
+        while power < trial:
+            power *= 2
+        return min(power, multiple)
+
+    def replay(self, seed: uint64, trial: int, row: int, events: int) -> int:
+        """Run a trial that lanes have settled, event by event, and return its status.
+
+        The status is LANES_DIFFER if a column or the number of `events` differs from that of lanes.
+        `row` then has the results of the event loop, and `lanes_row` has those of lanes.
+        """
+        for column in range(COLUMNS_SIZE):
+            self.lanes_row[column] = self.columns[column * self.stride + row]
+        events += self.events
+        settles_first = self.settles_first
+        settles_campaigns = self.settles_campaigns
+        self.settles_first = 0
+        self.settles_campaigns = 0
+        self.run_trial(seed, trial)
+        self.settles_first = settles_first
+        self.settles_campaigns = settles_campaigns
+        if self.status != DONE:
+            return self.status
+        self.write_row(row)
+        differs = events != self.events
+        for column in range(COLUMNS_SIZE):
+            differs |= self.lanes_row[column] != self.columns[column * self.stride + row]
+        self.status = LANES_DIFFER if differs else DONE
+        return self.status
 
     def run_trial(self, seed: uint64, trial: int) -> int:
         """Run one trial and return its status, which is DONE if it has a result."""

@@ -7,6 +7,7 @@ from array import array
 from .arrays import integers
 from .constants import *
 from .functions import *
+from .vectors import *
 
 
 class HistogramBuilder:
@@ -34,6 +35,8 @@ class HistogramBuilder:
         self.counts = counts
         self.trials = 0
         self.overflowed = 0
+        self.lowest = 0  # see `find_range`
+        self.highest = 0
         # The bins of a column that may be in use, so that the others need not be read or cleared.
         self.first_bin = integers([HISTOGRAM_BINS] * columns)
         self.last_bin = integers([-1] * columns)
@@ -79,37 +82,76 @@ class HistogramBuilder:
         self, values: array[int], stride: int, start: int, end: int, sums: array[uint64]
     ) -> None:
         """`add` for at most HISTOGRAM_BLOCK trials."""
-        any_censored = 0
+        self.find_range(values, self.censored * stride + start, end - start)
+        any_censored = self.lowest != 0 or self.highest != 0
         for i in range(start, end):
             sums[i] = 0
-            any_censored |= values[self.censored * stride + i]
+        shared: uint64 = 0  # the weighted sum of the columns that are constant, as many are
         for column in range(self.columns):
             base = column * stride
+            self.find_range(values, base + start, end - start)
+            minimum = self.lowest
+            maximum = self.highest
             weight = self.weights[column]
-            minimum = HISTOGRAM_VALUE_END
-            maximum = -1
-            for i in range(start, end):
-                value = values[base + i]
-                sums[i] = (sums[i] + weight * value) & MASK_64
-                minimum = value if value < minimum else minimum
-                maximum = value if value > maximum else maximum
+            if minimum == maximum:
+                shared = (shared + weight * minimum) & MASK_64
+            elif weight != 0:
+                for i in range(start, end):
+                    sums[i] = (sums[i] + weight * values[base + i]) & MASK_64
             if maximum >= HISTOGRAM_VALUE_END or (
                 maximum >= LONG_VALUE and self.trials > LONG_TRIALS_MAX
             ):
                 self.overflowed = 1
-                return
+                break
             self.first_bin[column] = min(self.bin_of(minimum), self.first_bin[column])
             self.last_bin[column] = max(self.bin_of(maximum), self.last_bin[column])
-            if minimum == maximum and maximum < EXACT_END and not any_censored:
-                # Many columns are constant.
-                bin = 2 * column * HISTOGRAM_BINS + self.bin_of(maximum)
-                self.counts[bin] += end - start
+            is_small = minimum >= -1 and maximum < EXACT_END
+            if is_small and maximum - minimum <= 2 * WIDTH and not any_censored:
+                self.count_few(2 * column, values, base + start, end - start)
                 continue
             for censored in range(2 if any_censored else 1):
                 if maximum < LONG_VALUE:
                     self.count(2 * column + censored, any_censored, values, stride, start, end)
                 else:
                     self.count_long(2 * column + censored, values, stride, start, end)
+        for i in range(start, end):
+            sums[i] = (sums[i] + shared) & MASK_64
+
+    def find_range(self, values: array[int], start: int, size: int) -> None:
+        """Set `lowest` and `highest` to the range of `size` values from `start` on."""
+        lows = every(values[start])
+        highs = lows
+        for step in range(size // WIDTH):
+            vector = load_lanes(values, start + step * WIDTH)
+            lows = earlier(lows, vector)
+            highs = later(highs, vector)
+        for i in range(start + size - size % WIDTH, start + size):
+            lows = earlier(lows, values[i])
+            highs = later(highs, values[i])
+        self.lowest = values[start]
+        self.highest = values[start]
+        for lane in range(WIDTH):
+            self.lowest = min(self.lowest, lane_of(lows, lane))
+            self.highest = max(self.highest, lane_of(highs, lane))
+
+    def count_few(self, series: int, values: array[int], start: int, size: int) -> None:
+        """Count `size` values from `lowest` to `highest`, each of which has a bin of its own.
+
+        For a few distinct values, comparing vectors is faster than raising one count after another.
+        """
+        left = size
+        for value in range(self.lowest, self.highest):
+            matches = every(0)
+            for step in range(size // WIDTH):
+                matches += ones(load_lanes(values, start + step * WIDTH) == value)
+            count = 0
+            for lane in range(WIDTH):
+                count += lane_of(matches, lane)
+            for i in range(start + size - size % WIDTH, start + size):
+                count += values[i] == value
+            self.counts[series * HISTOGRAM_BINS + 1 + value] += count
+            left -= count
+        self.counts[series * HISTOGRAM_BINS + 1 + self.highest] += left
 
     def count(
         self, series: int, any_censored: int, values: array[int], stride: int, start: int, end: int

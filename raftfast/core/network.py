@@ -209,7 +209,7 @@ class Network:
             lossy = 0
             for pair in range(self.nodes * self.nodes):
                 lossy |= self.link_loss[pair] > 0.0 or self.link_duplicate[pair] > 0.0
-        return int(not (lossy or self.ordered or self.tcp or self.dynamic or self.idle_timeout_ns))
+        return not (lossy or self.ordered or self.tcp or self.dynamic or self.idle_timeout_ns)
 
     def loss_of(self, sender: int, to: int) -> float:
         """Return the probability that a message on a link is lost."""

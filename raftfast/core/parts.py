@@ -89,6 +89,7 @@ class Parts:
         self.configure_shortcuts(config)
         self.columns = integers(1)
         self.stride = 1
+        self.lanes_row = integers(COLUMNS_SIZE)
         self.events = 0
         self.is_fresh = 0  # the servers are still as at the start of a trial
         # The server of the last event, which may continue with its queue.

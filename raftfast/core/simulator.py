@@ -5,6 +5,7 @@ from .detector import Detector
 from .distributions import Distributions
 from .ensemble import Ensemble
 from .histogram import HistogramBuilder
+from .lanes import Lanes
 from .queue import Queue
 from .raft import RaftServers
 from .rng import Rng
@@ -17,6 +18,7 @@ __all__ = [
     "Distributions",
     "Ensemble",
     "HistogramBuilder",
+    "Lanes",
     "Queue",
     "RaftServers",
     "Rng",

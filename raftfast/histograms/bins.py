@@ -55,6 +55,13 @@ def bin_centers() -> Floats:
     return found
 
 
+def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
+    """Return the smallest value of each bin from 1 on, and the smallest value above that bin."""
+    shifts = np.maximum((bins - 1) // constants.OCTAVE_BINS - 1, 0)
+    steps = bins - 1 - constants.OCTAVE_BINS * shifts
+    return steps << shifts, steps + 1 << shifts
+
+
 def exact_moments(count: int, total: int, squares: int, unit: int) -> tuple[float, float | None]:
     """Return mean and standard deviation (ddof=1; None below two values) in multiples of `unit`."""
     mean = total / (count * unit)
@@ -86,6 +93,13 @@ class Series:
         exact = int(self.counts[: self.first_shared] @ (self.bins[: self.first_shared] - 1))
         return exact if self.large is None else exact + self.large.total
 
+    def moments(self) -> tuple[float, float | None] | None:
+        """Return the `exact_moments` of the values, or None if there are none."""
+        small = self.bins[: self.first_shared] - 1
+        squares = int(self.counts[: self.first_shared] @ (small * small))
+        squares += 0 if self.large is None else self.large.squares
+        return exact_moments(self.size, self.total(), squares, self.unit) if self.size else None
+
     def ordered(self) -> Ordered:
         """Return the values as a sample, with exact minimum and maximum."""
         values, counts = bin_centers()[self.bins], self.counts
@@ -114,11 +128,16 @@ class Series:
         if self.large is not None:
             values, counts = _with_halves(values, counts, self.first_shared, self.large)
         values /= self.unit
-        if self.missing and instead is not None:
-            at = int(values.searchsorted(instead))
-            values = np.insert(values, at, instead)
-            counts = np.insert(counts, at, self.missing)
-        return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
+        sample = Ordered(values, counts.cumsum()) if values.size else Ordered(values)
+        return self.with_missing(sample, instead)
+
+    def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
+        """Return a sample of this series with `instead`, if not None, for each missing value."""
+        if not self.missing or instead is None:
+            return sample
+        values, counts = sample.value_counts()
+        at = int(values.searchsorted(instead))
+        return Ordered(np.insert(values, at, instead), np.insert(counts, at, self.missing).cumsum())
 
 
 def _with_halves(

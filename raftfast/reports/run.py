@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 from ..printable import counted
 from ..runs.result import Result
 from ..scenarios.clients import LEASES
-from ..statistics.summary import histogram, rate
+from ..statistics.summary import rate
 from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
 from .words import WIDTH, amount, between, decimals, describe, duration, numbers, percent
 
@@ -62,20 +63,22 @@ class RunReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         result, note = self.result, self.result.scenario.note
-        about = self._facts()
+        about, began = self._facts(), time.perf_counter()
+        leases, histogram = self._leases(), self._histogram()
+        elapsed_s = self.summary["elapsed_s"] + time.perf_counter() - began
         effort = (
-            f"{counted(result.trials, 'trial')} in {duration(result.elapsed_s)}, "
-            f"{amount(self.summary['trials_per_s'])}/s ({result.backend}); "
+            f"{counted(result.trials, 'trial')} in {duration(elapsed_s)}, "
+            f"{amount(result.trials / elapsed_s)}/s ({result.backend}); "
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         sections: list[list[Item]] = [
             [Strong(self._partly() + self._headline())],
             [note] if note else [],
-            [*self._worst(), *self._leases()],
+            [*self._worst(), *leases],
             self._quantiles(width),
             [self._shares()],
             [*filter(None, [self._remark()])],
-            self._histogram(),
+            histogram,
             [effort, *self.repeat()],
         ]
         return Document(sections, about if width else [", ".join(about)])
@@ -305,8 +308,7 @@ class RunReport(Report):
         return f"{text}."
 
     def _histogram(self) -> list[Item]:
-        values, censored = self.result.samples["election_ms"], self.result.samples["censored"]
-        edges, counts = histogram(values[censored == 0], _BARS)
+        edges, counts = self.result.election_histogram(_BARS)
         if (counts > 0).sum() < 2:
             return []
         title = f"election_ms of {counts.sum():,} elections"

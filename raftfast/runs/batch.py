@@ -14,7 +14,7 @@ from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
 from ..interrupts import POLL_S, Background
-from ..statistics.columns import BLOCK, Columns
+from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
 from .worker import Results, Worker
 
 Progress = Callable[[int, int], None]
@@ -29,7 +29,6 @@ class TrialsDone(int):
     exact: float
 
 
-CHUNK_MAX = BLOCK
 CHUNK_SECONDS = 0.1
 _PROCESS_MIN_TRIALS = 2000
 
@@ -41,6 +40,7 @@ class Batch:
     columns: Columns
     elapsed_s: float
     events: int
+    jobs: int | None = None  # The number of workers that was asked for.
 
 
 def run_batch(
@@ -61,19 +61,19 @@ def run_batch(
     engine = engine or engines.name()
     columns = Columns() if onto is None else onto
     left = trials - columns.trials
-    jobs = max(1, min(cores.workers(jobs), left))
+    workers = max(1, min(cores.workers(jobs), left))
     report = progress or (lambda done, total: None)
     start = time.perf_counter()
     if engine == engines.COMPILED:
-        events = _run_threads(config, seed, trials, jobs, report, columns)
+        events = _run_threads(config, seed, trials, workers, report, columns)
     else:
-        if jobs == 1 or left < _PROCESS_MIN_TRIALS:
+        if workers == 1 or left < _PROCESS_MIN_TRIALS:
             worker = Worker(config, engines.PYTHON)
             chunks = _run_chunks(Chunks(trials, columns.trials), worker, seed)
         else:
             from .processes import run_processes  # imports what the compiled backend does not need
 
-            chunks = run_processes(config, seed, range(columns.trials, trials), jobs)
+            chunks = run_processes(config, seed, range(columns.trials, trials), workers)
         events = done = 0
         with closing(chunks):
             for first, values, more in chunks:
@@ -81,26 +81,28 @@ def run_batch(
                 events += more
                 done += values.shape[1]
                 report(done, left)
-    return Batch(columns, time.perf_counter() - start, events)
+    return Batch(columns, time.perf_counter() - start, events, jobs)
 
 
 class Chunks:
     """Distributes the trials from `first` on to workers, in chunks of about CHUNK_SECONDS.
 
-    No chunk crosses the border of a BLOCK: a chunk that is a whole block is hashed without a copy.
+    No chunk crosses a multiple of CHUNK_MAX, as the summary reads the trials in such steps.
     """
 
     def __init__(self, trials: int, first: int = 0) -> None:
         self.trials = trials
         self.next = first
         self.lock = threading.Lock()
+        # In a short run, fresh memory for large chunks would cost more than they save.
+        self.size_max = CHUNK_MAX if trials - first >= 100 * CHUNK_MAX else BLOCK
 
     def take(self, rate: float) -> tuple[int, int]:
         """The next (first, count) for a worker that runs `rate` trials/s; count is 0 at the end."""
         with self.lock:
             first = self.next
-            size = max(1, min(int(rate * CHUNK_SECONDS), CHUNK_MAX))
-            count = min(size, self.trials - first, BLOCK - first % BLOCK)
+            size = max(1, min(int(rate * CHUNK_SECONDS), self.size_max))
+            count = min(size, self.trials - first, CHUNK_MAX - first % CHUNK_MAX)
             self.next += count
             return first, count
 

@@ -17,12 +17,13 @@ from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
 from ..errors import InputError
+from ..histograms.exact import ExactSummary
 from ..interrupts import interruptible
 from ..notebook import Displayed
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
 from ..statistics.columns import Columns
-from ..statistics.summary import Floats
+from ..statistics.summary import Floats, Ints
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, Progress, run_batch
@@ -95,7 +96,7 @@ def run(
         done = columns.without_gaps()
         if not done.trials:
             raise
-        part = Batch(done, time.perf_counter() - began, 0)
+        part = Batch(done, time.perf_counter() - began, 0, jobs)
         raise Interrupted(
             Result(scenario.replace(trials=done.trials), config, part, engine)
         ) from None
@@ -166,6 +167,8 @@ class Result(Displayed):
         self.events = batch.events
         self._columns = batch.columns
         self._config = config
+        self._exact = ExactSummary(batch.columns, batch.jobs)
+        self._summary_s = 0.0
 
     def __repr__(self) -> str:
         """One line with the number of trials, the seed and the main metric."""
@@ -212,7 +215,8 @@ class Result(Displayed):
             progress=progress,
             onto=self._columns.copy(),
         )
-        whole = Batch(batch.columns, self.elapsed_s + batch.elapsed_s, self.events + batch.events)
+        elapsed_s, events = self.elapsed_s + batch.elapsed_s, self.events + batch.events
+        whole = Batch(batch.columns, elapsed_s, events, jobs)
         scenario = self.scenario.replace(trials=trials)
         return Result(scenario, self._config, whole, self.backend)
 
@@ -238,7 +242,7 @@ class Result(Displayed):
         It is the same for the same scenario, seed and number of trials, on both backends and for
         any number of workers.
         """
-        return self._columns.digest()
+        return self._exact.digest
 
     @cached_property
     def censored(self) -> int:
@@ -287,20 +291,31 @@ class Result(Displayed):
 
     def histograms(self) -> Histograms:
         """The histogram of every column, a few kilobytes in all, as sweeps store it."""
-        from ..histograms.histograms import Histograms
+        return self._exact.histograms
 
-        return Histograms.from_blocks(self._columns.blocks(), self.backend)
+    def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
+        """Return the edges (in ms) and counts of a histogram of the elections that ended.
+
+        If there is a long tail, the last bar holds it, and its upper edge is infinite.
+        """
+        return self._exact.election_histogram(bars)
 
     def summary(self) -> dict[str, Any]:
-        """The output of `raftfast run --format json`, as a dict that strict JSON can represent."""
+        """The output of `raftfast run --format json`, as a dict that strict JSON can represent.
+
+        Its "elapsed_s" and "trials_per_s" include the time that the summary itself took.
+        """
         stop = self.scenario.stop
-        metrics, rates = summary.summary(
-            self.samples, limit_ms=stop.horizon_ms, outage_ms=self.scenario.outage_ms
+        began = time.perf_counter()
+        metrics, rates = self._exact.summary(
+            limit_ms=stop.horizon_ms, outage_ms=self.scenario.outage_ms
         )
         if stop.lasting_ms is not None:
             outages = metrics["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
-        metrics |= {name: summary.summarise(self.samples[name]) for name in summary.FLAGS}
+        # Later calls find most of the work done, but it still counts.
+        self._summary_s = self._summary_s or time.perf_counter() - began
+        elapsed_s = self.elapsed_s + self._summary_s
         return {
             "raftfast": {"version": VERSION, "backend": self.backend},
             "scenario": self.scenario.to_dict(),
@@ -312,8 +327,8 @@ class Result(Displayed):
             "metrics": metrics,
             "rates": rates,
             "note": self.scenario.note,
-            "elapsed_s": self.elapsed_s,
-            "trials_per_s": self.trials / self.elapsed_s,
+            "elapsed_s": elapsed_s,
+            "trials_per_s": self.trials / elapsed_s,
             "events": self.events,
         }
 

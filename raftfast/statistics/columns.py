@@ -5,8 +5,9 @@ from __future__ import annotations
 import functools
 import hashlib
 import math
+import threading
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from ..core import constants
@@ -42,6 +43,10 @@ BLOCK = 5000
 """The number of trials in a block of the digest. It is no power of two, as the columns of a block
 would then compete for the same cache lines."""
 
+CHUNK_MAX = 4 * BLOCK
+"""The most trials that are stored or counted at once. Fewer would let threads wait for each other
+in Python, and more would not fit into the processor's caches."""
+
 
 def stop_rule_of(metric: str) -> str | None:
     """The value of stop.on without which a metric, such as "followed_ms.p99", has no value."""
@@ -73,30 +78,72 @@ else:
         __setitem__ = __or__ = __ior__ = update = None  # It stays read-only.
 
 
+class _Memory:
+    """Hands out small arrays as parts of a few large ones, to any thread.
+
+    numpy asks the system for huge pages for large arrays, which are much faster to get and to free.
+    """
+
+    _SLAB_MAX = 1 << 25
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._slab: NDArray[np.uint8] | None = None
+        self._used = 0
+
+    def copy(self, values: NDArray[np.int64], dtype: str) -> NDArray[np.integer]:
+        """Return a copy of `values` with another type, which must be able to hold them."""
+        import numpy as np
+
+        size = values.size * np.dtype(dtype).itemsize
+        with self._lock:
+            if self._slab is None or self._used + size > self._slab.size:
+                grown = 0 if self._slab is None else min(8 * self._slab.size, self._SLAB_MAX)
+                self._slab, self._used = np.empty(max(size, grown), dtype=np.uint8), 0
+            copy: NDArray[np.integer] = self._slab[self._used : self._used + size].view(dtype)
+            self._used += size + -size % 64
+        copy[:] = values
+        return copy
+
+
 class Columns(_Arrays):
     """The measurements of many trials by column: float64, nan where there is no value.
 
-    They are stored in chunks of the smallest integer type that holds them, and a constant as one
-    number, as touching new memory can take as long as the simulation. Every access to a column
-    makes a new array.
+    They are stored in chunks of the smallest integer type that holds them, a constant as one
+    number, and equal columns once, as touching new memory can take as long as the simulation.
+    Every access to a column makes a new array.
     """
 
     def __init__(self) -> None:
         self._chunks: dict[int, tuple[int, list[int | NDArray[np.integer]]]] = {}
+        self._firsts: list[int] = []  # The keys of `_chunks` in order; see `_pieces`.
+        self._memory = _Memory()
 
     def __repr__(self) -> str:
         return f"<Columns of {self.trials} trials: {', '.join(COLUMNS)}>"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Columns, (), vars(self)  # A dict would be pickled with all its arrays.
+        return (
+            Columns,
+            (),
+            {"_chunks": self._chunks},
+        )  # A dict would be pickled with all its arrays.
 
     def add(self, first: int, block: NDArray[np.int64]) -> None:
         """Add trials from number `first` on; `block[c, i]` is the engine's value of column c."""
         lows, highs = block.min(axis=1).tolist(), block.max(axis=1).tolist()
-        packed: list[int | NDArray[np.integer]] = [
-            low if low == high else row.astype(smallest(low, high))
-            for row, low, high in zip(block, lows, highs, strict=True)
-        ]
+        packed: list[int | NDArray[np.integer]] = []
+        seen: dict[tuple[int, int], int] = {}  # The last column with each range of values.
+        for column, (low, high) in enumerate(zip(lows, highs, strict=True)):
+            # Only times are worth the comparison, and the same range is no accident for them.
+            twin = seen.get((low, high)) if COLUMNS[column] in TIMES else None
+            if low == high:
+                packed.append(low)
+            elif twin is not None and (block[twin] == block[column]).all():
+                packed.append(packed[twin])
+            else:
+                packed.append(self._memory.copy(block[column], smallest(low, high)))
+            seen[low, high] = column
         self._chunks[first] = (block.shape[1], packed)
 
     def copy(self) -> Columns:
@@ -108,8 +155,10 @@ class Columns(_Arrays):
     def without_gaps(self) -> Columns:
         """The trials before the first one that is missing."""
         whole = Columns()
-        while (first := whole.trials) in self._chunks:
+        first = 0
+        while first in self._chunks:
             whole._chunks[first] = self._chunks[first]
+            first += self._chunks[first][0]
         return whole
 
     def __getitem__(self, name: str) -> NDArray[np.float64]:
@@ -146,21 +195,58 @@ class Columns(_Arrays):
     def blocks(self) -> Iterator[NDArray[np.int64]]:
         """All trials in order, as the engine wrote them: arrays of columns x BLOCK, the last may
         be shorter."""
-        firsts = sorted(self._chunks)
-        for start in range(0, self.trials, BLOCK):
-            yield self._cut(firsts, start, min(start + BLOCK, self.trials))
+        trials = self.trials
+        for start in range(0, trials, BLOCK):
+            yield self.cut(start, min(start + BLOCK, trials))
 
-    def _cut(self, firsts: Sequence[int], start: int, end: int) -> NDArray[np.int64]:
-        """Trials start .. end - 1 of every column, as the engine wrote them."""
+    def cut(
+        self, start: int, end: int, buffer: NDArray[np.int64] | None = None
+    ) -> NDArray[np.int64]:
+        """Return the trials start .. end - 1 of every column, as the engine wrote them.
+
+        The result is in the memory of `buffer`, if there is one.
+        """
         import numpy as np
 
-        out = np.empty((len(COLUMNS), end - start), dtype=np.int64)
+        size = len(COLUMNS) * (end - start)
+        memory = np.empty(size, dtype=np.int64) if buffer is None else buffer[:size]
+        out = memory.reshape(len(COLUMNS), end - start)
+        for there, here, packed in self._pieces(start, end):
+            for row, values in zip(out[:, there], packed, strict=True):
+                row[:] = values if isinstance(values, int) else values[here]
+        return out
+
+    def integers(self, name: str, start: int, end: int) -> NDArray[np.int64]:
+        """Return one row of `cut`."""
+        import numpy as np
+
+        out, column = np.empty(end - start, dtype=np.int64), COLUMNS.index(name)
+        for there, here, packed in self._pieces(start, end):
+            values = packed[column]
+            out[there] = values if isinstance(values, int) else values[here]
+        return out
+
+    def _pieces(
+        self, start: int, end: int
+    ) -> Iterator[tuple[slice, slice, list[int | NDArray[np.integer]]]]:
+        """Yield each chunk that has some of the trials start .. end - 1, after the places of these
+        trials among all of them and in the chunk."""
+        if len(self._firsts) != len(self._chunks):
+            self._firsts = sorted(self._chunks)
+        firsts = self._firsts
         for first in firsts[bisect_right(firsts, start) - 1 : bisect_left(firsts, end)]:
             count, packed = self._chunks[first]
             low, high = max(first, start), min(first + count, end)
-            for row, values in zip(out[:, low - start : high - start], packed, strict=True):
-                row[:] = values if isinstance(values, int) else values[low - first : high - first]
-        return out
+            yield slice(low - start, high - start), slice(low - first, high - first), packed
+
+    def first_equal(self, name: str) -> str:
+        """Return the first column that is stored together with this one, or else this one."""
+        column = COLUMNS.index(name)
+        for other in range(column):
+            pairs = ((packed[other], packed[column]) for _, packed in self._chunks.values())
+            if all(x is y or (type(x) is type(y) is int and x == y) for x, y in pairs):
+                return COLUMNS[other]
+        return name
 
     def total(self, name: str) -> int:
         """The sum of a column of counts."""
@@ -187,7 +273,7 @@ def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
 
 
 def block_digest(sums: NDArray[np.uint64]) -> bytes:
-    """The SHA-256 of a block of trials, given their `weighted_sums`.
+    """The SHA-256 of a block of trials, given their `weighted_sums`; or of several, joined.
 
     Every four trials become one number of eight bytes, little-endian: the polynomial in the weight
     of "trial", modulo 2**64, whose coefficients are the sums, the first one constant, padded with
@@ -198,8 +284,10 @@ def block_digest(sums: NDArray[np.uint64]) -> bytes:
 
     if missing := -len(sums) % FOLD_SIZE:
         sums = np.concatenate([sums, np.zeros(missing, dtype=np.uint64)])
-    numbers = sums.reshape(-1, FOLD_SIZE) @ _powers()
-    return hashlib.sha256(numbers.astype("<u8", copy=False).data).digest()
+    numbers = (sums.reshape(-1, FOLD_SIZE) @ _powers()).astype("<u8", copy=False).data
+    size = BLOCK // FOLD_SIZE
+    blocks = (numbers[at : at + size] for at in range(0, len(numbers), size))
+    return b"".join(hashlib.sha256(block).digest() for block in blocks)
 
 
 @functools.cache

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from . import complete
-from .columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
+from .columns import COLUMNS
 from .complete import Interval, interval
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
 
@@ -199,12 +199,17 @@ class Survival:
         return {name: interval(*found) for name, found in ends.items()}
 
 
-def summarise_complete(seen: Ordered, event: float = math.nan) -> dict[str, Any]:
-    """The entry of a metric without censored trials (see `summarise`)."""
+def summarise_complete(
+    seen: Ordered, event: float = math.nan, known: tuple[float, float | None] | None = None
+) -> dict[str, Any]:
+    """The entry of a metric without censored trials (see `summarise`).
+
+    `known` are the `moments`, if `seen` is exact only at the ranks of its quantiles.
+    """
     if not seen.size:
         return complete.entry(complete.nothing())
     counts = None if seen.cumulative is None else seen.value_counts()[1]
-    mean, sd = moments(seen.values, counts)
+    mean, sd = known or moments(seen.values, counts)
     means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)
     found = complete.statistics(np.array([seen.size]), means, sds, seen.pick, events)
     return complete.entry(found.tolist()[0])
@@ -310,36 +315,6 @@ def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
         )
 
 
-def summary(
-    columns: Mapping[str, Floats], *, limit_ms: float, outage_ms: float | None = None
-) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The "metrics" and the "rates" of `run --format json`.
-
-    columns: all of COLUMNS, float64 by trial, nan for no value, times in milliseconds, booleans as
-    0 or 1. limit_ms: when trials were censored; it applies to times only. outage_ms: None
-    unless trials end after a fixed duration; then the length of an outage to assume if none was
-    seen. Columns that are final (FINAL, FINAL_IF_LASTING) are not censored where they have a value.
-    Rates are over all trials.
-    """
-    censored = columns["censored"] != 0
-    final = FINAL if outage_ms is None else FINAL_IF_LASTING
-    metrics = {
-        name: summarise(
-            columns[name],
-            ~(censored & np.isnan(columns[name])) if name in final else ~censored,
-            limit=limit_ms if name in TIMES else None,
-            event=event_size(name, outage_ms),
-        )
-        for name in METRICS
-    }
-    if censored.any():
-        # Without censored values the restricted mean is the mean.
-        for entry in metrics.values():
-            entry.setdefault("restricted_mean", entry["mean"])
-    hits = {name: int(np.sum(columns[column] > most)) for name, (column, most) in RATES.items()}
-    return metrics, {name: rate(count, censored.size) for name, count in hits.items()}
-
-
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:
     """The share of the time in which clients are served, if all trials last `duration_ms`.
 
@@ -359,24 +334,35 @@ def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
     The tail starts at p99.9, or earlier if p90 + 10 * (p90 - median) is smaller. nans are ignored;
     without values the edges run from 0 to 1. Raises ValueError for bins < 1.
     """
+    sample = order(values)
+    edges = histogram_edges(sample, bins)
+    return edges, histogram_counts(sample, edges)
+
+
+def histogram_edges(sample: Ordered, bins: int) -> Floats:
+    """Return the edges of the `histogram` of a sample."""
     if bins < 1:
         raise ValueError(f"a histogram needs at least one bin, not {bins}")
-    values = values[~np.isnan(values)]
-    if not values.size:
-        return np.linspace(0.0, 1.0, bins + 1), np.zeros(bins, dtype=np.int64)
-    low, high = float(values.min()), float(values.max())
+    if not sample.size:
+        return np.linspace(0.0, 1.0, bins + 1)
+    low, high = sample.at(1), sample.at(sample.size)
     hair = 4 * bins * float(np.spacing(max(abs(low), abs(high))))
-
-    def pick(ranks: Ints) -> Floats:
-        return np.partition(values, sorted({*(ranks - 1).flat}))[ranks - 1]
-
-    median, p90, end = complete.quantiles(values.size, (0.5, 0.9, 0.999), pick).tolist()
+    median, p90, end = complete.quantiles(sample.size, (0.5, 0.9, 0.999), sample.pick).tolist()
     if p90 > median:
         end = min(end, p90 + 10 * (p90 - median))
     if high - low <= hair:
         low, high, end = low - 0.5, high + 0.5, high + 0.5
     if bins == 1 or end - low <= hair or high - low <= 1.5 * (end - low):
-        counts, edges = np.histogram(values, bins=bins, range=(low, high))
-        return edges, counts
-    counts, edges = np.histogram(values, bins=bins - 1, range=(low, end))
-    return np.append(edges, np.inf), np.append(counts, values.size - counts.sum())
+        return np.linspace(low, high, bins + 1)
+    return np.append(np.linspace(low, end, bins), np.inf)
+
+
+def histogram_counts(sample: Ordered, edges: Floats) -> Ints:
+    """Return the counts of the `histogram` of a sample.
+
+    A bin holds its lower edge. The last bin, or the one before a tail, also holds its upper edge.
+    """
+    marks = edges[1:-1].copy()
+    if math.isinf(edges[-1]):
+        marks[-1] = np.nextafter(marks[-1], np.inf)
+    return np.diff(sample.below(marks), prepend=0, append=sample.size)

@@ -1,0 +1,196 @@
+/* The types and functions of core/vectors.py in C.
+ *
+ * setup.py defines WIDTH as 8 for AVX-512 and as 4 for AVX2. These need the vector types of GCC and
+ * Clang, whose operators work lane by lane. The portable path has one lane and is standard C. */
+#include <math.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#ifndef WIDTH
+#define WIDTH 1
+#endif
+
+/* A call in the midst of lanes would have to save all vector registers. */
+#if defined(__GNUC__)
+#define INLINE static inline __attribute__((__always_inline__))
+#else
+#define INLINE static inline
+#endif
+
+/* Whether this processor, and the operating system, can run vectors of `width` lanes. */
+static inline int supports_width(int width) {
+#if defined(__x86_64__) && defined(__GNUC__)
+    if (width == 4) return __builtin_cpu_supports("avx2") != 0;
+    if (width == 8) return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512dq");
+#endif
+    return width == 1;
+}
+
+#if WIDTH == 1
+
+typedef int64_t Ints;
+typedef uint64_t Words;
+typedef double Floats;
+typedef int64_t Mask; /* 0 or 1 */
+
+#define align_instances(type) ((void)0)
+#define every(x) ((Ints)(x))
+#define negated(mask) ((mask) ^ 1)
+#define ones(mask) ((Ints)(mask))
+#define any_lane(mask) (mask)
+#define lane_of(vector, lane) (vector)
+#define to_floats(x) ((double)(x))
+#define to_ints(x) ((Ints)(x))
+#define square_roots sqrt
+#define floors floor
+#define fold_products fold_product
+#define short_product(x, factor) ((Words)(x) * (uint64_t)(factor))
+#define share_of(span, words) ((Ints)((((words) >> 32) * (Words)(span)) >> 32))
+#define exponents(x) ((double)ilogb(x))
+#define powers_of_two(n) ldexp(1.0, (int)(n))
+INLINE Ints pick_ints(Mask mask, Ints yes, Ints no) { return mask ? yes : no; }
+INLINE Ints min_ints(Ints a, Ints b) { return a < b ? a : b; }
+INLINE Ints max_ints(Ints a, Ints b) { return a > b ? a : b; }
+INLINE Floats clamped(Floats x, double low, double high) {
+    return x < low ? low : x > high ? high : x;
+}
+
+#else
+
+#include <immintrin.h>
+
+typedef int64_t Ints __attribute__((vector_size(8 * WIDTH)));
+typedef uint64_t Words __attribute__((vector_size(8 * WIDTH)));
+typedef double Floats __attribute__((vector_size(8 * WIDTH)));
+typedef Ints Mask; /* 0 or -1 in each lane */
+
+/* Python aligns its objects to fewer bytes than the vectors in them need. */
+static PyObject *allocate_aligned(PyTypeObject *type, Py_ssize_t items) {
+    void *memory;
+    if (posix_memalign(&memory, sizeof(Ints), type->tp_basicsize) != 0) return PyErr_NoMemory();
+    return PyObject_Init(memset(memory, 0, type->tp_basicsize), type);
+}
+static void align_instances(PyObject *type) {
+    ((PyTypeObject *)type)->tp_alloc = allocate_aligned;
+    ((PyTypeObject *)type)->tp_free = free;
+}
+
+#define every(x) ((Ints){0} + (x))
+#define negated(mask) (~(Mask)(mask))
+#define ones(mask) (-(Mask)(mask))
+#define lane_of(vector, lane) ((vector)[lane])
+#define TWO_52 4503599627370496.0 /* From here on, the lowest bit of a double counts as 1. */
+#define TWO_52_BITS UINT64_C(0x4330000000000000)
+
+#if WIDTH == 4
+
+#define INTRINSIC(name) _mm256_##name
+#define any_lane(mask) (_mm256_movemask_pd((__m256d)(mask)) != 0)
+#define floors _mm256_floor_pd
+typedef __m256i Register;
+INLINE Ints pick_ints(Mask mask, Ints yes, Ints no) {
+    return (Ints)_mm256_blendv_pd((__m256d)no, (__m256d)yes, (__m256d)mask);
+}
+INLINE Ints min_ints(Ints a, Ints b) { return pick_ints(a > b, b, a); }
+INLINE Ints max_ints(Ints a, Ints b) { return pick_ints(a > b, a, b); }
+/* AVX2 cannot convert 64-bit integers, so they go through the mantissa of a double. */
+INLINE Floats to_floats(Ints x) {
+    Floats high = (Floats)(((Words)x >> 32) | TWO_52_BITS) - TWO_52;
+    Floats low = (Floats)(((Words)x & 0xffffffff) | TWO_52_BITS) - TWO_52;
+    return high * 4294967296.0 + low;
+}
+INLINE Ints to_ints(Floats x) { return (Ints)((Words)(floors(x) + TWO_52) ^ TWO_52_BITS); }
+
+#else
+
+#define INTRINSIC(name) _mm512_##name
+#define any_lane(mask) (_mm512_movepi64_mask((Register)(mask)) != 0)
+#define floors _mm512_floor_pd
+#define min_ints(a, b) ((Ints)_mm512_min_epi64((Register)(a), (Register)(b)))
+#define max_ints(a, b) ((Ints)_mm512_max_epi64((Register)(a), (Register)(b)))
+#define to_floats(x) _mm512_cvtepi64_pd((Register)(x))
+#define to_ints(x) ((Ints)_mm512_cvttpd_epi64(x))
+typedef __m512i Register;
+INLINE Ints pick_ints(Mask mask, Ints yes, Ints no) { return (mask & yes) | (~mask & no); }
+
+#endif
+
+#define square_roots INTRINSIC(sqrt_pd)
+/* The product of the lower 32 bits of two vectors. */
+#define HALVES(a, b) ((Words)INTRINSIC(mul_epu32)((Register)(a), (Register)(b)))
+
+INLINE Words fold_products(Words x, Words y) {
+    Words low = HALVES(x, y), middle = HALVES(x >> 32, y) + (low >> 32);
+    Words other = HALVES(x, y >> 32) + (middle & 0xffffffff);
+    Words high = HALVES(x >> 32, y >> 32) + (middle >> 32) + (other >> 32);
+    return high ^ (other << 32) ^ (low & 0xffffffff);
+}
+INLINE Words short_product(Ints x, uint64_t factor) {
+    Words factors = (Words){0} + factor;
+    return HALVES(x, factors) + (HALVES(x, factors >> 32) << 32);
+}
+INLINE Ints share_of(Ints span, Words words) { return (Ints)(HALVES(words >> 32, span) >> 32); }
+INLINE Floats clamped(Floats x, double low, double high) {
+    return INTRINSIC(min_pd)(INTRINSIC(max_pd)(x, (Floats){0} + low), (Floats){0} + high);
+}
+INLINE Floats exponents(Floats x) {
+    return (Floats)(((Words)x >> 52) | TWO_52_BITS) - (TWO_52 + 1023);
+}
+INLINE Floats powers_of_two(Floats n) { return (Floats)((Words)(n + (TWO_52 + 1023)) << 52); }
+
+#endif
+
+/* These take a vector or a plain number. */
+#define pick(mask, yes, no) pick_ints(mask, every(yes), every(no))
+#define earlier(a, b) min_ints(every(a), every(b))
+#define later(a, b) max_ints(every(a), every(b))
+#define word_of lane_of
+#define server_keys(purpose, parts) (((int64_t)(purpose) << 24) + (parts))
+#define to_signed(words) ((Ints)(words))
+#define ratios(a, b) ((a) / (b))
+#define quotients(dividends, divisor) ((dividends) / (divisor))
+
+/* These take a Cython memoryview of 64-bit integers. The debug build checks the places. */
+#ifdef CHECKS_PLACES
+#define PLACE(view, at, count) \
+    ((at) < 0 || (at) + (count) > (view).shape[0] ? abort() : (void)0, (int64_t *)(view).data + (at))
+#else
+#define PLACE(view, at, count) ((int64_t *)(view).data + (at))
+#endif
+#define load_lanes(view, at) load_ints(PLACE(view, at, WIDTH))
+#define store_lanes(view, at, vector) store_ints(PLACE(view, at, WIDTH), every(vector))
+#define gather(view, places) gather_ints((int64_t *)(view).data, (view).shape[0], places)
+#define scatter(view, places, vector) \
+    scatter_ints((int64_t *)(view).data, (view).shape[0], places, every(vector))
+
+INLINE Ints load_ints(const int64_t *from) {
+    Ints vector;
+    memcpy(&vector, from, sizeof vector);
+    return vector;
+}
+INLINE void store_ints(int64_t *to, Ints vector) { memcpy(to, &vector, sizeof vector); }
+INLINE int64_t checked_place(int64_t place, int64_t size) {
+#ifdef CHECKS_PLACES
+    if (place < 0 || place >= size) abort();
+#endif
+    return place;
+}
+INLINE Ints gather_ints(const int64_t *values, int64_t size, Ints places) {
+#define AT(i) values[checked_place(lane_of(places, i), size)]
+#if WIDTH == 1
+    return AT(0);
+#elif WIDTH == 4
+    return (Ints){AT(0), AT(1), AT(2), AT(3)};
+#else
+    return (Ints){AT(0), AT(1), AT(2), AT(3), AT(4), AT(5), AT(6), AT(7)};
+#endif
+}
+INLINE void scatter_ints(int64_t *values, int64_t size, Ints places, Ints vector) {
+    for (int i = 0; i < WIDTH; i++) values[checked_place(lane_of(places, i), size)] = lane_of(vector, i);
+}
+
+#define inlined_Ints ALWAYS_INLINE Ints
+#define inlined_Words ALWAYS_INLINE Words
+#define inlined_Floats ALWAYS_INLINE Floats
+#define inlined_Mask ALWAYS_INLINE Mask

@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import platform
 import re
 import resource
 import subprocess
@@ -25,8 +26,8 @@ from typing import Any, NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.commits import build_commit
-from bench.workloads import YEAR
-from raftfast import toml
+from bench.workloads import REALISTIC, YEAR
+from raftfast import engine, toml
 from raftfast.plots.style import COLOURS, new_figure, style, write
 from raftfast.reports.words import amount
 from raftfast.scenarios import preset
@@ -40,8 +41,9 @@ MEAN_MS = 180.8
 """The mean time to a first leader, which every program must reproduce: all have the same model."""
 
 _TRIALS = """
-import json, sys, time, raftfast
-tables, trials, engine = json.loads(sys.argv[1])
+import json, os, sys, time, raftfast
+tables, trials, engine, path = json.loads(sys.argv[1])
+os.environ["RAFTFAST_VECTORS"] = path or os.environ.get("RAFTFAST_VECTORS", "")
 raftfast.run(tables, 1, engine=engine)
 began = time.process_time()
 result = raftfast.run(tables, trials, jobs=1, engine=engine)
@@ -72,6 +74,7 @@ class Row(NamedTuple):
     def seconds(self, path: Path) -> float:
         """The CPU time of a unit, with the raftfast in `path`."""
         variables = {**os.environ, "PYTHONPATH": str(path)}
+        variables["OPENBLAS_NUM_THREADS"] = "1"  # Its idle threads would count as CPU time.
         variables.pop("PYTHONDONTWRITEBYTECODE", None)  # Only the first run compiles the modules.
         began_s = _children_s()
         with tempfile.TemporaryDirectory() as folder:
@@ -114,25 +117,38 @@ def tables(points: int, trials: int) -> dict[str, Any]:
 def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
     """All rows, with leader crashes of these presets. `folder` gets the files that they need."""
 
-    def run(count: int, scenario: Mapping[str, Any], engine: str = "compiled") -> tuple[str, ...]:
-        return sys.executable, "-c", _TRIALS, json.dumps([scenario, count, engine])
+    def run(
+        count: int, scenario: Mapping[str, Any], backend: str = "compiled", path: str = ""
+    ) -> tuple[str, ...]:
+        return sys.executable, "-c", _TRIALS, json.dumps([scenario, count, backend, path])
 
     program = folder / "election"
     subprocess.run(["cc", "-O3", BENCH / "election.c", "-o", program], check=True)
     few, many = (folder / f"{points}.toml" for points in (10_000, 100_000))
     for spec in (few, many):
         spec.write_text("\n".join(toml.pairs(tables(int(spec.stem), 100))), encoding="utf-8")
+    disk = folder / "disk.toml"
+    disk.write_text("\n".join(toml.pairs(REALISTIC["etcd with a disk"])), encoding="utf-8")
+    long_run = ("run", disk, "-n", "1e7", "-q", "--jobs=1")
     alone = ("-q", "--jobs=1", "--out=results.db")
     command = (sys.executable, "-m", "raftfast")
     crash = {"scenario": {"kind": "leader-crash"}}
     return [
         Row("first election of five servers", 1_000_000, run(1_000_000, {})),
+        *(
+            Row(f"the same, vector path {path}", 1_000_000, run(1_000_000, {}, path=path), "other")
+            for path in engine.vector_paths()[1:]
+        ),
         Row("the same in C", 1_000_000, (program, "1000000"), "other"),
         Row("the same with SimPy", 1000, (sys.executable, BENCH / "election.py", "1000"), "other"),
         Row("the same, interpreted", 5000, run(5000, {}, "python"), "other"),
         *(
-            Row(f"leader crash, {name}", 200_000, run(200_000, {"preset": name, **crash}))
+            Row(f"leader crash, {name}", 1_000_000, run(1_000_000, {"preset": name, **crash}))
             for name in presets
+        ),
+        *(
+            Row(f"leader crash, {name}", 1_000_000, run(1_000_000, scenario))
+            for name, scenario in REALISTIC.items()
         ),
         *(
             Row(f"year with a stall a day, {name}", 50, run(50, {"preset": name, **YEAR}))
@@ -140,6 +156,7 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
         ),
         Row("`raftfast --help`", 1, (*command, "--help"), "whole"),
         Row("`raftfast run`", 1, (*command, "run"), "whole"),
+        Row("`raftfast run -n 1e7`, etcd with a disk", 1, (*command, *long_run), "whole"),
         Row(
             "`raftfast sweep`, 10,000 points of 100 trials",
             1,
@@ -185,6 +202,13 @@ def draw(now: Mapping[Row, float]) -> None:
     write(figure, PICTURE)
 
 
+def _processor() -> str:
+    """The name of the processor, if the system tells it, and the vector path that lanes take."""
+    facts = Path("/proc/cpuinfo")
+    name = re.search(r"model name\s*: (.+)", facts.read_text("utf-8")) if facts.exists() else None
+    return f"{name[1] if name else platform.machine()} (vector path {engine.vector_path()})"
+
+
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -196,7 +220,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=7, metavar="N")
     parser.add_argument("--save", action="store_true", help="renew docs/performance.md")
     options = parser.parse_args()
-    presets = ("etcd-3.5", "etcd-3.4", "tikv", "raft-rs", "mongodb")
+    presets = ("etcd-3.5", "etcd-3.4", "consul", "tikv", "mongodb", "kafka")
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         paths = [BENCH.parent]
@@ -213,7 +237,7 @@ def main() -> None:
     now, *before = ({row: median(found) for row, found in times.items()} for times in measured)
     print(*table(now, *before or [{}]), sep="\n")
     if options.save:
-        how = f"Medians of {options.rounds} rounds on one of {os.cpu_count()} cores"
+        how = f"Medians of {options.rounds} rounds on one core of {_processor()}"
         text = "\n".join([f"{how}, in {time.strftime('%B %Y')}:", "", *table(now, {}), ""])
         DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
         draw(now)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable, Mapping
+from itertools import combinations
 from typing import Any, NamedTuple
 
 NOTHING = "nothing"
@@ -23,6 +24,7 @@ TABLE = (*STATISTICS, "click", "rich", "msgspec", "scipy")
 
 _WARM = 5
 _POINT_TRIALS = 100
+_SUMMARISED = 100_000
 _SEED = 1
 
 _RICH: Mapping[str, Any] = {
@@ -53,6 +55,26 @@ _STEADY: Mapping[str, Any] = {
     },
     "stop": {"on": "duration", "duration_ms": 60_000},
 }
+_PLACES = (0, 0, 1, 1, 2)
+_ROUND_TRIPS_MS = ((1, 64, 68), (64, 1, 124), (68, 124, 1))
+_LINKS = [
+    {"from": i, "to": j, "latency_ms": _ROUND_TRIPS_MS[_PLACES[i]][_PLACES[j]] / 2}
+    for i, j in combinations(range(len(_PLACES)), 2)
+]
+REALISTIC: Mapping[str, Mapping[str, Any]] = {
+    "etcd with a disk": {
+        "preset": "etcd-3.5",
+        "network": {"latency_ms": {"uniform": [0.2, 1]}},
+        "node": {"persist_ms": {"lognormal": [4, 0.5]}},
+    },
+    "etcd with 1 % loss": {
+        "preset": "etcd-3.5",
+        "network": {"latency_ms": {"lognormal": [2, 0.5]}, "loss": 0.01},
+    },
+    "etcd in three regions": {"preset": "etcd-3.5", "network": {"latency_ms": 0.5, "link": _LINKS}},
+}
+"""Leader crashes as users describe them. Together with Consul, they reach every part of lanes."""
+
 _DAY_MS = 86_400_000
 YEAR: Mapping[str, Any] = {
     "network": {"latency_ms": {"lognormal": [0.5, 0.5]}},
@@ -120,8 +142,34 @@ def _points() -> Callable[[int], int]:
     return run
 
 
+def _summaries() -> Callable[[int], int]:
+    """Storing, summarising and digesting trials, which are copies of one block."""
+    from raftfast import Scenario
+    from raftfast.histograms.exact import ExactSummary
+    from raftfast.runs.engine_config import engine_config
+    from raftfast.runs.worker import Worker
+    from raftfast.statistics.columns import BLOCK, Columns
+
+    worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
+    values, events = worker.run(_SEED, 0, BLOCK)
+
+    def run(count: int) -> int:
+        columns = Columns()
+        for first in range(0, count, BLOCK):
+            columns.add(first, values[:, : count - first])
+        ExactSummary(columns, 1).summary(limit_ms=60_000.0)
+        return events * count // BLOCK
+
+    return run
+
+
 WORKLOADS: Mapping[str, Workload] = {
     "c0": Workload("trial", 20_000, ENGINE, _trials({}, "compiled")),
+    # Valgrind offers AVX2 but not AVX-512. Without vectors, these take about three times as many.
+    **{
+        name: Workload("trial", 20_000, ENGINE, _trials(tables, "compiled"))
+        for name, tables in {**REALISTIC, "consul": {"preset": "consul"}}.items()
+    },
     "leader crash, 51 servers": Workload(
         "trial",
         1_000,
@@ -134,6 +182,7 @@ WORKLOADS: Mapping[str, Workload] = {
         "trial", 10, ENGINE, _trials({"preset": "etcd-3.5", **YEAR}, "compiled")
     ),
     "c0, interpreted": Workload("trial", 500, INTERPRETER, _trials({}, "python")),
+    "summary of a run": Workload("trial", _SUMMARISED, STATISTICS, _summaries),
     "points of a sweep": Workload("point", 100, STATISTICS, _points),
     "raftfast --help": Workload("start", 1, HELP, arguments=("--help",)),
     "raftfast run -n 1": Workload("start", 1, TABLE, arguments=("run", "-n", "1", "-j", "1")),

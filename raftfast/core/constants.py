@@ -260,6 +260,7 @@ MISSES_MAX = 5  # lost heartbeats in a row that are skipped, if the timeouts all
 DELAY_MAX = 10**18  # of a link; its sum with any time of a trial fits 64 bits
 
 # Lanes (lanes.py).
+LANE_COLUMNS = 20  # the number of columns that `Lanes` writes
 LANE_SERVERS = 16  # the largest cluster
 LANE_RIVALS = 4  # the most servers that campaign at the same time
 LANE_ROUNDS = 12  # the most pre-campaigns, one after the other

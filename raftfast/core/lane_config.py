@@ -18,9 +18,6 @@ from . import constants
 from .config import EngineConfig, LaneConfig, LeaseConfig
 from .constants import *
 
-_KNOWN_COLUMNS = 20
-"""The number of columns that `Lanes` writes."""
-
 _TABLES = ("timers", "voting", "backoff", "writes", "lease")
 
 _ANY_VALUE = {
@@ -136,7 +133,7 @@ def _unknown_names(kind: type[Struct], *table_kinds: type[Struct]) -> list[str]:
         fields += [f"{table}.{field}" for field in table_kind.__struct_fields__]
     columns = [name for name in vars(constants) if name.startswith("COLUMN_")]
     unlisted = [field for field in fields if field not in _ANY_VALUE and field not in _GETTERS]
-    return unlisted + columns[_KNOWN_COLUMNS:]
+    return unlisted + columns[LANE_COLUMNS:]
 
 
 def lane_config(config: EngineConfig) -> LaneConfig:

@@ -23,6 +23,7 @@ ANNOTATIONS = {
     "uint64": UNSIGNED,
     "float": FLOAT,
     "array[int]": f"{INTEGER}[::1]",
+    "array[byte]": "unsigned char[::1]",
     "array[int32]": "int[::1]",
     "array[uint64]": f"{UNSIGNED}[::1]",
     "array[float]": f"{FLOAT}[::1]",

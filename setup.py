@@ -67,19 +67,20 @@ MODULES = {
     "lease_holder": "",
     "availability": "",
     "faults": "",
-    "parts": "dynatune events lanes_row now safety status timeouts trace_buffer",
+    "parts": "dynatune events lanes_row now row safety status timeouts trace_buffer",
     "trial_start": "",
     "ensemble": "cancel next_replay run run_trial",
+    "bin_table": "bins_of_ranks encode",
 }
 VECTOR_MODULES = {
-    "histogram": "add clear overflowed read_bins read_sums trials",
+    "histogram": "add clear fold overflowed read_bins read_sums trials",
     "lane_rng": "",
     "lane_distributions": "",
     "lane_links": "",
     "lane_servers": "",
     "lane_ballot": "",
     "lane_election": "",
-    "lanes": "settle",
+    "lanes": "reconfigure_network settle",
 }
 VECTOR_FLAGS = {
     "avx2": ["-DWIDTH=4", "-mavx2"],

@@ -136,8 +136,8 @@ def _points() -> Callable[[int], int]:
     runner = Runner(Spec.from_dict(_POINTS))
 
     def run(count: int) -> int:
-        outcomes = runner.run([Piece(point, 0, _POINT_TRIALS) for point in range(count)])
-        return sum(outcome.part.events for outcome in outcomes)
+        outcome = runner.run([Piece(point, 0, _POINT_TRIALS) for point in range(count)])
+        return sum(part.events for part in outcome.parts)
 
     return run
 

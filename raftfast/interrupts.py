@@ -6,7 +6,7 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 if TYPE_CHECKING:
@@ -57,6 +57,32 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
             stop()
         raise
     return thread.result()
+
+
+def in_threads(
+    works: Sequence[Callable[[], T]],
+    stop: Callable[[], None],
+    poll: Callable[[], None] = lambda: None,
+) -> list[T]:
+    """Return the result of each function, all of which run at once, in threads of their own.
+
+    `poll` is called every POLL_S, and after each thread. After an exception in any thread or
+    Ctrl-C, `stop` is called, which must make the other functions return soon.
+    """
+    threads = [Background(work) for work in works]
+    try:
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            while thread.is_alive() and not any(other.error for other in threads):
+                thread.join(POLL_S)
+                poll()
+    finally:
+        stop()
+        for thread in threads:
+            if thread.ident is not None:
+                thread.join()
+    return [thread.result() for thread in threads]
 
 
 def end_with_parent(stop: Callable[[], None]) -> None:

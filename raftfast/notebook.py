@@ -49,13 +49,16 @@ class Displayed:
         scenario file. Raises InputError if pandas is missing.
         """
         pandas = extras.load("pandas")
-        result: Any = self
-        # Only runs have no rows: their trials are columns.
-        frame = pandas.DataFrame(result.rows() if hasattr(self, "rows") else result.samples)
-        for name, column in frame.items():
-            if column.dtype == object:
+        frame: pd.DataFrame = self._frame(pandas)
+        for name, column in [*frame.items()]:
+            if column.dtype == object and column.notna().any():
                 frame[name] = column.map(_hashable)
         return frame
+
+    def _frame(self, pandas: Any) -> Any:
+        result: Any = self
+        # Only runs have no rows: their trials are columns.
+        return pandas.DataFrame(result.rows() if hasattr(self, "rows") else result.samples)
 
 
 def _hashable(value: object) -> object:

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 # text.
 _CONTROL = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
 
+_MARKUP = re.compile(r"([\\`*_{}\[\]<|#]|^>|&(?=#?\w+;))")
+
 _LOGIN = re.compile(r"://[^/\s?#]*@")
 
 
@@ -20,6 +22,11 @@ def printable(text: str) -> str:
 def in_line(text: str) -> str:
     """As `printable`, but with line ends escaped, too."""
     return printable(text).replace("\n", "\\n")
+
+
+def markdown_text(text: str) -> str:
+    """Text that Markdown does not interpret; without outer spaces, which bold text cannot have."""
+    return _MARKUP.sub(r"\\\1", text.strip())
 
 
 def without_login(text: str) -> str:

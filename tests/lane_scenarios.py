@@ -152,7 +152,7 @@ def compare(scenario: Scenario, first: int = 0, trials: int = TRIALS) -> int:
             ]
             wrong += ["events"] * (events != expected_events)
             assert not wrong, f"{backend}, {path}: {wrong} from {first} of\n{scenario.to_toml()}"
-            settled = max(settled, int((worker.arrays_for(count)[1] > 0).sum()))
+            settled = max(settled, int((worker._settled > 0).sum()))
     return settled
 
 

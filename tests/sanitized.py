@@ -10,13 +10,14 @@ import os
 from contextlib import suppress
 from itertools import islice
 
+import numpy as np
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from raftfast import InputError, Scenario
 from raftfast import engine as engines
-from raftfast.histograms.histograms import Histograms
+from raftfast.histograms.histograms import Histograms, count_block, new_builder
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset
@@ -44,7 +45,10 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
         for path in engines.vector_paths("compiled"):
             monkeypatch.setenv("RAFTFAST_VECTORS", path)
             values, _ = Worker(engine_config(scenario), "compiled").run(seed, first, 77)
-            Histograms.from_blocks([values], "compiled")
+            builder = new_builder("compiled")
+            count_block(builder, values, np.empty(77, dtype=np.uint64))
+            Histograms.from_builder(builder)
+            builder.clear()
 
 
 @pytest.mark.parametrize("nodes", SERVERS)

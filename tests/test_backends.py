@@ -117,7 +117,7 @@ def test_a_reconfigured_worker_runs_as_a_new_one(engine, change):
     first, second = engine_config(scenario), engine_config(scenario.replace(**change))
     worker = Worker(first, engine)
     before = worker.run(2, 5, 20)[0].copy()
-    assert worker.reconfigure(second)
+    worker.reconfigure(second)
     after = worker.run(2, 5, 20)[0]
     assert not np.array_equal(before, after)
     assert np.array_equal(after, Worker(second, engine).run(2, 5, 20)[0])

@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
+from raftfast.comparisons.ranking import Group, Ranking, rank
 from raftfast.formats.table import text
 from raftfast.reports.document import Document, Report
-from raftfast.reports.ranking import Ranking, facts, headline, rank, sections
+from raftfast.reports.ranking import facts, headline, sections
 from raftfast.reports.words import WIDTH
 from raftfast.sweeps.sweeping import sweep
 
@@ -33,7 +34,8 @@ def ranking(
         for i, x in enumerate(values)
     ]  # fmt: skip
     ends = [f"{by}.low", f"{by}.high"]
-    return Ranking(by, False, (), total or len(rows), rows, names, ends, ["messages.mean"])
+    group = Group({}, [*range(total or len(rows))], rows)
+    return Ranking(by, False, (), (), None, [group], 0, names, (), ends, ["messages.mean"])
 
 
 def table(found: Ranking) -> list[str]:
@@ -71,7 +73,7 @@ def test_a_column_per_point_if_lines_are_too_long(points: int):
 def test_common_keys_are_listed_once():
     some = ranking(100, 120, keys=2)
     rows = [{**row, "protocol.key_1": [1, 2]} for row in some.rows]
-    lines = table(replace(some, rows=rows))
+    lines = table(replace(some, groups=[Group({}, [0, 1], rows)]))
     assert lines[1] == "all with protocol.key_1 = [1, 2]"
     assert not any("key_1" in line for line in lines[2:])
 
@@ -204,7 +206,7 @@ def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path)
 def test_which_keys_matter(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
     assert lines[0].startswith("timeouts.election_ms matters most for election_ms.mean: ")
-    keys = [line.split()[0].lstrip("~") for line in lines if "%" not in line and " to " in line]
+    keys = [line.split()[0].lstrip("~") for line in lines[4:7]]
     assert sorted(keys) == ["cluster.nodes", "network.loss", "timeouts.election_ms"]
     assert max(map(len, lines)) <= WIDTH
     found = json.loads(raftfast("top", swept, "--importance", "--format", "json").stdout)
@@ -221,13 +223,20 @@ def test_which_keys_matter(swept: str) -> None:
     ("condition", "says"),
     [
         ("election_ms.p99", "must be a comparison such as"),
-        ("election_ms.p99=5", "must be a comparison such as"),
+        ("election_ms.p99=>5", "must be a comparison such as"),
+        ("100<election_ms.p99<500", "join several with and"),
+        ("cluster.nodes=3 network.loss=0", "join several with and"),
+        ("cluster.nodes=3, network.loss<1%", "join several with and"),
+        ("cluster.nodes=3 and", "must be a comparison such as"),
+        ("cluster.nodes=3 or cluster.nodes=5", "can only be joined by and"),
+        ("election_ms.p99<1,500", "must be compared with a time"),
+        ("messages.mean<5ms", "a number without a unit"),
         ("cluster.node=5", "did you mean cluster.nodes?"),
-        ("cluster.nodes=", "must be KEY=VALUES"),
-        ("election_ms.p99<fast", "must be a comparison such as"),
-        ("election_ms.p99<nan", "must be a comparison such as"),
+        ("cluster.nodes=", "must be a comparison such as"),
+        ("election_ms.p99<fast", "must be compared with a time"),
+        ("election_ms.p99<nan", "must be compared with a time"),
         ("election_ms.p98<5", "unknown column; did you mean election_ms.p9"),
-        ("election_ms.p99<5%", "only rates are in per cent"),
+        ("election_ms.p99<5%", "must be compared with a time"),
         ("rate.censored<5", "a rate is from 0 to 1, or in per cent"),
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),
     ],

@@ -11,7 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftfast.cli import progress
-from raftfast.formats import md, table
+from raftfast.formats import table
+from raftfast.printable import markdown_text
 from raftfast.reports import words as show
 from raftfast.reports.document import Chart, Listing
 from raftfast.runs.batch import TrialsDone
@@ -140,7 +141,7 @@ def test_bars_are_as_long_as_their_counts(encoding: str, monkeypatch: pytest.Mon
 
 @pytest.mark.parametrize("text", ["a|b", "*x*", "<b>", r"back\slash", "[link](x)"])
 def test_markdown_escapes(text: str) -> None:
-    escaped = md.escape(text)
+    escaped = markdown_text(text)
     assert escaped.replace("\\", "") == text.replace("\\", "")
     assert escaped != text
 

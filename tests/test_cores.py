@@ -9,7 +9,7 @@ import pytest
 import raftfast
 from raftfast import cores
 from raftfast.cli import main
-from raftfast.runs import batch
+from raftfast.interrupts import Background
 from raftfast.sweeps import executors
 
 
@@ -35,7 +35,7 @@ def test_a_sweep_uses_the_usable_cores(three_of_many, kind):
 def test_a_run_uses_the_usable_cores(three_of_many, monkeypatch, both):
     started = []
     start = threading.Thread.start
-    monkeypatch.setattr(batch.Background, "start", lambda self: (started.append(1), start(self)))
+    monkeypatch.setattr(Background, "start", lambda self: (started.append(1), start(self)))
     raftfast.run(trials=100, engine="compiled")
     assert len(started) == 3
 

@@ -22,7 +22,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES
-from raftfast.sweeps.points import summary_of
+from raftfast.sweeps.point_rows import summary_of
 
 from .columns import CENSORED, TOP, columns, draw, samples
 from .plain_summary import plain_summary

@@ -101,7 +101,7 @@ def test_a_new_column_switches_lanes_off(monkeypatch):
 def test_a_reconfigured_worker_asks_again(engine):
     worker = Worker(engine_config(Scenario.from_dict(DISK)), engine)
     duplicates = Scenario.from_dict({**DISK, "network": {"duplicate": 0.5}})
-    assert worker.reconfigure(engine_config(duplicates))
+    worker.reconfigure(engine_config(duplicates))
     assert worker.lanes is None
 
 

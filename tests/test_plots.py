@@ -169,13 +169,14 @@ def test_one_key_with_numbers_is_a_line_with_intervals() -> None:
     assert (axes.get_xlabel(), axes.get_ylabel()) == ("cluster.nodes", "election time, p50 (ms)")
 
 
-def test_points_that_do_not_meet_a_condition_are_hatched() -> None:
+def test_points_that_do_not_meet_a_condition_are_left_out() -> None:
     with swept("cluster.nodes=3,5,7") as result:
         where = ["cluster.nodes>=5"]
         figure = draw_sweep(result, "election_ms.p50", "", "etcd", where=where)
     axes = figure.axes[0]
-    assert [patch.get_x() for patch in axes.patches] == [axes.get_xlim()[0]]
-    assert axes.collections[1].get_offsets()[:, 0].tolist() == [None, 5, 7]
+    assert not axes.patches
+    assert axes.get_xlim()[0] > 4
+    assert axes.collections[1].get_offsets()[:, 0].tolist() == [5, 7]
     assert any(": etcd; only cluster.nodes>=5; " in text for text in written(figure))
 
 

@@ -111,7 +111,7 @@ def test_a_reconfigured_worker_counts_entries_by_the_new_rate():
     often, rarely = config(500), config(0.2)
     worker, new = Worker(often, "python"), Worker(rarely, "python")
     worker.run(1, 0, 1)
-    assert worker.reconfigure(rarely)
+    worker.reconfigure(rarely)
     worker.run(1, 0, 1)
     new.run(1, 0, 1)
     assert worker.ensemble.disks.entries == new.ensemble.disks.entries

@@ -142,8 +142,7 @@ def test_parts_that_overlap_or_leave_a_gap_are_run_again(tmp_path):
     pieces = [Piece(0, 0, 5000), Piece(0, 10_000, 5000), Piece(0, 5000, 15_000), Piece(1, 5000, 9)]
     store, _ = open_for(spec, path)
     with store.writing():
-        for made in Runner(spec).run(pieces):
-            store.keep_parts([made.part])
+        store.keep_parts(Runner(spec).run(pieces).parts)
     store.close()
     with sweep(spec, path, jobs=2) as result:
         rows = list(result.rows())

@@ -68,7 +68,7 @@ def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
         wait(futures, return_when=FIRST_COMPLETED)
         workers.stop()
         assert not wait(futures, timeout=PATIENCE_S).not_done
-        finished = [outcome.piece.point for future in futures for outcome in future.result()]
+        finished = [part.point for future in futures for part in future.result().parts]
         assert finished
     finally:
         workers.close()

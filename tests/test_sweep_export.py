@@ -32,8 +32,8 @@ def swept():
 
 
 def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
-    monkeypatch.setattr(exporting, "_ROWS", 2)
-    monkeypatch.setattr(exporting, "_TABLES", 2)
+    monkeypatch.setattr("raftfast.sweeps.store._BLOCK", 2)
+    monkeypatch.setattr(exporting, "_BLOCKS_IN_GROUP", 2)
     file = parquet(swept)
     assert file.num_row_groups == 3
     rows = file.read().to_pylist()

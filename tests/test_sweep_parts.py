@@ -29,7 +29,7 @@ def test_parts_are_joined_as_they_come_to_what_they_are_at_once(begin):
     starts = [begin, *range(BLOCK, 20 * BLOCK, BLOCK)]
     ends = [*starts[1:], 20 * BLOCK]
     pieces = [Piece(0, first, end - first) for first, end in zip(starts, ends, strict=True)]
-    made = [one.part._replace(elapsed_s=0.0) for one in Runner(spec).run(pieces)]
+    made = [part._replace(elapsed_s=0.0) for part in Runner(spec).run(pieces).parts]
     whole, _ = join(made)
     for seed in range(4):
         parts = []

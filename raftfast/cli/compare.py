@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.shell_completion import CompletionItem
 
+from .. import cores
 from ..errors import InputError
 from ..limits import INT64_MAX
 from .options import (
@@ -15,6 +16,7 @@ from .options import (
     Settings,
     Source,
     advise,
+    asked,
     builtin_option,
     complete_preset,
     examples,
@@ -23,6 +25,7 @@ from .options import (
     option,
     preset_option,
     run_options,
+    where_option,
     whole,
 )  # fmt: skip
 from .output import check_safety, picture_options, show
@@ -30,12 +33,23 @@ from .values import lengths_ms, rate
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
+    from ..specs.axes import Axis
     from .variants import Variant
 
 _ALWAYS = {"words", "form", "mode", "quiet"}
-_SIMULATION = {"lists", "file", "preset", "builtin", "overrides", "trials", "seed", "jobs"}
+_SIMULATION = {
+    "lists",
+    "ranges",
+    "file",
+    "preset",
+    "builtin",
+    "overrides",
+    "trials",
+    "seed",
+    "jobs",
+}
 _ALLOWED = {
-    "--by": {"by", "reference", "metrics", "band", "correction", "plot", "report"},
+    "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
     "--measured": {"measured", "column", *_SIMULATION},
     "files of measured times": {"measured", "column", "band", "plot", "report"},
 }
@@ -85,12 +99,17 @@ def _complete_side(
     "-L KEY=A,B,...", "Compare these values of a key in one scenario. Repeatable, for all "
     "combinations.", to="lists", multiple=True,
 )  # fmt: skip
+@option(
+    "-P KEY=START..STOP[:STEP]", "Compare the values of a range that includes STOP, as -L does.",
+    to="ranges", multiple=True,
+)  # fmt: skip
 @option("--reference NAME", "Compare the others with this one.  [default: the first]")
 @option("--file FILE.toml", "Apply a scenario file on top of every preset.", FILE)
 @preset_option("Start every scenario file from this preset, instead of its own.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
 @keys_option("Set a key of every scenario, such as cluster.nodes=7. Repeatable.")
 @option("--by KEY", "Compare points of a sweep that differ only in this key.")
+@where_option
 @option(
     "--measured FILE.csv", "Measured elections: compare them with each other or with a scenario, "
     "or find the scenario that fits best. Repeatable.", FILE, multiple=True,
@@ -116,11 +135,13 @@ def _complete_side(
 def command(
     words: tuple[str, ...],
     lists: tuple[str, ...],
+    ranges: tuple[str, ...],
     file: str | None,
     preset: str | None,
     builtin: str | None,
     overrides: tuple[str, ...],
     by: str | None,
+    where: tuple[str, ...],
     measured: tuple[str, ...],
     column: str | None,
     metrics: str | None,
@@ -144,12 +165,14 @@ def command(
     common = Source(file, preset, overrides, builtin)
     if by is not None:
         _refuse_others("--by")
+    elif where:
+        raise InputError("needs --by and the results file of a sweep", key="--where")
     else:
         from .measured import compare_files, compare_with_measured, is_measured
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)
-        alone = not words and not lists and common == Source(None, None, ())
+        alone = not (words or lists or ranges) and common == Source(None, None, ())
         if alone and len(files) == 1 and not measured:
             problem = f"{files[0]}: add another file of measured times, or a scenario"
             raise InputError(problem, key="compare")
@@ -167,17 +190,28 @@ def command(
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
     options |= {"metrics": _names(metrics), "band": band / 100}
+    axes = _axes(ranges, lists)
     if measured:
-        compare_with_measured(words, common, lists, measured, column, settings)
+        compare_with_measured(words, common, axes, measured, column, settings)
     elif by is not None:
-        _compare_points(words, by, options)
+        _compare_points(
+            words, by, {**options, "where": where, "jobs": cores.workers(settings.jobs)}
+        )
     else:
         from .variants import named, variants
 
-        sides = variants(words, common, lists)
+        sides = variants(words, common, axes)
         options["reference"] = named(options["reference"], sides)
         options["stalls"] = (stalls, stall_ms) if stall_ms else stalls
         _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
+
+
+def _axes(ranges: Sequence[str], lists: Sequence[str]) -> list[Axis]:
+    if not ranges and not lists:
+        return []
+    from ..specs.axes import parse_list, parse_range
+
+    return [*map(parse_range, ranges), *map(parse_list, lists)]
 
 
 def _names(metrics: str | None) -> list[str]:
@@ -229,7 +263,7 @@ def _compare_scenarios(
         except Interrupted as error:
             compared, interrupted = error.compared, True
     labels = {side.name: side.label for side in sides if side.label}
-    report = ComparisonReport(compared, varied=sides[0].keys, labels=labels)
+    report = ComparisonReport(compared, varied=[*sides[0].keys], labels=labels)
     show(report, begin, compared.sides[0].seed)
     if sides[0].source.builtin and _have_other_faults(scenarios):
         advise(
@@ -261,8 +295,10 @@ def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> N
 
     if len(words) != 1:
         raise InputError("takes the results file of one sweep, such as results.db", key="--by")
+    options["only_shown"] = asked("form") in ("table", "md")
     with SweepResult.open(words[0]) as result, reporting(0, "groups") as progress:
         compared = compare_points(result, by, progress=progress, **options)
         source = ": ".join(filter(None, [words[0], result.spec.name]))
+    source += "".join(f"; only {condition}" for condition in options["where"])
     show(ComparisonReport(compared, source))
     check_safety((side.point, side.violations) for side in compared.sides)

@@ -27,6 +27,7 @@ from .variants import sides_of, variants
 
 if TYPE_CHECKING:
     from ..runs.result import Result
+    from ..specs.axes import Axis
     from ..statistics.summary import Floats
     from .variants import Variant
 
@@ -67,7 +68,7 @@ def compare_files(paths: Sequence[str], column: str | None, band: float) -> None
 def compare_with_measured(
     words: Sequence[str],
     common: Source,
-    lists: Sequence[str],
+    axes: Sequence[Axis],
     paths: Sequence[str],
     column: str | None,
     settings: Settings,
@@ -75,14 +76,14 @@ def compare_with_measured(
     """Simulate scenarios, write which of them fits the times in each file best and how it differs,
     and end with exit code 1 if safety was violated.
 
-    words, common, lists: as for `variants.variants`, but one scenario is enough. column: the
+    words, common, axes: as for `variants.variants`, but one scenario is enough. column: the
     heading of the times; None if the file tells. Raises InputError for a scenario without a
     failover, and for a file that cannot be read.
     """
     from ..reports.measured import Fit, FitReport
     from .run import report_violations
 
-    sides = variants(words, common, lists) if lists else sides_of(words, common)
+    sides = variants(words, common, axes) if axes else sides_of(words, common)
     measured = {path: _with_time(path, column) for path in paths}
     results = [(side, _simulate(side, settings)) for side in sides]
     fits = []

@@ -74,12 +74,13 @@ def seconds(text: str) -> float:
 
 @dataclass(frozen=True)
 class Source:
-    """The arguments that describe a scenario, as typed."""
+    """The arguments that describe a scenario, as typed. With `point`, `path` is a results file."""
 
     path: str | None
     preset: str | None
     overrides: tuple[str, ...]
     builtin: str | None = None
+    point: int | None = None
 
     def load(self, defaults: Mapping[str, Any] | None = None) -> Scenario:
         """The scenario. Raises InputError.
@@ -88,7 +89,9 @@ class Source:
         """
         from ..scenarios.scenario import Scenario
 
-        if self.path is not None:
+        if self.point is not None:
+            scenario = self._point_of_sweep(self.point)
+        elif self.path is not None:
             _check_path(self.path)
             scenario = Scenario.load(self.path, self.overrides, self.preset)
         elif self.preset is not None:
@@ -104,9 +107,23 @@ class Source:
             tell(str(error))
         return scenario
 
+    def _point_of_sweep(self, point: int) -> Scenario:
+        """The scenario of a point in a results file, with the trials that the point has there."""
+        from ..sweeps.results import SweepResult
+
+        if self.path is None:
+            raise InputError("needs the results file of a sweep, such as results.db", key="--point")
+        if self.preset is not None:
+            raise InputError("cannot be combined with --point", key="--preset")
+        with SweepResult.open(self.path) as result:
+            scenario = result.scenario(point)
+            trials = [f"trials={row['trials']}" for row in result.rows_of([point])]
+        return scenario.overridden([*trials, *self.overrides])
+
     def words(self) -> list[str]:
         """The arguments that describe the same scenario, if run in the same directory."""
         words = [] if self.path is None else [as_argument(self.path)]
+        words += [] if self.point is None else ["--point", str(self.point)]
         words += [] if self.preset is None else ["--preset", self.preset]
         words += [] if self.builtin is None else ["--scenario", self.builtin]
         return words + [word for text in self.overrides for word in ("-p", text)]
@@ -142,9 +159,12 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
 
 
 def _check_path(path: str) -> None:
-    """Raise InputError for the name of a preset in place of a file."""
+    """Raise InputError for a results file, or the name of a preset, in place of a scenario file."""
     from ..scenarios import preset
+    from ..sweeps.database import is_database
 
+    if is_database(path):
+        raise InputError("is a results file; choose one of its points with --point N", source=path)
     if os.path.exists(path) or path.endswith(".toml"):
         return
     if near := suggestions(path, preset.names()):
@@ -283,8 +303,12 @@ scenario_options = combined(
     preset_option("Start from a preset, instead of that of the file."),
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
-)
-"""[SCENARIO.toml] --preset --scenario -p, passed to the command as `source`, a Source."""
+    option(
+        "--point N", "Replay this point of a sweep; give its results file instead of a scenario.",
+        whole(0, INT64_MAX),
+    ),
+)  # fmt: skip
+"""[SCENARIO.toml] --preset --scenario -p --point, passed to the command as `source`, a Source."""
 
 
 def format_option(*formats: str) -> Decorator:
@@ -302,6 +326,11 @@ class Settings:
     jobs: int | None
 
 
+where_option = option(
+    "--where CONDITION", "Only points that meet this, such as 'rate.split_first_term<1% and "
+    "election_ms.p99<1.5s' or cluster.nodes=3,5; also with <=, >, >= and !=. Repeatable.",
+    multiple=True,
+)  # fmt: skip
 quiet_option = option("-q, --quiet", _QUIET, kept=True)
 seed_option = option(
     "-s, --seed S", "Random seed.  [default: from the scenario]", whole(0, SEED_MAX)

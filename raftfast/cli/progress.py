@@ -27,7 +27,7 @@ class Reporter:
     """Called with the number of things done and their total, which may grow.
 
     unit: what is counted. is_bar: show a bar instead of lines. short: also report short runs, with
-    a bar from the start or a last line.
+    a bar from the start or a last line. context: text to put before the counts.
     """
 
     total: int
@@ -35,6 +35,7 @@ class Reporter:
     is_bar: bool = False
     short: bool = False
     clock: Callable[[], float] = time.monotonic
+    context: str = ""
 
     def __post_init__(self) -> None:
         self.started_at = self.line_at = self.clock()
@@ -67,7 +68,7 @@ class Reporter:
         if exact > before:
             rate = (exact - before) / max(self.clock() - since, 1e-9)
             text += f", {amount(rate)}/s, {duration((self.total - exact) / rate)} left"
-        return text
+        return f"{self.context}, {text}" if self.context else text
 
     def close(self, finished: bool) -> None:
         """Remove the bar, or write the last line if the run finished."""

@@ -14,7 +14,7 @@ from ..reports.document import Item, Lines, Listing, Table
 from ..reports.words import amount, duration, shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS
 from ..sweeps.export import export as write_rows
-from .options import as_argument, format_option, option, whole
+from .options import as_argument, examples, format_option, is_given, option, where_option, whole
 from .output import axes_options, layout, picture_options, show
 
 _FAILURES_SHOWN = 5
@@ -56,21 +56,37 @@ def status(results: str) -> None:
     show(report)
 
 
-@click.command(short_help="Show the best points of a sweep.")
+@click.command(
+    short_help="Show the best points of a sweep.",
+    epilog=examples(
+        "raftfast top results.db --by election_ms.mean --plot results.svg",
+        "raftfast top results.db --per network.latency_ms \\\n"
+        "    --where 'rate.split_first_term<1%' --plot best.svg",
+        "raftfast top results.db --frontier rate.split_first_term",
+    ),
+)
 @_results
 @option(
     "--by COLUMN", "Sort by this column.  [default: election_ms.p99, or unavailable_ms.mean if "
     "trials have a fixed duration]",
 )  # fmt: skip
-@option("-n N", "Number of points.", whole(1, 10000), 10, to="count")
+@option(
+    "--per KEY,KEY,...", "Show the best point for each combination of these keys, such as "
+    "network.latency_ms,network.loss.",
+)  # fmt: skip
+@option(
+    "--frontier COLUMN", "Show the points that no other point beats in both --by and this column, "
+    "such as rate.split_first_term.",
+)  # fmt: skip
+@option(
+    "-n N", "Number of points, with --per for each combination.  [default: 10; 1 with --per; all "
+    "with --frontier]", whole(1, 10000), to="count",
+)  # fmt: skip
 @click.option(
     "--largest/--smallest", "largest", default=None,
     help="Which values are best.  [default: smallest, but largest for rate.availability]",
 )  # fmt: skip
-@option(
-    "--where CONDITION", "Only points that meet this, such as 'needless_campaigns.mean<0.1' or "
-    "cluster.nodes=3,5; also with <=, > and >=. Repeatable.", multiple=True,
-)  # fmt: skip
+@where_option
 @option(
     "-c, --columns A,B,...", "Other columns to show; `raftfast export` lists all.  [default: what "
     "fits the terminal]",
@@ -82,7 +98,9 @@ def status(results: str) -> None:
 def top(
     results: str,
     by: str | None,
-    count: int,
+    per: str | None,
+    frontier: str | None,
+    count: int | None,
     largest: bool | None,
     where: tuple[str, ...],
     columns: str | None,
@@ -93,13 +111,19 @@ def top(
     "~" marks a point whose interval overlaps that of the best one: the difference may be chance.
     `raftfast compare RESULTS.db --by KEY` tests it.
     """
+    from ..comparisons.ranking import rank
     from ..reports.importance import ImportanceReport
-    from ..reports.ranking import RankingReport, rank
+    from ..reports.ranking import RankingReport
     from ..sweeps.results import SweepResult
 
     more = None if columns is None else [name.strip() for name in columns.split(",")]
-    with SweepResult.open(results) as result:
-        ranking = rank(result, by, count, largest, more, where)
+    keys = [] if per is None else [key.strip() for key in per.split(",")]
+    if keys or frontier is not None:
+        for name in ("importance", "x", "y", "facet"):
+            if is_given(name):
+                raise InputError("cannot be combined with --per or --frontier", key=f"--{name}")
+    with SweepResult.open(results) as result, result.unchanging():
+        ranking = rank(result, by, count, largest, more, where, per=keys, frontier=frontier)
         status = result.status()
         unfinished: list[Item] = []
         if status["left"] or status["failed"]:
@@ -121,6 +145,7 @@ def top(
 )  # fmt: skip
 @option("-o, --out FILE", "Output file.  [default: stdout]")
 @option("-c, --columns A,B,...", "Write only these columns, such as election_ms.p99.")
+@where_option
 @option(
     "--point K", "Write the samples of point K to the file of --samples instead.", whole(0, 2**31)
 )
@@ -130,6 +155,7 @@ def export(
     form: str | None,
     out: str | None,
     columns: str | None,
+    where: tuple[str, ...],
     point: int | None,
     samples: str | None,
 ) -> None:
@@ -137,7 +163,8 @@ def export(
 
     Columns: the number of the point, its swept keys, trials, censored, violations, digest, the
     statistics of every metric (election_ms.mean, election_ms.p99, ...; .low and .high are the ends
-    of 95 % intervals) and every rate. Swept values that are lists are written as JSON.
+    of 95 % intervals) and every rate. Swept values that are lists are written as JSON. Option -c
+    can also name the parts of a range, such as timeouts.election_ms.low, if they are not swept.
     """
     from ..sweeps.results import SweepResult
 
@@ -145,8 +172,8 @@ def export(
         raise InputError("must be given together", key="--point, --samples")
     with SweepResult.open(results) as result:
         if point is not None and samples is not None:
-            if out is not None or columns is not None:
-                problem = "cannot be combined with --out or --columns"
+            if out is not None or columns is not None or where:
+                problem = "cannot be combined with --out, --columns or --where"
                 raise InputError(problem, key="--point, --samples")
             result.write_samples(point, samples)
             return
@@ -155,12 +182,12 @@ def export(
         form = form or _format_of(out)
         if out is not None:
             with whole_file(out, "--out") as file:
-                write_rows(result, form, file, names)
+                write_rows(result, form, file, names, where)
         elif form == "parquet":
             raise InputError("is required for parquet", key="--out")
         else:
             sys.stdout.flush()
-            write_rows(result, form, sys.stdout.buffer, names)
+            write_rows(result, form, sys.stdout.buffer, names, where)
             sys.stdout.flush()
 
 

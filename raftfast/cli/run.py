@@ -28,6 +28,7 @@ from .output import picture_options, show
 if TYPE_CHECKING:
     from ..runs.result import Result
     from ..scenarios.scenario import Scenario
+    from ..scenarios.schema import Timeouts
 
 
 class _WithScenarios(click.Command):
@@ -48,6 +49,7 @@ class _WithScenarios(click.Command):
         "raftfast run -p cluster.nodes=7 -p network.loss=0.01 -n 1e6",
         "raftfast run cluster.toml --scenario rolling-upgrade --clients kubernetes",
         "raftfast run wan.toml --format json",
+        "raftfast run results.db --point 12",
     ),
 )
 @scenario_options
@@ -72,7 +74,8 @@ def command(source: Source, settings: Settings, samples: str | None, clients: st
     scenario = source.load()
     if samples is not None:
         _check_samples(samples)
-    _warn_equal_timeouts(scenario)
+    if warning := equal_timeouts(scenario.timeouts):
+        advise(warning)
     try:
         result = simulate(scenario, settings)
     except Interrupted as error:
@@ -112,18 +115,18 @@ def report_violations(result: Result, source: Source, name: str | None = None) -
     tell(f"{where}safety violated: {broken}; {first}", "To replay it:", replay)
 
 
-def _warn_equal_timeouts(scenario: Scenario) -> None:
-    """Warn if all servers have the same timeout although their timer is meant to be random."""
+def equal_timeouts(timeouts: Timeouts) -> str | None:
+    """Return a warning if all servers have the same timeout although their timer is random."""
     from ..scenarios.timer_policies import POLICIES
 
-    timeouts = scenario.timeouts
     low_ms, high_ms = timeouts.election_ms
     is_random = timeouts.timer != "fixed" and not POLICIES[timeouts.timer].free_running
-    if low_ms == high_ms and not timeouts.server and is_random:
-        advise(
-            f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
-            f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]"
-        )
+    if low_ms != high_ms or timeouts.server or not is_random:
+        return None
+    return (
+        f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
+        f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]"
+    )
 
 
 def _check_samples(path: str) -> None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -16,11 +18,13 @@ from .. import cores, formats
 from ..errors import InputError
 from ..printable import counted
 from ..reports.words import duration
+from ..sweeps.export import FORMATS as EXPORT_FORMATS
 from ..sweeps.export import export
 from .options import (
     Settings,
     advise,
     asked,
+    builtin_option,
     examples,
     keys_option,
     option,
@@ -35,10 +39,9 @@ if TYPE_CHECKING:
     from ..reports.ranking import SweepReport
     from ..specs.spec import Spec
     from ..sweeps.results import SweepResult
+    from ..sweeps.sweeping import Progress
+    from .progress import Reporter
 
-_SAMPLE_POINTS = 5
-_SAMPLE_TRIALS = 300
-_POINT_S = 5e-4
 _SHOWN = 5
 
 
@@ -56,8 +59,11 @@ def _shard(text: str) -> tuple[int, int]:
     epilog=examples(
         "raftfast init && raftfast sweep sweep.toml",
         "raftfast sweep cluster.toml -P cluster.nodes=3..9:2 -L network.loss=0,0.1 -o results.db",
+        "raftfast sweep --scenario leader-crash -L network.latency_ms=1,10,50 \\\n"
+        "    -P timeouts.election_ms.low=100ms..1s:100ms \\\n"
+        "    -L timeouts.election_ms.ratio=1.5,2,4 -o results.db",
+        "raftfast top results.db --per network.latency_ms",
         "raftfast sweep results.db",
-        "raftfast top results.db",
     ),
 )
 @click.argument("file", required=False, metavar="[FILE]")
@@ -66,10 +72,11 @@ def _shard(text: str) -> tuple[int, int]:
     "otherwise none]",
 )  # fmt: skip
 @preset_option("Start from a preset, without a spec.")
+@builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
 @keys_option("Set a key of every point. Repeatable.")
 @option(
-    "-P KEY=START..STOP[:STEP]", "Vary a key over a range that includes STOP. Repeatable.",
-    to="ranges", multiple=True,
+    "-P KEY=START..STOP[:STEP]", "Vary a key over a range that includes STOP, such as "
+    "network.loss=0%..5%:1%. Repeatable.", to="ranges", multiple=True,
 )  # fmt: skip
 @option("-L KEY=A,B,...", "Vary a key over these values. Repeatable.", to="lists", multiple=True)
 @option(
@@ -88,6 +95,7 @@ def command(
     file: str | None,
     out: str | None,
     preset: str | None,
+    builtin: str | None,
     overrides: tuple[str, ...],
     ranges: tuple[str, ...],
     lists: tuple[str, ...],
@@ -103,6 +111,9 @@ def command(
     vary with -P and -L; or the results file of an interrupted sweep, to continue it. With a larger
     -n, its points get more trials. `raftfast top`, `compare --by` and `export` read results files.
 
+    A range such as timeouts.election_ms has the parts .low, .high, .width and .ratio (high divided
+    by low), which can vary like keys. If only .low is given, the ratio stays the same.
+
     Format table shows the best three points and how much each key matters; csv and md are those of
     `raftfast export`, json that of `raftfast status`.
     """
@@ -116,34 +127,34 @@ def command(
     axes = [*map(parse_range, ranges), *map(parse_list, lists)]
     path = out
     if file is not None and is_database(file):
-        if preset is not None or overrides or axes:
+        if preset is not None or builtin is not None or overrides or axes:
             problem = "holds the results of a sweep, whose keys cannot be changed: remove "
-            raise InputError(f"{problem}--preset, -p, -P and -L", source=file)
+            raise InputError(f"{problem}--preset, --scenario, -p, -P and -L", source=file)
         with SweepResult.open(file) as begun:
             resolved = begun.spec
             samples = samples or begun.has_samples
         path = out or file
     elif file is not None:
-        resolved = Spec.load(file, overrides, axes, preset)
+        resolved = Spec.load(file, overrides, axes, preset, builtin)
         if out is None and not resolved.is_scenario:
             path = f"{os.path.splitext(file)[0]}.db"
     elif axes:
         base = {} if preset is None else {"base": {"preset": preset}}
-        resolved = Spec.from_dict(base, overrides=overrides, axes=axes)
+        resolved = Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)
     else:
         problem = "give a spec (`raftfast init` writes one), or vary keys with -P or -L"
         raise InputError(problem, key="sweep")
     resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
     resolved = _checked(resolved, leave_out=bool(axes))
     points = shard_of(resolved.size, shard)
+    _warn_equal_timeouts(resolved)
     if dry_run:
         _estimate_duration(resolved, points, settings.jobs)
         return
     places = layout(resolved)
-    if out == "":
-        raise InputError("must be the name of a file", key="--out")
-    with _warned(path), reporting(len(points), "points") as progress:
-        counting = (lambda at: progress(at.done + at.failed, at.points)) if progress else None
+    _check_out(out)
+    with _warned(path), reporting(len(points) * resolved.trials) as progress:
+        counting = None if progress is None else partial(_report_progress, progress)
         how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
         result = sweep(resolved, path, progress=counting, **how)
     with result:
@@ -155,6 +166,38 @@ def command(
         finally:
             _write(report, asked("form"))
         _report_failures(result)
+
+
+def _report_progress(reporter: Reporter, at: Progress) -> None:
+    """Show the trials of this session, with the parts of long trials, and the finished points."""
+    from ..runs.batch import TrialsDone
+
+    done = TrialsDone(at.trials + int(at.trials_running))
+    done.exact = at.trials + at.trials_running
+    reporter.context = f"{at.done + at.failed:,} of {counted(at.points, 'point')}"
+    reporter(done, at.trials + at.trials_left)
+
+
+def _warn_equal_timeouts(spec: Spec) -> None:
+    """Warn once if some points have timeouts without any randomness."""
+    from .run import equal_timeouts
+
+    for point in spec.distinct_points("timeouts"):
+        if warning := equal_timeouts(spec.table("timeouts", point)):
+            remedy = "to move the whole range, vary timeouts.election_ms.low"
+            advise(f"point {point}: {warning}; {remedy}")
+            return
+
+
+def _check_out(out: str | None) -> None:
+    """Refuse an empty name of the results file, and warn of a name that suits an export."""
+    if out == "":
+        raise InputError("must be the name of a file", key="--out")
+    stem, suffix = os.path.splitext(out or "")
+    if out and suffix.lower()[1:] in EXPORT_FORMATS:
+        command = shlex.join(["raftfast", "export", f"{stem}.db", "-o", out])
+        meant = f"did you mean -o {stem}.db, and then `{command}`?"
+        advise(f"{out} will be an SQLite database; {meant}")
 
 
 @contextmanager
@@ -193,26 +236,18 @@ def _checked(spec: Spec, *, leave_out: bool) -> Spec:
 def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> None:
     """Run some trials of a few points and write how long the whole sweep would take."""
     from .. import engine
-    from ..runs.result import run
+    from ..sweeps.estimate import estimate
 
     if not points:
         formats.say(["This shard has no points."])
         return
-    chosen = sorted(
-        {points[i * (len(points) - 1) // (_SAMPLE_POINTS - 1)] for i in range(_SAMPLE_POINTS)}
-    )
-    trials = min(spec.trials, _SAMPLE_TRIALS)
-    seconds = 0.0
-    for index in chosen:
-        scenario = spec.scenario(index)
-        run(scenario, trials=min(trials, 20), jobs=1)  # The first run is slower.
-        seconds += run(scenario, trials=trials, jobs=1).elapsed_s
+    seconds, is_known, chosen = estimate(spec, points)
     workers = cores.workers(jobs)
-    estimate = len(points) * (seconds / len(chosen) * spec.trials / trials + _POINT_S) / workers
+    time = f"{'about' if is_known else 'more than'} {duration(seconds / workers)}"
     lines = [
         f"{len(points):,} points of {spec.trials:,} trials, {len(points) * spec.trials:,} in total",
-        f"about {duration(estimate)} with {counted(workers, 'worker')} ({engine.name()}), "
-        f"estimated from {len(chosen)} points:",
+        f"{time} with {counted(workers, 'worker')} "
+        f"({engine.name()}), estimated from {counted(len(chosen), 'point')}:",
     ]
     if spec.adaptive is not None:
         most = spec.adaptive.max_trials
@@ -238,6 +273,6 @@ def _report_failures(result: SweepResult) -> None:
     failures = result.failures
     for point, error in islice(failures.items(), _SHOWN):
         tell(f"point {point}: {error}")
-    check_safety((row["point"], row["violations"]) for row in result.rows(["point", "violations"]))
+    check_safety(zip(*result.table.columns(["point", "violations"]), strict=True))
     if failures:
         raise click.exceptions.Exit(1)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import itertools
+import math
 import os
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
     from ..specs.axes import Axis
 
+_VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin"}
 
 
@@ -26,42 +28,46 @@ _FIELDS = {"preset": "preset", "file": "path", "under": "builtin"}
 class Variant:
     """A scenario to compare.
 
-    keys: those that -L varies. label: a shorter name for tables; empty if there is none.
+    keys: those that vary, each with the option that gave its value. label: a shorter name for
+    tables; empty if there is none.
     """
 
     name: str
     source: Source
-    keys: tuple[str, ...] = ()
+    keys: Mapping[str, str | None] = field(default_factory=dict)
     label: str = ""
 
     def load(self) -> Scenario:
-        """The scenario. Raises InputError, with source -L for a value of -L."""
+        """The scenario. Raises InputError, with the option as its source for a varied value."""
         try:
             return self.source.load()
         except InputError as error:
-            if error.source == "-p" and error.key and error.key.startswith(self.keys or ("?",)):
-                raise InputError(error.problem, key=error.key, source="-L") from None
+            for key, option in self.keys.items():
+                if (
+                    error.source == "-p"
+                    and error.key
+                    and (error.key.startswith(key) or key.startswith(error.key))
+                ):
+                    raise InputError(error.problem, key=error.key, source=option) from None
             raise
 
 
-def variants(words: Sequence[str], common: Source, lists: Sequence[str]) -> list[Variant]:
+def variants(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> list[Variant]:
     """The scenarios that the command line describes, in order. Raises InputError.
 
     words: presets and scenario files. common: what applies to all; its path is a file that is
-    applied to presets, its preset the one that files start from. lists: the texts of -L.
+    applied to presets, its preset the one that files start from. axes: those of -P and -L.
     """
-    if not lists:
+    if not axes:
         if len(words) < 2:
             raise InputError(_too_few(words), key="compare")
         return sides_of(words, common)
-    from ..specs.axes import parse_list
-
-    axes = [parse_list(text) for text in lists]
     _check(words, common, axes)
     source = _source(words[0], common) if words else common
+    options = {axis.keys[0]: axis.source for axis in axes}
     values = ([axis.values(j) for j in range(len(axis))] for axis in axes)
     return [
-        _variant(source, {key: value for part in parts for key, value in part.items()})
+        _variant(source, {key: value for part in parts for key, value in part.items()}, options)
         for parts in itertools.product(*values)
     ]
 
@@ -97,13 +103,14 @@ def _source(word: str, common: Source) -> Source:
 def _check(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> None:
     if len(words) > 1:
         problem = f"varies one scenario, not {len(words)}; to vary the preset, add -L preset=A,B"
-        raise InputError(problem, key="-L")
+        raise InputError(problem, key=axes[0].source)
     keys = [key for axis in axes for key in axis.keys]
     if sum(map(len, axes)) == len(axes):
         raise InputError("has one value; must have at least two, such as A,B", key=keys[0],
-                         source="-L")  # fmt: skip
+                         source=axes[0].source)  # fmt: skip
     given = {text.partition("=")[0].strip() for text in common.overrides}
-    for key in keys:
+    for axis in axes:
+        (key,) = axis.keys
         problem = ""
         if key == "seed":
             problem = "must be the same for all scenarios; set it with -s"
@@ -112,23 +119,28 @@ def _check(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> None:
         elif key in given:
             problem = "cannot be combined with -p for the same key"
         if problem:
-            raise InputError(problem, key=key, source="-L")
+            raise InputError(problem, key=key, source=axis.source)
+    if (count := math.prod(map(len, axes))) > _VARIANTS_MAX:
+        problem = f"gives {count:,} scenarios; for more than {_VARIANTS_MAX:,}, use raftfast sweep"
+        raise InputError(problem, key=axes[-1].source)
 
 
-def _variant(common: Source, values: dict[str, Any]) -> Variant:
+def _variant(common: Source, values: dict[str, Any], options: Mapping[str, str | None]) -> Variant:
+    from ..scenarios.range_parts import short_name
+
     source = common
     for key, value in values.items():
         if key in _FIELDS:
             if getattr(common, _FIELDS[key]) is not None:
                 raise InputError("already given; remove one of the two", key=key, source="-L")
-            field: dict[str, Any] = {_FIELDS[key]: str(value)}
-            source = replace(source, **field)
+            changes: dict[str, Any] = {_FIELDS[key]: str(value)}
+            source = replace(source, **changes)
     own = {key: value for key, value in values.items() if key not in _FIELDS}
     added = tuple(f"{key}={inline(value)}" for key, value in own.items())
     source = replace(source, overrides=(*source.overrides, *added))
     name = ", ".join(f"{key}={_text(value)}" for key, value in values.items())
-    label = ", ".join(f"{key.rpartition('.')[2]}={_text(x)}" for key, x in values.items())
-    return Variant(name, source, tuple(own), label)
+    label = ", ".join(f"{short_name(key)}={_text(x)}" for key, x in values.items())
+    return Variant(name, source, {key: options[key] for key in own}, label)
 
 
 def _text(value: Any) -> str:

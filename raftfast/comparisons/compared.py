@@ -18,7 +18,7 @@ from .comparison import Comparison, Differences, Trials, find, judge
 
 if TYPE_CHECKING:
     from ..runs.result import Result
-    from ..scenarios.scenario import Scenario
+    from ..scenarios.scenario import Simulated
     from ..statistics.quantiles import Sample
     from ..tuning.stall_rates import Stalls
     from .prices import Price
@@ -80,6 +80,7 @@ class Compared(Displayed):
     asked for, empty for all. by: the key in which points of a sweep differ. skipped: the number of
     groups without the reference or without another point. prices: what each side costs while
     leaders stall, if that was asked for; stalls: how often and for how long, or "own".
+    only_shown: whether only the headline metrics were compared, although none were asked for.
     """
 
     reference: str
@@ -95,6 +96,7 @@ class Compared(Displayed):
     skipped: int = 0
     prices: tuple[Price, ...] = ()
     stalls: Stalls | str | None = None
+    only_shown: bool = False
 
     def __repr__(self) -> str:
         """One line with the most important difference of the first two sides."""
@@ -230,7 +232,7 @@ def by_metric(rows_of_each: Iterable[Sequence[Comparison]]) -> dict[str, list[Co
 _STOP_KEYS = {"stable": ("stable_ms",), "duration": ("duration_ms",)}
 
 
-def check_stops(names: Sequence[str], scenarios: Sequence[Scenario]) -> None:
+def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
     """Raise InputError if the trials stop by rules that cannot be compared."""
     first = scenarios[0].stop
     for name, scenario in zip(names, scenarios, strict=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import cache
 
 from ..errors import InputError
 from ..scenarios.messages import Origin, hint
@@ -44,14 +45,15 @@ _FIRST = (
 )
 
 
-def names() -> list[str]:
+@cache
+def names() -> Sequence[str]:
     """Every metric that two sides may have, in the order of a comparison."""
     found: list[str] = []
     for name in TIMES:
         found += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
         found += AGAINST if name == "election_ms" else ()
     found += (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
-    return [*found, *(f"rate.{name}" for name in RATES), "rate.availability"]
+    return (*found, *(f"rate.{name}" for name in RATES), "rate.availability")
 
 
 def is_rate(metric: str) -> bool:

@@ -9,17 +9,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, replace
+from functools import cache, partial
+from itertools import accumulate, chain, groupby
 from statistics import fmean
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ..cores import map_in_processes
 from ..errors import InputError
 from ..histograms.histograms import Histograms
 from ..runs.batch import Progress
 from ..scenarios.layers import parse_value
 from ..scenarios.messages import Origin, hint
 from ..specs.axes import canonical
-from ..statistics.columns import COLUMNS
+from ..statistics.columns import COLUMNS, digest_of
 from ..statistics.differences import Difference, quotient
 from ..statistics.intervals import Z
 from ..statistics.summary import Floats
@@ -32,13 +36,21 @@ from .compared import (
     Unjudged,
     check_options,
     check_stops,
-    compare_with_first,
     judged,
 )
-from .comparison import BAND, Comparison, Differences, Trials
+from .comparison import BAND, Comparison, Differences, Trials, find
 
 if TYPE_CHECKING:
+    from ..scenarios.schema import Stop
+    from ..sweeps.part import Part
     from ..sweeps.results import SweepResult
+
+ALL_METRICS_MAX = 200
+"""Up to this many pairs of points are compared in all metrics within a second or two."""
+
+_BLOCK_TRIALS = 1_000_000
+_BLOCK_PAIRS = 50
+"""A task for a worker ends when it has this many trials or pairs of points."""
 
 _TRIALS_MAX = 5_000_000
 """The most trials of a point: each takes some 90 bytes of memory, but a small file can claim any
@@ -50,10 +62,10 @@ class HistogramColumns(Mapping[str, Floats]):
     `Histograms.column`)."""
 
     def __init__(self, stored: Histograms) -> None:
-        self._stored = stored
+        self._column = cache(stored.column)
 
     def __getitem__(self, name: str) -> Floats:
-        return self._stored.column(name)
+        return self._column(name)
 
     def __iter__(self) -> Iterator[str]:
         return iter(COLUMNS)
@@ -70,6 +82,19 @@ class _Group:
     points: dict[str, int]
 
 
+class _Stored(NamedTuple):
+    """All that is needed to compare a point: `samples` is None unless its group is paired."""
+
+    name: str
+    whole: Part
+    stop: Stop
+    seed: int
+    samples: Mapping[str, Floats] | None
+
+
+_Pair = tuple[_Stored, _Stored]
+
+
 def compare_points(
     result: SweepResult,
     by: str,
@@ -79,14 +104,19 @@ def compare_points(
     correction: str = "holm",
     metrics: Sequence[str] = (),
     progress: Progress | None = None,
+    where: Sequence[str] = (),
+    only_shown: bool = False,
+    jobs: int = 1,
 ) -> Compared:
     """Compare the points that differ in the key `by` only with the one that has the reference's
     value.
 
     reference: that value, or its text as in an option; by default the first value of the sweep. The
     finished points whose other keys are equal form a group. A group without the reference or
-    without another point is skipped. progress(done, groups) is called after each group. The other
-    arguments are those of `comparing.compare`.
+    without another point is skipped. progress(done, groups) is called after each group. where:
+    conditions on the points, as for `SweepResult.ranked`. only_shown: if there are more than
+    ALL_METRICS_MAX pairs, compare only the metrics that a table shows. jobs: the number of
+    processes for many pairs. The other arguments are those of `comparing.compare`.
 
     Raises InputError if the key is not swept, if it does not have the reference's value, and if no
     two points differ in that key only.
@@ -95,27 +125,36 @@ def compare_points(
     if by not in (keys := result.keys_swept):
         raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
     chosen = known.choose(metrics) if metrics else None
-    groups = _groups(result, by)
+    groups = _groups(result, by, where)
+    if where and not groups:
+        raise InputError(f"no finished point has {' and '.join(where)}", key="where")
     first = _reference(groups, by, reference)
     comparable = [group for group in groups if first in group.points and len(group.points) > 1]
     if not comparable:
         raise _no_pairs_error(result, by)
-    digests = {row["point"]: row["digest"] for row in result.rows(["point", "digest"])}
-    sides: list[Side] = []
+    commons = [group.common for group in comparable for _ in range(len(group.points) - 1)]
+    pairs_so_far = accumulate(len(group.points) - 1 for group in comparable)
+    ends = {pairs: done for done, pairs in enumerate(pairs_so_far, 1)}
+    is_many = len(commons) > ALL_METRICS_MAX
+    is_reduced = only_shown and is_many and chosen is None
+    work = partial(_compare_block, known.is_headline if is_reduced else chosen)
+    sides: dict[int | None, Side] = {}
     found: list[Unjudged] = []
-    for done, group in enumerate(comparable, 1):
-        names = [first, *(name for name in group.points if name != first)]
-        mine, other = _compared(result, group, names, chosen)
-        sides += [replace(side, digest=digests[side.point]) for side in mine]
-        found += [(name, group.common, one) for name, one in zip(names[1:], other, strict=True)]
-        if progress is not None:
-            progress(done, len(comparable))
+    blocks = map_in_processes(work, _blocks(result, comparable, first), jobs if is_many else 1)
+    with closing(blocks):
+        for one, other, differences in chain.from_iterable(blocks):
+            sides |= {one.point: one, other.point: other}
+            found.append((other.name, commons[len(found)], differences))
+            if progress is not None and len(found) in ends:
+                progress(ends[len(found)], len(comparable))
     pairs = judged(found, band, correction)
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
     tests = sum(one.tests for *_, one in found)
-    compared = Compared(first, tuple(sides), pairs, band, correction, tests, asked=tuple(metrics))
-    return replace(compared, by=by, skipped=len(groups) - len(comparable))
+    compared = Compared(
+        first, (*sides.values(),), pairs, band, correction, tests, asked=tuple(metrics)
+    )
+    return replace(compared, by=by, skipped=len(groups) - len(comparable), only_shown=is_reduced)
 
 
 def text_of(value: object) -> str:
@@ -123,12 +162,12 @@ def text_of(value: object) -> str:
     return value if isinstance(value, str) else inline(value)
 
 
-def _groups(result: SweepResult, by: str) -> list[_Group]:
-    """Finished points, grouped by their other keys, in the order of the spec."""
+def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_Group]:
+    """Finished points that meet `where`, grouped by their other keys, in the order of the spec."""
     found: dict[str, _Group] = {}
     spec = result.spec
     failed = result.failures
-    for row in result.rows(["point"]):
+    for row in result.rows(["point"], where):
         point = row["point"]
         values = dict(spec.point(point).values)
         if by not in values or point in failed:
@@ -161,33 +200,63 @@ def _no_pairs_error(result: SweepResult, by: str) -> InputError:
     return InputError(problem, key="by")
 
 
-def _compared(
-    result: SweepResult, group: _Group, names: Sequence[str], chosen: known.Chosen | None
-) -> tuple[list[Side], list[Differences]]:
-    points = [group.points[name] for name in names]
-    scenarios = [result.scenario(point) for point in points]
-    check_stops(names, scenarios)
-    wholes = [result.whole(point) for point in points]
+def _blocks(result: SweepResult, groups: Sequence[_Group], first: str) -> Iterator[list[_Pair]]:
+    """Yield some pairs at a time, each of a group's reference and another of its points."""
+    has_samples = result.has_samples
+    block: list[_Pair] = []
+    trials = 0
+    for group in groups:
+        reference, *others = _read(
+            result, {first: group.points[first], **group.points}, has_samples
+        )
+        for other in others:
+            block.append((reference, other))
+            trials += other.whole.trials
+            if len(block) >= _BLOCK_PAIRS or trials >= _BLOCK_TRIALS:
+                yield block
+                block, trials = [], 0
+    yield block
+
+
+def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> list[_Stored]:
+    scenarios = [*map(result.spec.simulated, points.values())]
+    check_stops([*points], scenarios)
+    wholes = [*map(result.whole, points.values())]
     for whole in wholes:
         if whole.trials > _TRIALS_MAX:
             problem = f"point {whole.point} has {whole.trials:,} trials; "
             problem += f"at most {_TRIALS_MAX:,} can be compared"
             raise InputError(problem, key="by")
-    stored = [whole.histograms() for whole in wholes]
-    seeds = {scenario.seed for scenario in scenarios}
-    columns: list[Any] = [_samples(result, point) for point in points] if len(seeds) == 1 else []
-    paired = bool(columns) and None not in columns
-    if not paired:
-        columns = [HistogramColumns(one) for one in stored]
-    trials = [
-        Trials(column, x.stop, x.seed if paired else None)
-        for column, x in zip(columns, scenarios, strict=True)
+    can_pair = has_samples and len({scenario.seed for scenario in scenarios}) == 1
+    samples = [_samples(result, point) if can_pair else None for point in points.values()]
+    is_paired = all(columns is not None for columns in samples)
+    return [
+        _Stored(name, whole, scenario.stop, scenario.seed, columns if is_paired else None)
+        for name, whole, scenario, columns in zip(points, wholes, scenarios, samples, strict=True)
     ]
-    sides = [
-        Side(name, one.trials, x.seed, one.censored, one.total("violations"), point=point)
-        for name, point, one, x in zip(names, points, stored, scenarios, strict=True)
-    ]
-    return sides, compare_with_first(trials, chosen)
+
+
+def _compare_block(
+    chosen: known.Chosen | None, pairs: Sequence[_Pair]
+) -> list[tuple[Side, Side, Differences]]:
+    """Return both sides of each pair, and their differences."""
+    compared = []
+    for _, same in groupby(pairs, key=lambda pair: pair[0].whole.point):
+        references, others = zip(*same, strict=True)
+        first, first_trials = _unpacked(references[0])
+        for side, trials in map(_unpacked, others):
+            compared.append((first, side, find(first_trials, trials, chosen=chosen)))
+    return compared
+
+
+def _unpacked(point: _Stored) -> tuple[Side, Trials]:
+    name, whole, stop, seed, samples = point
+    stored = whole.histograms()
+    facts = stored.censored, stored.total("violations"), digest_of(whole.trials, [whole.blocks])
+    side = Side(name, whole.trials, seed, *facts, point=whole.point)
+    if samples is None:
+        return side, Trials(HistogramColumns(stored), stop)
+    return side, Trials(samples, stop, seed)
 
 
 def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
@@ -204,10 +273,11 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     Metrics that compare trial with trial have no mean. As points share their random numbers, the
     mean over many groups may be as uncertain as one of them: the intervals assume that.
     """
-    names = dict.fromkeys(pair.name for pair in compared.pairs)
+    by_name: dict[str, list[PairwiseResult]] = {}
+    for pair in compared.pairs:
+        by_name.setdefault(pair.name, []).append(pair)
     found: list[Unjudged] = []
-    for name in names:
-        pairs = [pair for pair in compared.pairs if pair.name == name]
+    for name, pairs in by_name.items():
         trials = min(pair.trials for pair in pairs)
         means = tuple(_means([row for pair in pairs for row in pair.rows]))
         found.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Sequence
-from operator import attrgetter
 from typing import Any
 
 from msgspec import Struct
@@ -254,15 +253,12 @@ class LaneConfig(Struct, frozen=True):
     writes_block_receiving: int
 
 
+NETWORK_FIELDS = ("distributions", "pool", "latency", "probabilities")
+"""The fields that `Ensemble.reconfigure_network` can change."""
+
 RECONFIGURABLE = {
-    "distributions", "pool", "latency", "probabilities", "timeout_ranges", "heartbeat_ns",
+    *NETWORK_FIELDS, "timeout_ranges", "heartbeat_ns",
     "voting.lease_ns", "voting.lease_timeout", "voting.sticky_ns", "voting.sticky_timeout",
     "voting.check_quorum_ns", "voting.heartbeats_per_check",
 }  # fmt: skip
-"""The fields that `Ensemble.reconfigure` can change: creating one takes as long as 500 trials."""
-
-_FIELDS = {*EngineConfig.__struct_fields__} - {"voting"} | {
-    f"voting.{field}" for field in VotingConfig.__struct_fields__
-}
-fixed_fields = attrgetter(*(_FIELDS - RECONFIGURABLE))
-"""Returns the other fields of a configuration: those of an ensemble never change."""
+"""The fields that `Ensemble.reconfigure` can change."""

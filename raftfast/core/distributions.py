@@ -40,20 +40,36 @@ class Distributions:
 
     def __init__(self, rng: Rng, rows: list[DistributionRow], pool: list[float]) -> None:
         self.rng = rng
+        self.size = -1
+        self.pool = floats(1)
         self.load(rows, pool)
 
     def load(self, rows: list[DistributionRow], pool: list[float]) -> None:
         """Replace the table by these rows and this pool."""
-        self.kind = integers([row[0] for row in rows])
-        self.base = integers([row[1] for row in rows])
-        self.a = floats([row[2] for row in rows])
-        self.b = floats([row[3] for row in rows])
-        self.c = floats([row[4] for row in rows])
-        self.first = integers([row[5] for row in rows])
-        self.start = integers([row[6] for row in rows])
-        self.count = integers([row[7] for row in rows])
-        self.pool = floats(pool or [0.0])
-        self.longest = integers([self.find_longest(row) for row in range(len(rows))])
+        if len(rows) != self.size:  # Allocating an array takes as long as several elections.
+            self.size = len(rows)
+            self.kind = integers(self.size)
+            self.base = integers(self.size)
+            self.a = floats(self.size)
+            self.b = floats(self.size)
+            self.c = floats(self.size)
+            self.first = integers(self.size)
+            self.start = integers(self.size)
+            self.count = integers(self.size)
+            self.longest = integers(self.size)
+        if pool:
+            self.pool = floats(pool)
+        for i in range(self.size):
+            self.kind[i] = rows[i][0]
+            self.base[i] = rows[i][1]
+            self.a[i] = rows[i][2]
+            self.b[i] = rows[i][3]
+            self.c[i] = rows[i][4]
+            self.first[i] = rows[i][5]
+            self.start[i] = rows[i][6]
+            self.count[i] = rows[i][7]
+        for i in range(self.size):
+            self.longest[i] = self.find_longest(i)
 
     def find_longest(self, row: int) -> int:
         """Return a time in ns that no value of a distribution exceeds.

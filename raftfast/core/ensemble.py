@@ -41,12 +41,15 @@ class Ensemble(TrialStart):
         done = 0
         self.columns = columns
         self.stride = count
+        self.row = 0
+        self.now = 0
         with nogil:
             self.status = DONE
             replay_at = self.next_replay(first) - first
             while done < count:
                 events = settled[done]
                 if events == 0:
+                    self.row = done
                     if self.run_trial(seed, first + done) != DONE:
                         break
                     self.write_row(done)

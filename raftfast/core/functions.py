@@ -14,9 +14,10 @@ from .constants import MASK_64, PAYLOAD_MAX
 
 Method = TypeVar("Method", bound=Callable[..., object])
 
+byte = int
 int32 = int
 uint64 = int
-"""Annotations of integers that have 32 bits, or 64 bits and no sign, in C; `int` has 64 bits."""
+"""Annotations of integers that have 8, 32 or 64 bits in C. Only `int32` and `int` have a sign."""
 
 to_int = int
 """The integer part of a float that is not negative."""

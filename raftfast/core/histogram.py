@@ -35,7 +35,7 @@ class HistogramBuilder:
         self.counts = counts
         self.trials = 0
         self.overflowed = 0
-        self.lowest = 0  # see `find_range`
+        self.lowest = 0  # see `find_range` and `find_keys`
         self.highest = 0
         # The bins of a column that may be in use, so that the others need not be read or cleared.
         self.first_bin = integers([HISTOGRAM_BINS] * columns)
@@ -47,9 +47,10 @@ class HistogramBuilder:
     def clear(self) -> None:
         """Start again with no trials."""
         for series in range(2 * self.columns):
-            base = series * HISTOGRAM_BINS
-            for bin in range(self.first_bin[series // 2], self.last_bin[series // 2] + 1):
-                self.counts[base + bin] = 0
+            for shared in range(2):
+                self.find_keys(series, shared)
+                for key in range(self.lowest, self.highest + 1):
+                    self.counts[key] = 0
             self.minimum[series] = HISTOGRAM_VALUE_END
             self.maximum[series] = 0
             for i in range(10 * series, 10 * series + 10):
@@ -116,6 +117,16 @@ class HistogramBuilder:
                     self.count_long(2 * column + censored, values, stride, start, end)
         for i in range(start, end):
             sums[i] = (sums[i] + shared) & MASK_64
+
+    def fold(self, sums: array[uint64], count: int, weight: uint64) -> int:
+        """Replace `count` sums by the numbers that `block_digest` hashes; return how many."""
+        size = (count + FOLD_SIZE - 1) // FOLD_SIZE
+        for i in range(size):
+            number: uint64 = 0
+            for k in range(min(FOLD_SIZE, count - i * FOLD_SIZE) - 1, -1, -1):
+                number = (number * weight + sums[i * FOLD_SIZE + k]) & MASK_64
+            sums[i] = number
+        return size
 
     def find_range(self, values: array[int], start: int, size: int) -> None:
         """Set `lowest` and `highest` to the range of `size` values from `start` on."""
@@ -226,38 +237,49 @@ class HistogramBuilder:
         self.sums[i] += amount & ((1 << LIMB_BITS) - 1)
         self.sums[i + 1] += amount >> LIMB_BITS
 
-    def read_bins(self, found: array[int], capacity: int) -> int:
-        """Write the bins in use to `found`, ascending, and from `capacity` on their counts.
+    def read_bins(self, keys: array[int], counts: array[int], at: int, offset: int) -> int:
+        """Write the keys of the bins in use and their counts, from `at` on; return where they end.
 
-        A bin is written as series * HISTOGRAM_BINS + bin. Returns how many there are; those beyond
-        `capacity` are not written.
+        A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys ascend. Both arrays must
+        have room for one more entry than there are bins in use.
         """
-        size = 0
         for series in range(2 * self.columns):
-            base = series * HISTOGRAM_BINS
-            first = base + self.first_bin[series // 2]
-            for key in range(first, base + self.last_bin[series // 2] + 1):
-                if self.counts[key] != 0:
-                    if size < capacity:
-                        found[size] = key
-                        found[capacity + size] = self.counts[key]
-                    size += 1
-        return size
+            for shared in range(2):
+                self.find_keys(series, shared)
+                for key in range(self.lowest, self.highest + 1):
+                    # Writing empty bins, too, is faster than a branch that cannot be predicted.
+                    count = self.counts[key]
+                    keys[at] = offset + key
+                    counts[at] = count
+                    at += count != 0
+        return at
 
-    def read_sums(self, found: array[int]) -> int:
-        """Write 13 numbers for each series with large values; returns how many series.
+    def find_keys(self, series: int, shared: int) -> None:
+        """Set `lowest` and `highest` to the keys of the first and last bin that may be in use.
 
-        They are the series, its minimum and maximum large value, and the limbs (low, high) of five
-        sums: of the values, and of low * low, low * high and high * high of their limbs. The last
-        sum is the part of the one before that is a multiple of 2**(2 * TOP_SHIFT).
+        These are either `shared` bins of the series, or bins of single values.
         """
-        n = 0
+        base = series * HISTOGRAM_BINS
+        if shared:
+            self.lowest = base + self.bin_of(self.minimum[series])
+            self.highest = base + self.bin_of(self.maximum[series])
+        else:
+            self.lowest = base + self.first_bin[series // 2]
+            self.highest = base + min(self.last_bin[series // 2], EXACT_END)
+
+    def read_sums(self, found: array[int], at: int, offset: int) -> int:
+        """Write 13 numbers for each series with large values, from `at` on; return where they end.
+
+        They are `offset` + the series, its minimum and maximum large value, and the limbs (low,
+        high) of five sums: of the values, and of low * low, low * high and high * high of their
+        limbs. The last sum is the part of the one before that is a multiple of 2**(2 * TOP_SHIFT).
+        """
         for series in range(2 * self.columns):
             if self.maximum[series] > 0:
-                found[n] = series
-                found[n + 1] = self.minimum[series]
-                found[n + 2] = self.maximum[series]
+                found[at] = offset + series
+                found[at + 1] = self.minimum[series]
+                found[at + 2] = self.maximum[series]
                 for i in range(10):
-                    found[n + 3 + i] = self.sums[10 * series + i]
-                n += 13
-        return n // 13
+                    found[at + 3 + i] = self.sums[10 * series + i]
+                at += 13
+        return at

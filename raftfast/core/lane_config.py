@@ -15,7 +15,7 @@ from typing import Any
 from msgspec import Struct
 
 from . import constants
-from .config import EngineConfig, LaneConfig, LeaseConfig
+from .config import NETWORK_FIELDS, EngineConfig, LaneConfig, LeaseConfig
 from .constants import *
 
 _TABLES = ("timers", "voting", "backoff", "writes", "lease")
@@ -109,6 +109,7 @@ _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
 }
 """For each of the other fields: whether lanes know this value of it in this configuration."""
 
+_OF_NETWORK = [field for field in NETWORK_FIELDS if field not in _ANY_VALUE]
 _GETTERS = {field: attrgetter(field) for field in (*_OFF, *_CONDITIONS)}
 
 
@@ -124,6 +125,11 @@ def obstacle(config: EngineConfig) -> str | None:
         if not is_known(_GETTERS[field](config), config):
             return field
     return None
+
+
+def knows_network(config: EngineConfig) -> bool:
+    """Return whether none of the NETWORK_FIELDS is an `obstacle`."""
+    return all(_CONDITIONS[field](getattr(config, field), config) for field in _OF_NETWORK)
 
 
 @cache
@@ -153,7 +159,6 @@ def lane_config(config: EngineConfig) -> LaneConfig:
     needs_dead_leader = voting.pre_vote == PRE_VOTE_HEARTBEAT_DEAD and config.crash
     # A timeout of k ticks can be over after a little more than k - 1.
     longest_ns = (min(low, candidate_low) - 1) * unit_ns
-    losses = config.link_losses or config.probabilities[:1]
     return LaneConfig(
         nodes=config.nodes,
         running=[server for server, is_up in enumerate(config.up) if is_up],
@@ -181,12 +186,20 @@ def lane_config(config: EngineConfig) -> LaneConfig:
         pre_vote_sticky_ns=LATE if needs_dead_leader else sticky_ns,
         silent_refusals=voting.silent_refusals,
         steps_down_on_rejection=voting.steps_down_on_rejection,
-        distributions=config.distributions,
-        pool=config.pool,
-        latencies=list(config.link_latencies or [config.latency]),
-        # A message is lost if its random number times UNIT_SCALE is below the probability.
-        loss_ends=[math.ceil(loss / UNIT_SCALE) for loss in losses],
+        **network_settings(config),
         tcp=config.tcp,
         write=config.node_distributions[1],
         writes_block_receiving=int(config.writes.blocks != WRITES_BLOCK_SENDING),
     )
+
+
+def network_settings(config: EngineConfig) -> dict[str, Any]:
+    """Return the fields of `lane_config` that depend on NETWORK_FIELDS."""
+    losses = config.link_losses or config.probabilities[:1]
+    return {
+        "distributions": config.distributions,
+        "pool": config.pool,
+        "latencies": list(config.link_latencies or [config.latency]),
+        # A message is lost if its random number times UNIT_SCALE is below the probability.
+        "loss_ends": [math.ceil(loss / UNIT_SCALE) for loss in losses],
+    }

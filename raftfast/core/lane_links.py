@@ -18,14 +18,21 @@ class LaneLinks:
         self.rng = self.batch.rng
         self.nodes = config.nodes
         self.per_link = int(len(config.latencies) > 1)
-        self.rows = integers(config.latencies)
-        self.loss_ends = integers(config.loss_ends)
-        self.is_lossy = int(max(config.loss_ends) > 0)
+        self.rows = integers(len(config.latencies))
+        self.loss_ends = integers(len(config.loss_ends))
         self.lows = integers(len(config.latencies))
         self.spans = integers(len(config.latencies))
+        self.configure(config)
+
+    def configure(self, config: LaneConfig) -> None:
+        """Read the latencies and the losses of as many links as before."""
+        for link in range(len(config.loss_ends)):
+            self.loss_ends[link] = config.loss_ends[link]
+        self.is_lossy = int(max(config.loss_ends) > 0)
         self.are_uniform = 1
         self.are_constant = 1
         for link in range(len(config.latencies)):
+            self.rows[link] = config.latencies[link]
             row = self.rows[link]
             if self.batch.table.is_uniform(row):
                 self.lows[link] = self.batch.table.low_of(row)

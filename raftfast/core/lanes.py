@@ -26,8 +26,8 @@ class Lanes:
 
     def __init__(self, config: LaneConfig) -> None:
         self.rng = LaneRng()
-        links = LaneLinks(LaneDistributions(self.rng, config), config)
-        self.election = LaneElection(LaneServers(links, config), config)
+        self.links = LaneLinks(LaneDistributions(self.rng, config), config)
+        self.election = LaneElection(LaneServers(self.links, config), config)
         self.crash = config.crash
         self.columns = integers(1)
         self.events = integers(1)
@@ -35,6 +35,11 @@ class Lanes:
         # The trials of a block that wait for an attempt. Each entry has the row of the trial in its
         # lower ROW_BITS bits, and above them the rivals that are known besides the first.
         self.waiting = integers(LANE_BLOCK + WIDTH)
+
+    def reconfigure_network(self, config: LaneConfig) -> None:
+        """Change to a configuration that differs only in `lane_config.network_settings`."""
+        self.links.batch.table.load(config.distributions, config.pool)
+        self.links.configure(config)
 
     def settle(
         self, seed: uint64, first: int, count: int, columns: array[int], events: array[int]

@@ -89,6 +89,7 @@ class Parts:
         self.configure_shortcuts(config)
         self.columns = integers(1)
         self.stride = 1
+        self.row = 0  # of the trial that is running, for reports of progress
         self.lanes_row = integers(COLUMNS_SIZE)
         self.events = 0
         self.is_fresh = 0  # the servers are still as at the start of a trial
@@ -100,13 +101,17 @@ class Parts:
 
     def reconfigure(self, config: EngineConfig) -> None:
         """Change to a configuration that differs only in `config.RECONFIGURABLE`."""
-        self.distributions.load(config.distributions, config.pool)
-        self.disks.forget_period()
-        self.network.set_latency(config.latency, config.probabilities)
         self.raft.set_times(config.voting)
         self.leases.configure(config)
         self.timeouts.set_ranges(config.timeout_ranges)
         self.timeouts.heartbeat_ns = config.heartbeat_ns
+        self.reconfigure_network(config)
+
+    def reconfigure_network(self, config: EngineConfig) -> None:
+        """Change to a configuration that differs only in `config.NETWORK_FIELDS`."""
+        self.distributions.load(config.distributions, config.pool)
+        self.disks.forget_period()
+        self.network.set_latency(config.latency, config.probabilities)
         self.configure_shortcuts(config)
 
     def configure_shortcuts(self, config: EngineConfig) -> None:

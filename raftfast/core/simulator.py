@@ -1,5 +1,6 @@
 """The classes of the simulator in one module, as the compiled backend has them."""
 
+from .bin_table import BinTable
 from .clock import Clock
 from .detector import Detector
 from .distributions import Distributions
@@ -13,6 +14,7 @@ from .safety import Safety
 from .timeouts import Timeouts
 
 __all__ = [
+    "BinTable",
     "Clock",
     "Detector",
     "Distributions",

@@ -2,28 +2,20 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
-from ..printable import in_line
+from ..printable import in_line, markdown_text
 from ..reports.document import Code, Heading, Lines, OnPage, Report, Strong, Table
-
-_SPECIAL = re.compile(r"([\\`*_{}\[\]<|#]|^>|&(?=#?\w+;))")
 
 
 def text(report: Report) -> str:
     """The document of a report."""
     headline, about, items = report.document().as_page()
     first, *lines = _lines(headline)
-    lines = [f"{first} {escape(about)}".strip(), *lines]
+    lines = [f"{first} {markdown_text(about)}".strip(), *lines]
     for item in items:
         lines += ["", *_lines(item)]
     return "".join(f"{in_line(line)}\n" for line in lines)
-
-
-def escape(text: str) -> str:
-    """Text that Markdown does not interpret; without outer spaces, which bold text cannot have."""
-    return _SPECIAL.sub(r"\\\1", text.strip())
 
 
 def _lines(item: OnPage) -> Iterator[str]:
@@ -47,5 +39,5 @@ def _lines(item: OnPage) -> Iterator[str]:
 def _inline(text: str) -> str:
     if isinstance(text, Code) and not {*text} & {*"`|"}:
         name, space, rest = text.strip().partition(" (")
-        return f"`{name}`{space}{escape(rest)}"
-    return f"**{escape(text)}**" if isinstance(text, Strong) else escape(text)
+        return f"`{name}`{space}{markdown_text(rest)}"
+    return f"**{markdown_text(text)}**" if isinstance(text, Strong) else markdown_text(text)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import functools
-import math
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -40,7 +39,6 @@ def bin_of(value: int) -> int:
     return 1 + shift * constants.OCTAVE_BINS + (value >> shift)
 
 
-@functools.cache
 def series_starts(series_count: int) -> Ints:
     """Return the first key of each series, and the end of the last one."""
     return np.arange(series_count + 1) * constants.HISTOGRAM_BINS
@@ -62,12 +60,27 @@ def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
     return steps << shifts, steps + 1 << shifts
 
 
-def exact_moments(count: int, total: int, squares: int, unit: int) -> tuple[float, float | None]:
-    """Return mean and standard deviation (ddof=1; None below two values) in multiples of `unit`."""
-    mean = total / (count * unit)
-    if count < 2:
-        return mean, None
-    return mean, math.sqrt((count * squares - total * total) / (count * (count - 1) * unit**2))
+def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
+    """Return the distinct keys in ascending order, and the sum of the counts of each."""
+    order = keys.argsort(kind="stable")
+    keys = keys[order]
+    (starts,) = np.diff(keys, prepend=-1).nonzero()
+    return keys[starts], np.add.reduceat(counts[order], starts)
+
+
+def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
+    """Return the means and the standard deviations (ddof=1) of samples, in multiples of `units`.
+
+    The arguments are sequences of integers of any size. A single value has the deviation nan.
+    """
+    counts, totals, squares, units = (
+        np.asarray(x).astype(object) for x in (counts, totals, squares, units)
+    )
+    scales = counts * units
+    # Python's quotient of two integers is rounded correctly.
+    variances = (counts * squares - totals * totals) / (np.maximum(scales - units, 1) * scales)
+    sds = np.where(counts > 1, np.sqrt(variances.astype(np.float64)), np.nan)
+    return np.array([(totals / scales).astype(np.float64), sds])
 
 
 class Series:
@@ -98,7 +111,11 @@ class Series:
         small = self.bins[: self.first_shared] - 1
         squares = int(self.counts[: self.first_shared] @ (small * small))
         squares += 0 if self.large is None else self.large.squares
-        return exact_moments(self.size, self.total(), squares, self.unit) if self.size else None
+        if not self.size:
+            return None
+        sums = np.array([[self.size], [self.total()], [squares], [self.unit]], dtype=object)
+        mean, sd = exact_moments(*sums).ravel().tolist()
+        return mean, sd if self.size > 1 else None
 
     def ordered(self) -> Ordered:
         """Return the values as a sample, with exact minimum and maximum."""
@@ -108,29 +125,6 @@ class Series:
         values /= self.unit
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
-    def unfold(self) -> Floats:
-        """Return each value, ascending, then nan for each missing one.
-
-        Values that share a bin become its center. In two samples such values tie, so that neither
-        sample seems to be smaller.
-        """
-        values = bin_centers()[self.bins] / self.unit
-        return np.concatenate([np.repeat(values, self.counts), np.full(self.missing, np.nan)])
-
-    def bounds(self, instead: float | None) -> Ordered:
-        """Return the values of censored trials as a sample of censoring times.
-
-        Of the trials that share a bin, half count as censored before the other values of that bin
-        and half after them, as in a life table; otherwise all quantiles would be slightly too high.
-        `instead` replaces each missing value, unless it is None.
-        """
-        values, counts = bin_centers()[self.bins], self.counts
-        if self.large is not None:
-            values, counts = _with_halves(values, counts, self.first_shared, self.large)
-        values /= self.unit
-        sample = Ordered(values, counts.cumsum()) if values.size else Ordered(values)
-        return self.with_missing(sample, instead)
-
     def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
         """Return a sample of this series with `instead`, if not None, for each missing value."""
         if not self.missing or instead is None:
@@ -138,24 +132,6 @@ class Series:
         values, counts = sample.value_counts()
         at = int(values.searchsorted(instead))
         return Ordered(np.insert(values, at, instead), np.insert(counts, at, self.missing).cumsum())
-
-
-def _with_halves(
-    values: Floats, counts: Ints, first: int, large: LargeValues
-) -> tuple[Floats, Ints]:
-    """Move the values from index `first` on to the ends of their bins, half of them to each end,
-    but no farther than the minimum and the maximum."""
-    center, many = values[first:], counts[first:]
-    cumulative = many.cumsum()
-    early = cumulative // 2 - (cumulative - many) // 2
-    early[0] = max(early[0], 1)
-    early[-1] = min(early[-1], many[-1] - 1)
-    # A bin of 2**k whole numbers begins at 2**10 to 2**11 times 2**k.
-    reach = (np.ldexp(1.0, np.frexp(center)[1] - 11) - 1) / 2
-    ends = np.column_stack((center - reach, center + reach)).ravel()
-    parts = np.column_stack((early, many - early)).ravel()
-    ends = np.clip(ends, large.minimum, large.maximum)
-    return np.append(values[:first], ends), np.append(counts[:first], parts)
 
 
 def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:

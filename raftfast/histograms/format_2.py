@@ -17,7 +17,8 @@ import numpy as np
 from ..core import constants
 from ..statistics.summary import Ints
 from .bins import LargeValues, series_starts
-from .packing import TRIALS_MAX, inflate, pack, pack_samples
+from .histograms import Histograms
+from .packing import TRIALS_MAX, inflate, pack_samples
 
 _VERSION = 2
 _COLUMNS = 17
@@ -39,7 +40,7 @@ def to_format_3(record: bytes) -> bytes:
     if zlib.crc32(record[5:]) != int.from_bytes(record[1:5], "little"):
         raise ValueError("it does not match its checksum")
     try:
-        return pack(*_Reader(inflate(record[5:], _SIZE_MAX, wbits=-15)).read())
+        return Histograms(*_Reader(inflate(record[5:], _SIZE_MAX, wbits=-15)).read()).to_bytes()
     except (struct.error, IndexError, OverflowError) as error:
         raise ValueError(str(error)) from None
 

@@ -6,16 +6,17 @@ The bytes may come from an untrusted file: their size is limited and their conte
 from __future__ import annotations
 
 import zlib
-from collections.abc import Mapping
 from typing import Annotated
 
 import msgspec
 import numpy as np
+from numpy.typing import NDArray
 
 from ..core import constants
 from ..statistics.columns import BLOCK, COLUMNS
 from ..statistics.summary import Ints
 from .bins import LargeValues, bin_of, series_starts
+from .block import SERIES_COUNT, HistogramBlock
 
 TRIALS_MAX = 1 << 40
 """The most trials of a histogram: up to here, sums over exact values fit int64."""
@@ -26,6 +27,8 @@ _LARGE_BYTES = 18  # of each number of `LargeValues`: squares are below 2**142
 _LONG_BYTES = 20  # the same if there are values from LONG_VALUE on: squares are below 2**160
 _COLUMNS_MIN = 17  # of the first release; columns that were added later may be missing
 _BINS = 43009  # of each series without such values: records of older versions have no others
+
+_THREE_FIELDS = b"\x93"  # how MessagePack begins `_Stored`
 
 _Count = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
 
@@ -39,24 +42,36 @@ class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     large: dict[int, bytes]
 
 
-def pack(keys: Ints, counts: Ints, large: Mapping[int, LargeValues]) -> bytes:
-    """Return the bytes of the fields of `Histograms`: `unpack` reads them."""
-    size = _LONG_BYTES
-    if all(one.maximum < constants.LONG_VALUE for one in large.values()):
-        keys = keys - keys // constants.HISTOGRAM_BINS * (constants.HISTOGRAM_BINS - _BINS)
-        size = _LARGE_BYTES
-    gaps = keys + 1
-    gaps[1:] -= gaps[:-1].copy()
-    stored = _Stored(
-        gaps.tolist(),
-        counts.tolist(),
-        {
-            series: b"".join([number.to_bytes(size, "little") for number in numbers])
-            for series, numbers in large.items()
-        },
-    )
-    raw = msgspec.msgpack.encode(stored)
-    return _as_stored(raw) if len(raw) < _COMPRESSED_MIN else zlib.compress(raw, _LEVEL)
+def pack(block: HistogramBlock) -> list[bytes]:
+    """Return the bytes of each point of a block: `unpack` reads them."""
+    is_long = np.zeros(block.size, dtype=bool)
+    is_long[block.large_series[block.large[1] >= constants.LONG_VALUE] // SERIES_COUNT] = True
+    # A gap has up to 5 bytes, a count up to 9, and the length of each list up to 5.
+    out = memoryview(bytearray(14 * int(np.diff(block.starts[::SERIES_COUNT]).max()) + 10))
+    records = []
+    for point, (long, sums) in enumerate(zip(is_long.tolist(), _sums(block, is_long), strict=True)):
+        first, bins_each = point * SERIES_COUNT, constants.HISTOGRAM_BINS if long else _BINS
+        size = block.table.encode(first, first + SERIES_COUNT, bins_each, out)
+        raw = b"".join((_THREE_FIELDS, out[:size], msgspec.msgpack.encode(sums)))
+        records.append(
+            _as_stored(raw) if len(raw) < _COMPRESSED_MIN else zlib.compress(raw, _LEVEL)
+        )
+    return records
+
+
+def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, bytes]]:
+    """Return `_Stored.large` of each point."""
+    points, series = np.divmod(block.large_series, SERIES_COUNT)
+    sizes = np.where(is_long[points], _LONG_BYTES, _LARGE_BYTES)
+    bits = (8 * sizes).astype(object)
+    minima, maxima, totals, squares = block.large
+    joined = minima | (maxima | (totals | squares << bits) << bits) << bits
+    sums: list[dict[int, bytes]] = [{} for _ in range(block.size)]
+    for point, name, number, size in zip(
+        points.tolist(), series.tolist(), joined, sizes.tolist(), strict=True
+    ):
+        sums[point][name] = number.to_bytes(4 * size, "little")
+    return sums
 
 
 def _as_stored(raw: bytes) -> bytes:
@@ -91,17 +106,14 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     _require(bool((trials == trials[0]).all()), "the columns differ in their number of trials")
     _require(int(trials[0].sum()) <= TRIALS_MAX, "too many trials")
     large = {}
-    for series in range(series_count):
-        start, end = bounds[series : series + 2]
-        bins = keys[start:end] - series * constants.HISTOGRAM_BINS
-        first = int(bins.searchsorted(constants.EXACT_END + 1))
-        _require((first < bins.size) == (series in stored.large), "sums without large values")
-        if first < bins.size:
-            count = int(counts[start + first : end].sum())
-            ends = int(bins[first]), int(bins[-1])
-            size = _LONG_BYTES if is_long else _LARGE_BYTES
-            large[series] = _large_values(stored.large[series], size, ends, count)
-    _require(len(large) == len(stored.large), "sums of an unknown column")
+    firsts = keys.searchsorted(series_starts(series_count)[:-1] + constants.EXACT_END + 1)
+    for series in np.flatnonzero(firsts < bounds[1:]).tolist():
+        _require(series in stored.large, "large values without sums")
+        first, end, base = firsts[series], bounds[series + 1], series * constants.HISTOGRAM_BINS
+        ends = int(keys[first]) - base, int(keys[end - 1]) - base
+        size, count = _LONG_BYTES if is_long else _LARGE_BYTES, int(counts[first:end].sum())
+        large[series] = _large_values(stored.large[series], size, ends, count)
+    _require(len(large) == len(stored.large), "sums without large values")
     return keys, counts, large
 
 

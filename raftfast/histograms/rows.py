@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from ..statistics import intervals, summary
-from ..statistics.complete import ENDS, WITH_INTERVAL
+from ..statistics.complete import ENDS
 
 METRICS = summary.METRICS
 
@@ -33,21 +32,3 @@ def statistics(metrics: Sequence[str] = METRICS) -> list[str]:
 def header(keys: Sequence[str], metrics: Sequence[str] = METRICS) -> list[str]:
     """Return the columns of a row, for a sweep over `keys`."""
     return ["point", *keys, *COUNTS, *statistics(metrics)]
-
-
-def cells(metrics: Mapping[str, Any], rates: Mapping[str, Any]) -> list[float | int | None]:
-    """Return a summary in the order of `statistics`; missing values are None."""
-    out: list[float | int | None] = []
-    for metric in METRICS:
-        entry = metrics[metric]
-        out += map(entry.get, STATISTICS)
-        for name in WITH_INTERVAL:
-            out += entry["ci95"][name] or (None, None)
-    for name in RATES:
-        out += rate_cells(rates.get(name))
-    return out
-
-
-def rate_cells(rate: Mapping[str, Any] | None) -> tuple[float | None, ...]:
-    """Return the cells of a rate: its value and the ends of its interval, or None three times."""
-    return (None, None, None) if rate is None else (rate["value"], *rate["ci95"])

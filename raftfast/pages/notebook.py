@@ -10,11 +10,12 @@ import click
 import numpy as np
 
 from ..comparisons.compared import Compared
+from ..comparisons.ranking import rank
 from ..errors import RaftfastError
 from ..formats import table
 from ..reports.comparison import ComparisonReport
 from ..reports.measured import FilesReport
-from ..reports.ranking import RankingReport, rank
+from ..reports.ranking import RankingReport
 from ..reports.run import RunReport
 from ..reports.tuning import TuningReport
 from ..runs.result import Result

@@ -13,8 +13,9 @@ from matplotlib.axes import Axes
 from numpy.typing import NDArray
 
 from ..comparisons.metrics import is_rate
-from ..comparisons.selection import GridColumn
+from ..comparisons.selection import MISSING, GridColumn
 from ..printable import number
+from ..scenarios.range_parts import short_name
 from ..specs.spec import Spec
 from ..statistics.summary import Floats
 from ..sweeps.results import SweepResult
@@ -59,6 +60,11 @@ class Column(GridColumn):
     def is_done(self) -> NDArray[np.bool_]:
         """Where there is a result."""
         return np.asarray(self.point >= 0)
+
+    @property
+    def is_missing(self) -> NDArray[np.bool_]:
+        """Where a point was excluded, has failed or is not finished."""
+        return np.asarray(self.point == MISSING)
 
     @property
     def is_beyond(self) -> NDArray[np.bool_]:
@@ -148,7 +154,7 @@ class Dimension:
         """The dimension of keys with these values."""
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
-        name = keys[0] if len(keys) == 1 else " / ".join(key.rpartition(".")[2] for key in keys)
+        name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))
         return cls(name, labels, [*columns[0]] if numbers else None)
 
     def __len__(self) -> int:
@@ -171,8 +177,8 @@ class Dimension:
 
         Without numbers, equal labels have the same place.
         """
-        labels = list(dict.fromkeys(self.labels))
-        places = np.array(self.numbers or [*map(labels.index, self.labels)], dtype=np.float64)
+        labels = {label: place for place, label in enumerate(dict.fromkeys(self.labels))}
+        places = np.array(self.numbers or [*map(labels.__getitem__, self.labels)], dtype=np.float64)
         low, high = places.min(), places.max()
         if self._is_logarithmic():
             plain_log_axis(axes)

@@ -21,6 +21,7 @@ from numpy.typing import NDArray
 from ..errors import InputError
 from ..printable import number
 from ..scenarios.messages import show, suggestion
+from ..scenarios.range_parts import short_name
 from ..specs.axes import Axis
 from .column import Column, Dimension
 from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten
@@ -74,7 +75,7 @@ class Layout:
         """Raise InputError if a chosen key does not vary by itself, or is chosen twice."""
         varying = [axis for axis in axes if len(axis) > 1]
         found: dict[int, str] = {}
-        for option, key in self._chosen.items():
+        for option, key in self.chosen.items():
             names = [name for axis in varying for name in axis.keys]
             if key not in names:
                 near = suggestion(key, names)
@@ -97,7 +98,8 @@ class Layout:
             raise InputError(problem, key=next(reversed(found.values())))
 
     @property
-    def _chosen(self) -> dict[str, str]:
+    def chosen(self) -> dict[str, str]:
+        """The keys that the user has chosen, by option."""
         named = {"--x": self.x, "--y": self.y, "--facet": self.facet}
         return {option: key for option, key in named.items() if key is not None}
 
@@ -108,7 +110,7 @@ class Layout:
         """
         places = {
             option: next(i for i, axis in enumerate(varying) if key in axis.keys)
-            for option, key in self._chosen.items()
+            for option, key in self.chosen.items()
         }
         ranks = {key: rank for rank, key in enumerate(self.order)}
 
@@ -175,8 +177,7 @@ def draw_heat_maps(
         shown = places[tuple(index)]
         cells.draw(axes, shown if up < across else shown.T)
         names = (
-            f"{dimensions[i].name.rpartition('.')[2]} = {dimensions[i].labels[index[i]]}"
-            for i in others
+            f"{short_name(dimensions[i].name)} = {dimensions[i].labels[index[i]]}" for i in others
         )
         axes.set_title("\n".join(shorten(name, _HEADING_MAX) for name in names), fontsize=9)
     for axes in grid.flat[len(panels) :]:
@@ -219,7 +220,8 @@ class _Cells:
         axes.patch.set(**MISSING)
         colours = self.scale.to_rgba(self.column.value[places])
         colours[self.column.is_beyond[places]] = _BEYOND
-        colours[~self.column.is_done[places]] = 0.0
+        colours[~self.column.is_done[places]] = 1.0  # the colour of the page
+        colours[self.column.is_missing[places]] = 0.0
         lines: dict[str, Any] = {"edgecolors": "white", "linewidth": 0.5} if self.has_text else {}
         axes.pcolormesh(colours, rasterized=self.column.value.size > _VECTORS_MAX, **lines)
         up, across = np.indices(places.shape) + 0.5
@@ -257,6 +259,11 @@ def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimensio
             axes.set_ylim(len(up), 0)
         if k + columns >= len(panels):
             axes.tick_params(labelbottom=True)
-            axes.set_xlabel(shorten(across.label, _CHARACTERS // columns))
+            axes.set_xlabel(_fitted(across.label, _CHARACTERS // columns))
         if k % columns == 0:
-            axes.set_ylabel(shorten(up.label, _UP_MAX if len(panels) <= columns else _UP_MAX // 2))
+            axes.set_ylabel(_fitted(up.label, _UP_MAX if len(panels) <= columns else _UP_MAX // 2))
+
+
+def _fitted(label: str, characters: int) -> str:
+    """A label of limited length: first without the table of its key, then without its middle."""
+    return shorten(label if len(label) <= characters else short_name(label), characters)

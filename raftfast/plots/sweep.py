@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -11,8 +12,10 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
+from ..comparisons.selection import FILTERED
 from ..printable import number
 from ..specs.axes import Axis
+from ..statistics.summary import Floats
 from ..sweeps.results import SweepResult
 from .column import Column, Dimension
 from .heat_map import Layout, draw_heat_maps, is_scattered
@@ -46,19 +49,22 @@ def draw_sweep(
     layout = layout or Layout()
     column = Column.of(result, by, largest, where)
     facts += "".join(f"; only {condition}" for condition in where)
-    intervals = "; with 95 % intervals" if f"{by}.low" in result.columns else ""
+    intervals = "; with 95 % intervals" if result.interval_of(by) else ""
     if intervals and np.isnan(column.high[column.is_done & ~column.is_beyond]).any():
         intervals += ", with arrows if trials are too few to know the end"
-    if not column.is_done.all():
-        facts += "; hatched: left out, failed or not finished"
-    if column.is_beyond.any():
-        facts += "; arrows or ?: too many trials reached their limit"
     first = result.spec.size - len(result.spec.parts.points)
     points = [name or f"point {first + i}" for i, (name, _) in enumerate(result.spec.parts.points)]
-    size = column.value.size - len(points)
     varying = [axis for axis in result.spec.parts.axes if len(axis) > 1]
-    one = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
     scattered = any(map(is_scattered, varying))
+    varying, column = _without_filtered(varying, column)
+    if not scattered and not layout.chosen:
+        varying = [axis for axis in varying if len(axis) > 1] or varying[:1]
+    size = column.value.size - len(points)
+    if column.is_missing.any():
+        facts += "; hatched: excluded, failed or not finished"
+    if column.is_beyond.any():
+        facts += "; arrows or ?: too many trials reached their limit"
+    one = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
     if not scattered and len(varying) < 2 and (one is None or one.numbers is None):
         labels = [*(one.labels if one else ["[base]"] * size), *points]
         return _draw_rows(labels, one.label if one else "", column, title, facts + intervals)
@@ -82,9 +88,32 @@ def draw_sweep(
     return figure
 
 
+def _without_filtered(varying: Sequence[Axis], column: Column) -> tuple[list[Axis], Column]:
+    """Return the axes and the column without the values whose points are all filtered out."""
+    shape = [len(axis) for axis in varying]
+    size = math.prod(shape)
+    if not varying or not column.is_done[:size].any():
+        return [*varying], column
+    is_done, is_filtered = (
+        x[:size].reshape(shape) for x in (column.is_done, column.point == FILTERED)
+    )
+    kept = []
+    for i in range(len(shape)):
+        others = tuple(k for k in range(len(shape)) if k != i)
+        kept.append(np.flatnonzero(is_done.any(axis=others) | ~is_filtered.any(axis=others)))
+    axes = [
+        replace(axis, columns=tuple([values[i] for i in at.tolist()] for values in axis.columns))
+        for axis, at in zip(varying, kept, strict=True)
+    ]
+    places = np.arange(size).reshape(shape)[np.ix_(*kept)]
+    return axes, column.at(np.append(places, np.arange(size, column.value.size)))
+
+
 def _draw_rows(labels: Sequence[str], name: str, column: Column, title: str, facts: str) -> Figure:
     """A row for each point."""
     order = np.argsort(-column.value if column.largest else column.value)
+    if column.is_done.any():
+        order = order[column.point[order] != FILTERED]
     if order.size > ROWS_MAX:
         facts += f"; the best {ROWS_MAX} of {order.size:,} points"
     shown = np.sort(order[:ROWS_MAX])
@@ -97,7 +126,7 @@ def _draw_rows(labels: Sequence[str], name: str, column: Column, title: str, fac
     axes.set_title(name)
     axes.locator_params(axis="x", nbins=7)
     _draw_values(axes, np.arange(shown.size, dtype=np.float64), column, upright=False)
-    for y in np.flatnonzero(~column.is_done):
+    for y in np.flatnonzero(column.is_missing):
         axes.axhspan(y - 0.4, y + 0.4, **MISSING)
     return figure
 
@@ -117,14 +146,23 @@ def _draw_values(axes: Axes, places: NDArray[np.float64], column: Column, *, upr
     if places.size <= _INTERVALS_MAX:
         draw_lines(places[done], low[done], high[done], colors=colours[done].tolist())
     x, y = (places, column.value) if upright else (column.value, places)
-    axes.scatter(x, y, 24, colours.tolist(), zorder=3, rasterized=places.size > _VECTORS_MAX)
+    _scatter(axes, x, y, colours, zorder=3)
     column.explain(axes, x, y)
     x, y = (places, high) if upright else (high, places)
     unknown = done & np.isnan(column.high) & (beyond | ~np.isnan(column.low))
     if unknown.any():
         marker = "^" if upright else ">"
-        how: dict[str, Any] = {"marker": marker, "clip_on": False}
-        axes.scatter(x[unknown], y[unknown], 24, colours[unknown].tolist(), **how)
+        _scatter(axes, x[unknown], y[unknown], colours[unknown], marker=marker, clip_on=False)
+
+
+def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how: Any) -> None:
+    """Draw marks. Many marks are drawn colour by colour, which takes a tenth of the time."""
+    if colours.size <= _INTERVALS_MAX:
+        axes.scatter(x, y, 24, colours.tolist(), **how)
+        return
+    how["rasterized"] = colours.size > _VECTORS_MAX
+    for colour in COLOURS[:2]:
+        axes.scatter(x[colours == colour], y[colours == colour], 24, color=colour, **how)
 
 
 def _draw_line(axes: Axes, dimension: Dimension, column: Column) -> None:
@@ -135,7 +173,7 @@ def _draw_line(axes: Axes, dimension: Dimension, column: Column) -> None:
     axes.plot(x[order], column.value[order], color=COLOURS[0], linewidth=1)
     left, right = axes.get_xlim()
     edges = [left, *(x[order][1:] + x[order][:-1]) / 2, right]
-    for k in np.flatnonzero(~column.is_done[order]):
+    for k in np.flatnonzero(column.is_missing[order]):
         axes.axvspan(edges[k], edges[k + 1], **MISSING)
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..comparisons.compared import Compared, PairwiseResult
 from ..comparisons.comparing import MAX_TRIALS
 from ..comparisons.sweep_points import averages, text_of
 from ..printable import joined
+from ..scenarios.range_parts import short_name
 from ..sweeps.export import as_text
 from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
@@ -54,6 +56,10 @@ class ComparisonReport(Report):
             self.groups.setdefault(_common(pair.group), []).append(pair)
         self.about = [*filter(None, [source])] if compared.by else self._facts(varied)
 
+    @cached_property
+    def _averages(self) -> Pairs:
+        return averages(self.compared)
+
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
         if found := self.compared.prices:
@@ -66,7 +72,7 @@ class ComparisonReport(Report):
         """The comparison, and for points what each value changes on average over all groups."""
         if self.compared.by is None:
             return self.compared.to_dict()
-        means = [row for mean in averages(self.compared) for row in mean.to_dicts()]
+        means = [row for mean in self._averages for row in mean.to_dicts()]
         return {**self.compared.to_dict(), "averages": means}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
@@ -87,7 +93,7 @@ class ComparisonReport(Report):
             return draw_comparison(self.compared, self._sentences()[0], facts, self._label)
         from ..plots.differences import draw_effects
 
-        means = averages(self.compared)
+        means = self._averages
         facts = "; ".join([*self.about, self._pairing().partition(";")[0]])
         return draw_effects(self.compared, means, self._largest(means), facts, self._label)
 
@@ -97,7 +103,7 @@ class ComparisonReport(Report):
     def _label(self, name: str) -> str:
         """The short name of a scenario or value."""
         by = self.compared.by
-        return self.labels.get(name, name) if by is None else f"{by.rpartition('.')[2]}={name}"
+        return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
 
     def _against(self, pair: PairwiseResult) -> str:
         return f"{self._label(pair.name)} against {self._label(self.compared.reference)}"
@@ -159,7 +165,7 @@ class ComparisonReport(Report):
         names = list(dict.fromkeys(pair.name for pair in compared.pairs))
         others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
         many = f"{len(groups):,} groups of points" if len(groups) > 1 else "points"
-        means = averages(compared)
+        means = self._averages
         what = f"{compared.by}: {others} against {compared.reference}, in {many} that differ only "
         sections: list[Section] = [
             [*([] if width else [Strong(self._largest(means))]), Strong(f"{what}in this key.")]
@@ -237,7 +243,9 @@ class ComparisonReport(Report):
         parts.append("rates are in per cent")
         every = {row.metric for pair in compared.pairs for row in pair.rows}
         seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
-        if len(seen) < len(every):
+        if compared.only_shown:
+            parts.append("only the main metrics were compared; for all of them: --metrics all")
+        elif len(seen) < len(every):
             parts.append(f"{len(every) - len(seen)} more metrics: --metrics all")
         notes = ["; ".join(parts)]
         if compared.looks > 1:
@@ -254,7 +262,7 @@ class ComparisonReport(Report):
 
     def _open(self) -> list[str]:
         compared = self.compared
-        pairs = averages(compared) if len(self.groups) > _GROUPS_MAX else compared.pairs
+        pairs = self._averages if len(self.groups) > _GROUPS_MAX else compared.pairs
         shown = [(pair, compared.shown_rows(pair)) for pair in pairs]
         lines = metrics.undecided(
             (f"{self._label(pair.name)}{f' ({_common(pair.group)})' if pair.group else ''}", rows)

@@ -11,8 +11,8 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
 from ..comparisons.metrics import is_rate
-from ..comparisons.selection import conditions, ranked
-from ..sweeps.conditions import Condition
+from ..comparisons.ranking import Group, Ranking, Row, rank
+from ..printable import counted, joined
 from ..sweeps.export import as_text
 from . import importance
 from .document import Code, Document, Figure, Item, Lines, Report, Strong, Table
@@ -26,106 +26,35 @@ if TYPE_CHECKING:
     from ..specs.spec import Spec
     from ..sweeps.results import SweepResult
 
-_MORE = (
-    "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
-    "election_ms.p99.9", "needless_campaigns.mean", "messages.mean",
-)  # fmt: skip
-_MORE_LASTING = (
-    "leader_changes.mean", "needless_campaigns.mean", "rate.availability", "unavailable_ms.p99",
-    "messages.mean",
-)  # fmt: skip
-"""The columns shown next to the ranked one if the user names none, as many as fit;
-`_MORE_LASTING` is for trials with a fixed duration."""
-
 _FEW = 2
-"""How many of these are shown if a table has a column, not a line, for each point."""
+"""How many of `Ranking.more` are shown if a table has a column, not a line, for each point."""
 
 _DESCRIBED = 50
 """How many points are compared to find out what they have in common."""
 
-_NAME = "name"
 _UNSURE = "~"
 _UNSURE_NOTE = f"{_UNSURE} its interval overlaps that of the first: the order may be chance"
 _UNKNOWN_NOTE = '"-": not known, as too many trials reached their limit (stop.limit_ms)'
+_RIVALS = "as good"
 _GAP = 2
+_COLUMNS_MAX = 10  # points side by side
+_EMPTY_SHOWN = 5
 
-Row = Mapping[str, Any]
-
-
-@dataclass(frozen=True)
-class Ranking:
-    """Points sorted by the column `by`, best first.
-
-    where: the conditions that they meet. total: how many points meet them. keys: the other swept
-    keys. ends: the columns with the interval of `by`. more: more columns, the most important ones
-    first; all are `needed` if the user has named them.
-    """
-
-    by: str
-    largest: bool
-    where: Sequence[str]
-    total: int
-    rows: Sequence[Row]
-    keys: Sequence[str]
-    ends: Sequence[str]
-    more: Sequence[str]
-    needed: bool = False
-
-    @property
-    def shown(self) -> list[str]:
-        """All columns in order."""
-        return ["point", *self.keys, self.by, *self.ends, *self.more]
-
-
-def rank(
-    result: SweepResult,
-    by: str | None = None,
-    count: int = 10,
-    largest: bool | None = None,
-    more: Sequence[str] | None = None,
-    where: Sequence[str] = (),
-) -> Ranking:
-    """The best points by a column.
-
-    by: unavailable_ms.mean by default if trials have a fixed duration, else election_ms.p99.
-    largest: whether large values are best; by default only for availability.
-    where: conditions on the points, as for `selection.ranked`.
-    Raises InputError for an unknown column or an invalid condition.
-    """
-    lasting = result.spec.scenario(0).stop.lasting_ms is not None
-    by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
-    if largest is None:
-        largest = by == "rate.availability"
-    texts, _ = conditions(result, where)
-    compared = [Condition.parse(text, result.column).column for text in texts]
-    names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
-    points = ranked(result, by, largest=largest, where=where)
-    rows = [
-        {**row, _NAME: result.spec.point(row["point"]).name}
-        for row in result.rows_of(points[:count])
-    ]
-    keys = [
-        key
-        for key in (_NAME, *result.keys_swept)
-        if key != by and any(row[key] is not None for row in rows)
-    ]
-    ends = [name for name in (f"{by}.low", f"{by}.high") if name in result.columns]
-    columns = dict.fromkeys(map(result.column, names))
-    others = [name for name in columns if name not in ("point", by, *result.keys_swept)]
-    return Ranking(
-        by, largest, where, len(points), rows, keys, ends, others, needed=more is not None
-    )
+_ENVIRONMENT = ("network.", "node.", "scenario.", "under")
+"""How the keys begin that describe what happens to a cluster, and not how it is configured."""
 
 
 def headline(ranking: Ranking) -> str:
-    """The best point in a sentence."""
+    """The best point in a sentence, or what the chosen points have in common."""
     if not ranking.rows:
         return _nothing(ranking)
+    if ranking.per or ranking.frontier:
+        return f"{_title(ranking)}."
     if ranking.rows[0][ranking.by] is None:
         return f"{listed([ranking.by]).capitalize()}: not known for any point."
     first = {name: texts[0] for name, texts in _columns(ranking)}
     values = ", ".join(
-        f"{key.rpartition('.')[2]} = {first[key]}" for key in ranking.keys if first[key] != "-"
+        f"{key.rpartition('.')[2]} = {first[key]}" for key in ranking.settings if first[key] != "-"
     )
     order = "Largest" if ranking.largest else "Smallest"
     what = listed([ranking.by])
@@ -133,13 +62,32 @@ def headline(ranking: Ranking) -> str:
         what = f"share of {what}"
     unit = " ms" if "_ms." in ranking.by else ""
     place = f", with {values}" if values else ""
-    others = "; others may be as good" * any(_is_unsure(ranking, row) for row in ranking.rows)
+    others = "; others may be as good" * any(_unsure_rows(ranking))
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
 
 
+def _title(ranking: Ranking) -> str:
+    count, order = len(ranking.rows), "largest" if ranking.largest else "smallest"
+    each = f" for each {joined(ranking.per)}" if ranking.per else ""
+    if ranking.frontier:
+        points = f"The {count:,} of {counted(ranking.total, 'point')}"
+        return f"{points} that no other point beats in {ranking.by} and {ranking.frontier}{each}"
+    some = f"{count:,} of {ranking.total:,} points" if count < ranking.total else "points"
+    if ranking.per:
+        most = max(len(group.rows) for group in ranking.groups)
+        some = "point" if most == 1 else f"{most:,} points"
+    return f"The {some} with the {order} {ranking.by}{each}"
+
+
 def _nothing(ranking: Ranking) -> str:
-    where = " and ".join(ranking.where)
-    return f"No finished point has {where}." if where else "No point is finished."
+    if ranking.total:
+        return f"No point has values of both {ranking.by} and {ranking.frontier}."
+    if ranking.where:
+        election = " an election and" if ranking.without_election else ""
+        return f"No finished point has{election} {' and '.join(ranking.where)}."
+    if ranking.without_election:
+        return "No finished point has an election; try --by unavailable_ms.mean."
+    return "No point is finished."
 
 
 def facts(result: SweepResult) -> str:
@@ -162,21 +110,45 @@ def _common(spec: Spec) -> list[str]:
 
 
 def _notes(ranking: Ranking) -> list[str]:
-    """What the marks in the table mean."""
-    notes = []
-    if any(_is_unsure(ranking, row) for row in ranking.rows):
+    """What the marks in the table mean, and which points it lacks."""
+    notes: list[str] = []
+    if empty := [_values(group) for group in ranking.groups if not group.rows]:
+        more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
+        notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
+    if any(_unsure_rows(ranking)):
         notes.append(_UNSURE_NOTE)
+    if _has_rivals(ranking):
+        notes.append(
+            f'"{_RIVALS}" counts the other points whose interval overlaps this interval. Use -n to '
+            "see them, or run more trials to tell them apart."
+        )
+    if ranking.frontier:
+        notes.append("Points are compared by their estimates, so close points may swap by chance.")
     if "_ms." in ranking.by and any(row[ranking.by] is None for row in ranking.rows):
         notes.append(_UNKNOWN_NOTE)
+    if ranking.without_election:
+        notes.append(f"Left out: {counted(ranking.without_election, 'point')} without an election.")
     return notes
+
+
+def _values(group: Group) -> str:
+    return ", ".join(f"{key} = {text(value)}" for key, value in group.values.items())
+
+
+def _has_rivals(ranking: Ranking) -> bool:
+    """Whether a table with one point of each group should say how many others may be as good."""
+    groups = ranking.groups
+    return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
 
 
 def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
     """The name and the texts of every column."""
     rows = ranking.rows
-    points = [f"{_UNSURE if _is_unsure(ranking, row) else ''}{row['point']}" for row in rows]
+    marks = zip(_unsure_rows(ranking), rows, strict=True)
+    points = [f"{_UNSURE * is_unsure}{row['point']}" for is_unsure, row in marks]
     columns: list[tuple[str, list[str]]] = [(Code("point"), points)]
-    columns += [(Code(key), [text(row[key]) for row in rows]) for key in ranking.keys]
+    keys = [*ranking.per, *ranking.settings]
+    columns += [(Code(key), [text(row[key]) for row in rows]) for key in keys]
     if ranking.ends:
         factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
         intervals = [
@@ -188,7 +160,10 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
         texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
         columns.append((Code(ranking.by), texts))
         columns.append(("95 % interval", [between(ends, places, unit) for ends in intervals]))
-    others = ranking.more if ranking.ends else [ranking.by, *ranking.more]
+    if _has_rivals(ranking):
+        columns.append((_RIVALS, [f"{x.rivals:,}" for x in ranking.groups if x.rows]))
+    others = [] if ranking.ends else [ranking.by]
+    others += [*filter(None, [ranking.frontier]), *ranking.more]
     return columns + [(Code(name), [text(row[name], name) for row in rows]) for name in others]
 
 
@@ -201,10 +176,14 @@ def text(value: Any, column: str = "") -> str:
     return f"{value:.5g}" if isinstance(value, float) else str(as_text(value))
 
 
-def _is_unsure(ranking: Ranking, row: Row) -> bool:
+def _unsure_rows(ranking: Ranking) -> list[bool]:
+    """For each row, whether it may be as good as the first row of its group."""
+    return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
+
+
+def _is_unsure(ranking: Ranking, row: Row, best: Row) -> bool:
     """Whether a point's interval overlaps that of the best one. An unknown end has no limit."""
-    best = ranking.rows[0]
-    if row is best or len(ranking.ends) < 2 or row[ranking.by] is None:
+    if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False
     (low, high), (best_low, best_high) = (
         (-math.inf if low is None else low, math.inf if high is None else high)
@@ -246,19 +225,27 @@ class RankingReport(Report):
         return Document([[Strong(headline(self.ranking))], *parts, self.repeat()], about)
 
     def json(self) -> object:
-        return [{name: row[name] for name in self.ranking.shown} for row in self.ranking.rows]
+        """The rows; a group without a point has a row with nothing but the values of its keys."""
+        shown, groups = self.ranking.shown, self.ranking.groups
+        rows = (row for x in groups for row in x.rows or [x.values] * bool(self.ranking.per))
+        return [{name: row.get(name) for name in shown} for row in rows]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        shown = self.ranking.shown
-        return shown, [[as_text(row[name]) for name in shown] for row in self.ranking.rows]
+        rows: Any = RankingReport.json(self)
+        return self.ranking.shown, [[*map(as_text, row.values())] for row in rows]
 
     def figure(self) -> Figure:
         """All points that the ranking is of. Keys without a chosen place have theirs by
         importance."""
+        from ..plots.choices import draw_best_per, draw_frontier
         from ..plots.heat_map import Layout
         from ..plots.sweep import draw_sweep
 
         ranking = self.ranking
+        if ranking.frontier:
+            return draw_frontier(self.result, ranking, headline(ranking), facts(self.result))
+        if ranking.per:
+            return draw_best_per(ranking, headline(ranking), facts(self.result))
         order = [key for effect in self.importance.effects for key in effect.keys]
         return draw_sweep(
             self.result,
@@ -271,7 +258,8 @@ class RankingReport(Report):
         )
 
     def files(self) -> Mapping[str, str]:
-        best = [row["point"] for row in self.ranking.rows[:1] if row[self.ranking.by] is not None]
+        rows = [] if self.ranking.per or self.ranking.frontier else self.ranking.rows[:1]
+        best = [row["point"] for row in rows if row[self.ranking.by] is not None]
         scenario = self.result.spec.scenario
         return {f"Scenario of point {x}, the best": scenario(x).to_toml() for x in best}
 
@@ -283,13 +271,13 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
     """
     if not ranking.rows:
         return [[_nothing(ranking)]]
-    count, order = len(ranking.rows), "largest" if ranking.largest else "smallest"
-    some = f"{count:,} of {ranking.total:,} points" if count < ranking.total else "points"
-    title: list[Item] = [Strong(f"The {some} with the {order} {ranking.by}")]
+    title: list[Item] = [Strong(_title(ranking))]
     if ranking.where:
         title.append(f"of those with {' and '.join(ranking.where)}")
     first, *others = ranking.rows
-    common = [key for key in ranking.keys if others and all(x[key] == first[key] for x in others)]
+    common = [
+        key for key in ranking.settings if others and all(x[key] == first[key] for x in others)
+    ]
     if common:
         title.append(f"all with {', '.join(f'{key} = {text(first[key])}' for key in common)}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
@@ -297,7 +285,10 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
     widths = (max(map(len, (*name.split(".", 1), *texts))) + _GAP for name, texts in columns)
     fitting = sum(end - _GAP <= width for end in accumulate(widths))
     shown = columns[: fitting if fitting >= needed else needed + _FEW]
-    if fitting >= needed:
+    if fitting >= needed or (
+        len(ranking.rows) > _COLUMNS_MAX and (ranking.per or ranking.frontier)
+    ):
+        shown = columns[: max(fitting, needed)]
         names, cells = zip(*shown, strict=True)
         # The number of a point comes first, so that a terminal has all columns on the right.
         words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
@@ -354,5 +345,9 @@ class SweepReport(RankingReport):
         alone = (key for key in keys or self.result.keys_swept if key not in together)
         path = shlex.quote(self.path)
         lines = [f"raftfast top {path}"]
+        given = [key for key in self.result.keys_swept if key.startswith(_ENVIRONMENT)]
+        if 0 < len(given) < len(self.result.keys_swept) and together.isdisjoint(given):
+            # The best point overall is merely the one with the kindest environment.
+            lines.insert(0, f"raftfast top {path} --per {','.join(given)}")
         lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
         return ["Next:", Lines(lines)]

@@ -13,7 +13,7 @@ from .. import cores
 from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
-from ..interrupts import POLL_S, Background
+from ..interrupts import in_threads
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
 from .worker import Results, Worker
 
@@ -117,9 +117,7 @@ def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> Results:
         if count == 0:
             return
         began = time.perf_counter()
-        worker.runs_one = count == 1
         values, events = worker.run(seed, first, count)
-        worker.runs_one = False
         if worker.stopped:
             return
         rate = values.shape[1] / max(time.perf_counter() - began, 1e-6)
@@ -141,23 +139,13 @@ def _run_threads(
             events += more
         return events
 
-    threads = [Background(partial(work, worker)) for worker in finished]
-    try:
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            while thread.is_alive():
-                thread.join(POLL_S)
-                done = TrialsDone(sum(finished.values()))
-                done.exact = done + sum(worker.part_done() for worker in finished)
-                report(done, trials - first_trial)
-                if any(one.error for one in threads):
-                    break
-    finally:
-        # After an interrupt or an error, the other threads must not continue.
+    def report_progress() -> None:
+        done = TrialsDone(sum(finished.values()))
+        done.exact = done + sum(worker.trials_done() for worker in finished)
+        report(done, trials - first_trial)
+
+    def stop() -> None:
         for worker in finished:
             worker.stop()
-        for thread in threads:
-            if thread.ident is not None:
-                thread.join()
-    return sum(thread.result() for thread in threads)
+
+    return sum(in_threads([partial(work, worker) for worker in finished], stop, report_progress))

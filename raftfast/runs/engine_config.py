@@ -10,7 +10,6 @@ from __future__ import annotations
 import math
 from array import array
 from collections.abc import Callable
-from functools import lru_cache
 from typing import Any, TypeVar
 
 from msgspec.structs import replace
@@ -75,21 +74,33 @@ _DECAYS = {
 
 def engine_config(scenario: Simulated) -> EngineConfig:
     """The configuration of a scenario. Raises nothing: the scenario is valid."""
-    timeouts, cluster, start = scenario.timeouts, scenario.cluster, scenario.scenario
     return EngineConfig(
-        **_server_fields(timeouts, scenario.protocol, cluster, start),
-        **_other_fields(
-            scenario.network,
-            scenario.node,
-            start,
-            scenario.stop,
-            cluster.nodes,
-            timeouts.heartbeat_ms if start.writes_per_s else 0.0,
-            timeouts.tick_ms > 0,
-            scenario.protocol.recheck_ms,
-        ),
-        every_event=int(engine.simulates_every_event()),
-        lease=_lease(scenario.clients, timeouts),
+        **server_fields(*server_inputs(scenario)),
+        **environment_fields(*environment_inputs(scenario)),
+    )
+
+
+def server_inputs(scenario: Simulated) -> tuple[Timeouts, Protocol, Cluster, Start, Clients]:
+    """The arguments of `server_fields`."""
+    x = scenario
+    return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients
+
+
+def environment_inputs(
+    scenario: Simulated,
+) -> tuple[Network, Node, Start, Stop, int, float, bool, Distribution | None]:
+    """The arguments of `environment_fields`. Those that do not matter in this scenario are 0."""
+    timeouts, start, network = scenario.timeouts, scenario.scenario, scenario.network
+    names_servers = start.event or network.link or network.matrix is not None
+    return (
+        network,
+        scenario.node,
+        start,
+        scenario.stop,
+        scenario.cluster.nodes if names_servers else 0,
+        timeouts.heartbeat_ms if start.writes_per_s else 0.0,
+        timeouts.tick_ms > 0,
+        scenario.protocol.recheck_ms,
     )
 
 
@@ -119,10 +130,7 @@ def _constant(prefix: str, choice: str) -> int:
     return 0 if choice == "none" else int(getattr(constants, name))
 
 
-# Many points of a sweep share some tables with the one before. What follows from the network can
-# take megabytes, so only the last result is kept.
-@lru_cache(maxsize=1)
-def _other_fields(
+def environment_fields(
     network: Network,
     node: Node,
     start: Start,
@@ -132,7 +140,7 @@ def _other_fields(
     has_ticks: bool,
     recheck_ms: Distribution | None,
 ) -> dict[str, Any]:
-    """The other fields of `EngineConfig`; `heartbeat_ms` matters only if clients write."""
+    """The fields of `EngineConfig` that describe network, disks, faults and the stop rule."""
     table = DistributionTable()
     latency = table.add(network.latency_ms or Distribution("constant", (0.0,)))
     links = _links(network, nodes, latency, table)
@@ -171,11 +179,10 @@ def _other_fields(
     }
 
 
-@lru_cache(maxsize=128)
-def _server_fields(
-    timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Start
+def server_fields(
+    timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Start, clients: Clients
 ) -> dict[str, Any]:
-    """The fields of `EngineConfig` that follow from these tables alone."""
+    """The fields of `EngineConfig` that `environment_fields` leaves out."""
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
@@ -200,6 +207,8 @@ def _server_fields(
         "crash": int(start.kind == "leader-crash"),
         "steady": int(start.kind == "steady"),
         "synchronised": int(start.crash_phase == "synchronised"),
+        "lease": _lease(clients, timeouts),
+        "every_event": int(engine.simulates_every_event()),
     }
 
 

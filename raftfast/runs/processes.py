@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import itertools
-import multiprocessing
-from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
-from concurrent.futures.process import BrokenProcessPool
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 
 import numpy as np
 from numpy.typing import NDArray
 
 from .. import engine as engines
 from ..core.config import EngineConfig
-from ..errors import RunError
+from ..cores import process_pool
 from ..interrupts import end_with_parent
 from .worker import Results, Worker
 
@@ -37,14 +35,9 @@ def _run_in_process(seed: int, first: int, count: int) -> tuple[int, NDArray[np.
 
 def run_processes(config: EngineConfig, seed: int, trials: range, jobs: int) -> Results:
     """Run trials on several processes, which end when the generator is closed."""
-    # A forked worker needs no importable main module, so a plain script can call raftfast.run.
-    method = "fork" if "fork" in multiprocessing.get_all_start_methods() else "spawn"
     size = max(1, min(1000, len(trials) // (4 * jobs)))
     starts = iter(trials[::size])
-    pool = ProcessPoolExecutor(
-        jobs, multiprocessing.get_context(method), initializer=_open_process, initargs=(config,)
-    )
-    try:
+    with process_pool(jobs, _open_process, config) as pool:
         pending: set[Future[tuple[int, NDArray[np.int64], int]]] = set()
         while True:
             for first in itertools.islice(starts, 2 * jobs - len(pending)):
@@ -55,11 +48,3 @@ def run_processes(config: EngineConfig, seed: int, trials: range, jobs: int) -> 
             finished, pending = wait(pending, return_when=FIRST_COMPLETED)
             for future in finished:
                 yield future.result()
-    except BrokenProcessPool:
-        raise RunError("a worker process died, perhaps for lack of memory") from None
-    except BaseException:
-        for process in list((pool._processes or {}).values()):
-            process.terminate()
-        raise
-    finally:
-        pool.shutdown(wait=True, cancel_futures=True)

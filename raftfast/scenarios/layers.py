@@ -14,9 +14,10 @@ from typing import Any
 from ..errors import InputError
 from ..files import read_text
 from ..units import ambiguous
-from . import settings
+from . import range_parts, settings
 from .messages import Origin, show, suggestion, unknown_key
 from .notation import in_numbers, takes_whole_numbers
+from .range_parts import PART_KEYS, PARTS, RANGES
 from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted
 from .settings import SETTINGS
 
@@ -122,6 +123,11 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
     return _over(_merged(tuple(below)), last)
 
 
+def with_derived_keys(given: Given) -> Given:
+    """Return the values with those that follow from settings and from the parts of ranges."""
+    return range_parts.apply(settings.apply(given))
+
+
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
 def _merged(layers: tuple[Layer, ...]) -> Given:
     return reduce(_over, layers, Given((), {}, {}))
@@ -139,7 +145,7 @@ def _over(given: Given, layer: Layer) -> Given:
 
 def _replaced_by(layer: Layer) -> list[str]:
     """Return the keys that a layer removes from lower layers, because its own exclude them."""
-    replaced: list[str] = []
+    replaced = [f"{key}.{part}" for key in RANGES if key in layer.values for part in PARTS]
     for ways in _ALTERNATIVES:
         if ways.keys().isdisjoint(layer.values):
             continue
@@ -177,6 +183,9 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             yield from _walk_settings(value, source)
         elif name and key in TABLES:
             yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
+        elif _has_parts(key, value):
+            for part, number in Origin(key, source).table(value, "a range", PARTS).items():
+                yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
         elif key in KEYS:
             yield key, in_numbers(key, plain(value))
         elif not table and (whole := settings.whole_key(key)) != key:
@@ -185,6 +194,11 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             yield from _walk(nested({str(name): value}), table, source)
         else:
             raise InputError(_unknown(table, str(name), value), key=key, source=source)
+
+
+def _has_parts(key: str, value: object) -> bool:
+    """Return whether a range is given by its parts, such as { low = 150, ratio = 2 }."""
+    return key in RANGES and isinstance(value, Mapping) and not value.keys().isdisjoint(PARTS)
 
 
 def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
@@ -273,7 +287,7 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
     values: dict[str, object] = {}
     for key, value in pairs:
         # The common case, for every point of a sweep: no nested tables to build and flatten.
-        if key in KEYS:
+        if key in PART_KEYS or (key in KEYS and not _has_parts(key, value)):
             values[key] = in_numbers(key, plain(value))
             continue
         for name, given in flatten({key: value}, source).items():

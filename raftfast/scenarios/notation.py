@@ -14,6 +14,7 @@ from typing import Any
 from ..errors import InputError
 from ..units import COUNTS, SHARES, TIMES_MS, parse
 from .distributions import FILES
+from .range_parts import PART_KEYS
 from .schema import KEYS, checked
 
 _PER_S = re.compile(r"(.+?)\s*(?:/|\bper\b)\s*([a-z]+)", re.IGNORECASE)
@@ -27,6 +28,8 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     """
     if type(value) in (int, bool):
         return value
+    if key in PART_KEYS:
+        return value if key.endswith(".ratio") else _converted("_ms", value)
     if key not in KEYS:  # A setting is a whole number.
         return whole(_converted("_ms" if is_time else "", value))
     if isinstance(value, float):

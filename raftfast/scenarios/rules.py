@@ -10,10 +10,10 @@ from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 from ..units import MS_MAX
-from . import schema, settings
+from . import schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
-from .layers import Given, Layer, merge_layers, nested
+from .layers import Given, Layer, merge_layers, nested, with_derived_keys
 from .messages import Origin, show, suggestion
 from .notation import whole
 from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES, checked
@@ -62,7 +62,7 @@ def resolve(
     is not parsed, built and checked again. Raises InputError, naming the layer and the key, for an
     invalid value or combination of values.
     """
-    given = settings.apply(merge_layers(layers))
+    given = with_derived_keys(merge_layers(layers))
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
     changed = _changes(given, before.given)
     parsed = dict(before.parsed)

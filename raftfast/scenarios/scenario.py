@@ -18,6 +18,7 @@ from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nes
 from .messages import Origin
 from .preset import describe, earlier_values, is_file
 from .preset import load as load_preset
+from .range_parts import PART_KEYS, part_of, range_of
 from .schema import RECORDS, TABLES, dotted
 from .settings import SETTINGS, Setting
 
@@ -238,6 +239,9 @@ class Scenario(Simulated):
         """
         if settings.is_setting(key):
             return self.settings.get(key.partition(".")[2])
+        if key in PART_KEYS:
+            whole, part = PART_KEYS[key]
+            return part_of(range_of(self.timeouts, whole), part)
         value = rules.written_value(self._resolved, key)
         if rules.names_file(key, value):
             return self._resolved.given.values[key]
@@ -254,7 +258,8 @@ class Scenario(Simulated):
         """
         base, *others = self._resolved.given.layers[1:]
         name = (base.source or "").removeprefix(_PRESET)
-        if not is_preset(base.source) or any(SETTINGS in layer.values for layer in others):
+        keys_given = {key for layer in others for key in layer.values}
+        if not is_preset(base.source) or not keys_given.isdisjoint((SETTINGS, *PART_KEYS)):
             return self.to_toml()
         given = merge_layers(others)
         own: dict[str, Any] = {}

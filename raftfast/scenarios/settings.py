@@ -22,6 +22,7 @@ from ..errors import InputError
 from ..printable import joined
 from . import notation, preset
 from .messages import Origin, unknown_key
+from .range_parts import PART_KEYS
 from .schema import KEYS, TABLES, checked
 
 if TYPE_CHECKING:
@@ -33,7 +34,7 @@ _DOT = f"{SETTINGS}."
 _DECLARATION = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\].*((?:\n(?!\[).*)*)', re.MULTILINE)
 _VARIABLE = re.compile(r'^environment = "(\w+)=', re.MULTILINE)
 _PLACE = re.compile(r"\{([\d.]*)\}")
-_KEYS = frozenset((*KEYS, SETTINGS))
+_KEYS = frozenset((*KEYS, *PART_KEYS, SETTINGS))
 _TABLES = frozenset((*filter(None, TABLES), SETTINGS))
 _TIMES = frozenset(
     key for key in KEYS if key.startswith(("timeouts.", "protocol.")) and key.endswith("_ms")

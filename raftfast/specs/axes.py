@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
@@ -13,11 +14,12 @@ from functools import cached_property, partial
 from pathlib import Path, PurePath
 from typing import Any
 
-from ..errors import InputError
+from ..errors import InputError, Notice
 from ..scenarios import settings
 from ..scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ..scenarios.messages import Origin
 from ..scenarios.notation import takes_whole_numbers
+from ..scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ..scenarios.rules import with_absolute_paths
 from ..scenarios.schema import DISTRIBUTIONS, KEYS, TABLES, dotted
 
@@ -41,9 +43,10 @@ _FORMS = (
     "a list of values, { start = 0, stop = 1, step = 0.1 }, { start = 0, stop = 1, num = 11 } or "
     "{ log = [1, 100], num = 5 }"
 )
-_PARTS = ({"start", "stop", "step"}, {"start", "stop", "num"}, {"log", "num"})
+_RANGE_FORMS = ({"start", "stop", "step"}, {"start", "stop", "num"}, {"log", "num"})
 _NUMBER = r"[+-]?(?:\d[\d_]*(?:\.\d+)?|\.\d+)(?:[eE][+-]?\d+)?"
-_RANGE = re.compile(rf"({_NUMBER})\.\.({_NUMBER})(?::({_NUMBER}))?", re.ASCII)
+_QUANTITY = rf"\s*({_NUMBER})\s*([a-zA-Z%‰µμ]*(?:/[a-z]+)?)\s*"
+_RANGE = re.compile(rf"{_QUANTITY}\.\.{_QUANTITY}(?::{_QUANTITY})?", re.ASCII)
 
 
 @dataclass(frozen=True)
@@ -79,9 +82,14 @@ def scenario_key(key: str) -> str:
     return whole or settings.whole_key(key)
 
 
+def layer_key(key: str) -> str:
+    """Return the key under which a layer has the value: `scenario_key`, or a part of a range."""
+    return key if key in PART_KEYS else scenario_key(key)
+
+
 def parts_of(key: str) -> list[str]:
-    """Return the names after the scenario key: ["plus"] for network.latency_ms.plus."""
-    return key[len(scenario_key(key)) :].split(".")[1:]
+    """Return the names after the `layer_key`: ["plus"] for network.latency_ms.plus."""
+    return key[len(layer_key(key)) :].split(".")[1:]
 
 
 def round_to_12_digits(number: float) -> float:
@@ -110,8 +118,8 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
         if key in seen:
             raise at.part(key).error("is given twice")
         seen.add(key)
-        whole = scenario_key(key)
-        if whole in seen and any(other != whole == scenario_key(other) for other in seen):
+        whole = layer_key(key)
+        if whole in seen and any(other != whole == layer_key(other) for other in seen):
             problem = f"{whole} and a part of it are both given; give one of the two"
             raise at.part(key).error(problem)
         yield key, plain(value)
@@ -130,7 +138,7 @@ def check_key(key: str, at: Origin) -> None:
     """Raise InputError for a key that points cannot have; `at` is where it was given."""
     if key in _ONCE:
         raise at.error(ONLY_AT_TOP)
-    if key in BASE_KEYS or key in KEYS:
+    if key in BASE_KEYS or key in KEYS or key in PART_KEYS:
         return
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
@@ -209,13 +217,17 @@ def canonical(value: object) -> str:
 
 def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list[float]:
     fail = partial(at.wrong, written)
-    if {*written} not in _PARTS:
+    if key in RANGES and (parts := [part for part in PARTS if part in written]):
+        raise fail(f'write a part of a range as one quoted key, such as "{key}.{parts[0]}"')
+    if {*written} not in _RANGE_FORMS:
         raise fail(f"must be {_FORMS}")
     ends = written["log"] if "log" in written else [written["start"], written["stop"]]
     if not isinstance(ends, list) or len(ends) != 2 or not all(map(_is_number, ends)):
         raise fail("both ends must be numbers")
     if "step" in written:
         stepped = _stepped(ends[0], ends[1], written["step"], fail)
+        if len(stepped) == 1 and ends[0] != ends[1]:
+            _warn_of_long_step(ends[0], ends[1], written["step"], at)
         if is_integer_key(key):
             return [int(value) if value == int(value) else value for value in stepped]
         return stepped
@@ -235,6 +247,13 @@ def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list
         values = [round_to_12_digits(low * math.exp(ratio * i)) for i in range(num - 1)]
         values.append(round_to_12_digits(high))
     return [round(value) for value in values] if is_integer_key(key) else values
+
+
+def _warn_of_long_step(start: float, stop: float, step: float, at: Origin) -> None:
+    shorter = f"{(stop - start) / 4:.12g}"
+    meant = f"{start:.12g}..{stop:.12g}:{shorter}" if at.source == RANGE else f"step = {shorter}"
+    problem = f"the step {step:.12g} is longer than the range, so the only value is {start:.12g}"
+    warnings.warn(str(at.error(f"{problem}; did you mean {meant}?")), Notice, stacklevel=2)
 
 
 def _is_number(value: object) -> bool:
@@ -289,14 +308,31 @@ def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
 
 
 def parse_range(text: str) -> Axis:
-    """Parse an option `-P KEY=START..STOP[:STEP]`. STOP is included; STEP is 1 by default. Raises
-    InputError with the source "-P"."""
+    """Parse an option `-P KEY=START..STOP[:STEP]`. STOP is included.
+
+    The numbers can have units, as for -p. By default, STEP is 1 in the unit of both ends. Raises
+    InputError with the source "-P".
+    """
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     found = _RANGE.fullmatch(written)
     if found is None:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
-    start, stop, step = (parse_value(part or "1", key, RANGE) for part in found.groups())
-    return _axis_of(key, {"start": start, "stop": stop, "step": step}, at)
+    quantities = [found.group(i, i + 1) for i in (1, 3, 5) if found[i] is not None]
+    # Zero is the same in every unit, and bare times are in ms.
+    units = {unit for number, unit in quantities if unit or float(number)}
+    if "" in units and units - {"", "ms"}:
+        raise at.wrong(written, "must have a unit after every number, or after none")
+    if len(quantities) == 2:
+        if len(units - {""}) > 1:
+            raise at.wrong(written, "needs a step, because its ends have different units")
+        quantities.append(("1", max(units, default="")))
+    numbers = [parse_value(number + unit, key, RANGE) for number, unit in quantities]
+    numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
+    if not all(map(_is_number, numbers)):
+        raise at.wrong(
+            written, "has a unit that the key does not take, or a number that is too large"
+        )
+    return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
 
 
 def parse_list(text: str) -> Axis:

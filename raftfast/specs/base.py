@@ -13,8 +13,8 @@ from pathlib import Path, PurePath
 from typing import Any, NamedTuple
 
 from ..errors import InputError
-from ..scenarios import builtin, settings
-from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_toml
+from ..scenarios import builtin
+from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_toml, with_derived_keys
 from ..scenarios.messages import Origin, show
 from ..scenarios.scenario import preset_layers, table_layers
 from ..scenarios.schema import Cluster, Timeouts, checked
@@ -198,7 +198,7 @@ class Base:
         below, above = self.below(sources), self.above(own)
         if sources.under is None:
             return (*below, *above)
-        given = settings.apply(merge_layers((*below, *above)))
+        given = with_derived_keys(merge_layers((*below, *above)))
         values = {
             key: checked(key, given.values[key], given.layer(key).source)
             for key in builtin.DECIDING_KEYS

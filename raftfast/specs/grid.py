@@ -72,6 +72,13 @@ class Grid:
         at = point if self._included is None else int(self._included[point])
         return [at // step % size for step, size in self._steps]
 
+    def positions_of(self, points: Sequence[int]) -> list[list[int]]:
+        """Return the positions of many points, as one list for each axis."""
+        import numpy as np
+
+        at = np.array(points) if self._included is None else self._included[list(points)]
+        return [(at // step % size).tolist() for step, size in self._steps]
+
     def first_points(self, axes: Collection[int]) -> NDArray[np.integer]:
         """Return the first point with each combination of positions on some of the axes."""
         import numpy as np

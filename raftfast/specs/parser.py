@@ -11,15 +11,27 @@ from typing import Any
 from msgspec.structs import asdict
 
 from ..errors import InputError
+from ..printable import joined
 from ..scenarios.layers import Layer, from_overrides
 from ..scenarios.messages import Origin, show, unknown_key
+from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.rules import ParsedFiles
 from ..scenarios.schema import KEYS, TABLES, Top, checked
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, whole_key
 from ..scenarios.values import convert
 from . import contents
 from .adaptive import Adaptive
-from .axes import BASE_KEYS, LIST, TOP_KEYS, Axis, entries, read_axes, scenario_key, tables_of
+from .axes import (
+    BASE_KEYS,
+    LIST,
+    TOP_KEYS,
+    Axis,
+    entries,
+    layer_key,
+    read_axes,
+    scenario_key,
+    tables_of,
+)
 from .base import Base
 from .grid import read_excludes
 from .sampling import read_sample
@@ -78,9 +90,10 @@ class SpecParser:
         self.source = source
         self.folder = folder
 
-    def parts(self, overrides: Sequence[str], axes: Sequence[Axis]) -> SpecParts:
-        """Read all parts; `overrides` are the -p options, `axes` those of -P and -L. Raises
-        InputError."""
+    def parts(
+        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None = None
+    ) -> SpecParts:
+        """Read all parts; the arguments are those of `Spec.from_dict`. Raises InputError."""
         given = from_overrides(overrides)
         over = _without_top(given)
         if self.is_scenario:
@@ -101,6 +114,11 @@ class SpecParser:
             problem = "nothing varies; add [sweep], [[zip]], [[point]] or [sample], or use -P or -L"
             raise InputError(problem, key="sweep", source=self.source)
         self._check_over(given, both, points, base)
+        if under is not None:
+            if any("under" in keys for keys in (*(x.keys for x in both), *(x for _, x in points))):
+                raise varying_key_error("under", under, "--scenario", self.source)
+            with Origin("--scenario").blamed():
+                base.sources = base.sources_of({"under": under})
         common = self.tables.get("common_random_numbers", True)
         if not isinstance(common, bool):
             raise Origin("common_random_numbers", self.source).mismatch(common, "true or false")
@@ -148,7 +166,7 @@ class SpecParser:
         swept: dict[str, tuple[int, str]] = {}
         for a, axis in enumerate(both):
             for key in axis.keys:
-                other, as_key = swept.setdefault(scenario_key(key), (a, key))
+                other, as_key = swept.setdefault(layer_key(key), (a, key))
                 if other == a:
                     continue
                 if key == as_key:
@@ -179,14 +197,20 @@ class SpecParser:
     ) -> None:
         """Raise InputError for a -p option of a key that varies: it would have no effect."""
         keys = {key for axis in axes for key in axis.keys}.union(*(values for _, values in points))
-        vary = {*map(scenario_key, keys)}
+        vary = {*map(layer_key, keys)}
         behind = keys_behind(base.all_layers())
         for layer in over:
             for key, value in layer.values.items():
                 if key in vary:
                     raise varying_key_error(key, value, layer.source, self.source)
-                if behind.get(key) in vary:
-                    problem = f"value {show(value)}: {behind[key]} varies, which sets this key"
+                whole = scenario_key(key)
+                setting = [one for one in (whole, behind.get(whole, "")) if one in vary]
+                parts = sorted(one for one in vary if one != whole == scenario_key(one))
+                if setting or len(parts) > 1:
+                    what = f"{setting[0]} varies" if setting else f"{joined(parts)} vary"
+                    problem = f"value {show(value)}: {what}, which sets this key"
+                    if key in PART_KEYS and setting:
+                        problem += f"; use -L {key}={value} to apply it to every point"
                     raise InputError(problem, key=key, source=layer.source)
 
     def _known(self, base: Base, axes: Sequence[Axis], points: Sequence[Explicit]) -> ParsedFiles:
@@ -229,7 +253,7 @@ def _without_top(over: tuple[Layer, ...]) -> tuple[Layer, ...]:
 
 def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
     """Yield the scenario key and the value for every value of an axis."""
-    if any(scenario_key(key) != key for key in axis.keys):
+    if any(layer_key(key) != key for key in axis.keys):
         # The parts of a distribution can only be parsed together.
         for j in range(len(axis)):
             yield from base.layer_of(axis.values(j)).values.items()

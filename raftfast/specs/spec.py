@@ -9,9 +9,10 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
 from importlib import resources
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -22,12 +23,21 @@ from ..scenarios.consistency import CHECKS
 from ..scenarios.layers import Layer, read_toml
 from ..scenarios.messages import show
 from ..scenarios.rules import DEPENDENT
-from ..scenarios.scenario import TOP_TABLES, Scenario, Simulated, is_preset
+from ..scenarios.scenario import Scenario, Simulated, is_preset
 from ..scenarios.schema import checked
 from ..scenarios.settings import is_setting
 from . import identity
 from .adaptive import Adaptive
-from .axes import BASE_KEYS, POINTS_MAX, Axis, parse_list, parse_range, parts_of, scenario_key
+from .axes import (
+    BASE_KEYS,
+    POINTS_MAX,
+    Axis,
+    layer_key,
+    parse_list,
+    parse_range,
+    parts_of,
+    scenario_key,
+)
 from .contents import comparable_value, digest
 from .grid import Grid
 from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
@@ -40,7 +50,8 @@ Progress = Callable[[int, int], None]
 _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
 _TRIED_MAX = 20
-_BUILT_MAX = 4096  # tables kept, mostly of some hundred bytes
+_BUILT_MAX = 1 << 17  # structs that are kept of each table, mostly of some hundred bytes
+_TABLES = [field.name for field in fields(Simulated) if field.name != "seed"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +98,6 @@ class Spec:
         self._is_valid = False
         self._last: Scenario | None = None
         self._comparable: dict[tuple[str, str], Any] = {}
-        self._built: dict[tuple[str, tuple[int, ...]], Any] = {}
         if self.size > POINTS_MAX:
             problem = f"{self.size:,} points with those of the grid; at most {POINTS_MAX:,}"
             raise InputError(problem, key="point", source=self.source)
@@ -104,6 +114,7 @@ class Spec:
         overrides: Sequence[str] = (),
         axes: Sequence[Axis] = (),
         preset: str | None = None,
+        under: str | None = None,
     ) -> Spec:
         """Read the spec in a TOML file, or a scenario file, in which only `axes` vary.
 
@@ -120,7 +131,7 @@ class Spec:
                 raise InputError(problem, key="--preset")
             tables["preset"] = preset
         folder = Path(os.path.abspath(path)).parent
-        return cls.from_dict(tables, os.fspath(path), folder, overrides, axes)
+        return cls.from_dict(tables, os.fspath(path), folder, overrides, axes, under)
 
     @classmethod
     def from_dict(
@@ -130,6 +141,7 @@ class Spec:
         folder: str | os.PathLike[str] = ".",
         overrides: Sequence[str] = (),
         axes: Sequence[Axis] = (),
+        under: str | None = None,
     ) -> Spec:
         """Read a spec from tables as a TOML file has them.
 
@@ -139,9 +151,11 @@ class Spec:
             `trials` of the spec; a key that varies cannot be overridden.
         axes: results of `parse_range` and `parse_list`. An axis replaces the axis of the same key
             in [sweep], in its place; others follow those of the spec and vary faster.
+        under: the name of a built-in scenario for all points, instead of the one in [base].
         Raises InputError for an invalid spec, and for one in which nothing varies.
         """
-        return cls(SpecParser(tables, source, Path(os.path.abspath(folder))).parts(overrides, axes))
+        parser = SpecParser(tables, source, Path(os.path.abspath(folder)))
+        return cls(parser.parts(overrides, axes, under))
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:
@@ -216,7 +230,7 @@ class Spec:
                 values[key] = self.seed
             else:
                 scenario = scenario or self.scenario(index)
-                value = scenario.value(scenario_key(key))
+                value = scenario.value(layer_key(key))
                 for part in parts_of(key):
                     value = value.get(part) if isinstance(value, Mapping) else None
                 values[key] = value
@@ -247,31 +261,58 @@ class Spec:
         if index >= len(self._grid):
             return self.scenario(index)
         positions = self._grid.positions(index)
-        places = {
-            table: (table, tuple([positions[i] for i in axes]))
-            for table, axes in self._deciding.items()
-        }
-        try:
-            tables = {table: self._built[place] for table, place in places.items()}
-        except KeyError:
-            scenario = self.scenario(index)
-            if len(self._built) > _BUILT_MAX:
-                self._built.clear()
-            # With places, each network has a matrix of its own, which can take megabytes.
-            if scenario.network.places is None:
-                self._built |= {place: getattr(scenario, place[0]) for place in places.values()}
-            return scenario
+        tables = [built.get(place(positions)) for place, built in self._tables]
+        if None in tables:
+            return self._with_tables_kept(index)
         is_common = self.common_random_numbers and "seed" not in self.keys
         seed = self.seed if is_common else self._seed(self._grid.values(index))
-        return Simulated(seed, **tables)
+        return Simulated(seed, *tables)  # type: ignore[arg-type]
+
+    def table(self, name: str, index: int) -> Any:
+        """Return one table of `simulated`, such as "timeouts", without building the others."""
+        if index < len(self._grid):
+            place, built = self._tables[_TABLES.index(name)]
+            if (table := built.get(place(self._grid.positions(index)))) is not None:
+                return table
+        return getattr(self._with_tables_kept(index), name)
+
+    def distinct_points(self, table: str) -> list[int]:
+        """Return some points, in order, among which a table has all of its values."""
+        return self._first_points([self._axes_of([table])])
+
+    def _with_tables_kept(self, index: int) -> Scenario:
+        """Return the scenario of a point, and keep its tables for the points that share them."""
+        scenario = self.scenario(index)
+        if index < len(self._grid):
+            positions = self._grid.positions(index)
+            for table, (place, built) in zip(_TABLES, self._tables, strict=True):
+                # With places, each network has a matrix of its own, which can take megabytes.
+                if len(built) < _BUILT_MAX and not (table == "network" and scenario.network.places):
+                    built[place(positions)] = getattr(scenario, table)
+        return scenario
 
     @cached_property
-    def _deciding(self) -> Mapping[str, Sequence[int]]:
-        """By table the axes that decide its values."""
-        return {
-            table: self._axes_of([table, *(key for key in DEPENDENT if DEPENDENT[key] == table)])
-            for table in TOP_TABLES
-        }
+    def _tables(self) -> list[tuple[Callable[[Sequence[int]], Any], dict[Any, Any]]]:
+        """For each table: a function that picks a point's positions on the axes that decide the
+        table, and the structs that were built so far, by these positions."""
+        # The network depends on the cluster only through places, and is not kept then.
+        sources = {table: source for source, table in DEPENDENT.items() if table != "network"}
+        deciding = (self._axes_of({table, sources.get(table, table)}) for table in _TABLES)
+        return [(itemgetter(*axes) if axes else len, {}) for axes in deciding]
+
+    def swept_values(
+        self, points: Sequence[int], convert: Callable[[Any], Any]
+    ) -> dict[str, list[Any]]:
+        """Return the `effective_values` of many points by key, each passed through `convert`."""
+        if self.parts.points or not points:
+            rows = [*map(self.effective_values, points)]
+            return {key: [convert(row[key]) for row in rows] for key in self.keys}
+        values = {}
+        for axis, positions in zip(self._grid.axes, self._grid.positions_of(points), strict=True):
+            for key, column in zip(axis.keys, axis.columns, strict=True):
+                converted = {position: convert(column[position]) for position in {*positions}}
+                values[key] = [*map(converted.__getitem__, positions)]
+        return values
 
     def _scenario(self, values: Mapping[str, Any]) -> Scenario:
         """Build the scenario of a point from the last one, which is mostly its neighbour."""
@@ -289,7 +330,7 @@ class Spec:
         A second call returns at once. Raises the error of `scenario` for the first invalid point.
         """
         for index in self._reporting(() if self._is_valid else self._to_check(), progress):
-            self.scenario(index)
+            self._with_tables_kept(index)
         self._is_valid = True
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
@@ -323,16 +364,17 @@ class Spec:
         Each rule concerns the values of few keys. Of the points in which these are the same, it is
         enough to check the first.
         """
-        axes = self._grid.axes
-        if not axes:
-            return range(self.size)
+        each_axis = {(i,) for i in range(len(self._grid.axes))}
+        return self._first_points(each_axis | {*map(self._axes_of, CHECKS.values())})
+
+    def _first_points(self, groups: Iterable[tuple[int, ...]]) -> list[int]:
+        """Return the first point with each combination of each group of axes, and all [[point]]."""
         import numpy as np
 
-        groups = {(i,) for i in range(len(axes))} | {*map(self._axes_of, CHECKS.values())}
-        firsts = map(self._grid.first_points, groups)
+        firsts = map(self._grid.first_points, groups if self._grid.axes else ())
         explicit = np.arange(len(self._grid), self.size)
-        found: list[int] = np.unique(np.concatenate([*firsts, explicit])).tolist()
-        return found
+        points: list[int] = np.unique(np.concatenate([*firsts, explicit])).tolist()
+        return points
 
     def _axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
         """Return the axes that set any of these tables and keys."""

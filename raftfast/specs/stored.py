@@ -15,6 +15,7 @@ from msgspec import Struct
 from ..errors import InputError
 from ..scenarios.layers import Layer
 from ..scenarios.messages import Origin
+from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, checked
 from ..scenarios.settings import SETTINGS, is_setting, read
@@ -125,7 +126,7 @@ def _written(layer: Layer) -> _Layer:
 def _read(layer: _Layer) -> Layer:
     values = dict(layer.values)
     for key in values:
-        if key not in KEYS and key != SETTINGS and not is_setting(key):
+        if key not in KEYS and key not in PART_KEYS and key != SETTINGS and not is_setting(key):
             raise InputError("unknown key", key=key)
     if SETTINGS in values:
         values[SETTINGS] = read(values[SETTINGS], layer.source)

@@ -286,8 +286,8 @@ def block_digest(sums: NDArray[np.uint64]) -> bytes:
         sums = np.concatenate([sums, np.zeros(missing, dtype=np.uint64)])
     numbers = (sums.reshape(-1, FOLD_SIZE) @ _powers()).astype("<u8", copy=False).data
     size = BLOCK // FOLD_SIZE
-    blocks = (numbers[at : at + size] for at in range(0, len(numbers), size))
-    return b"".join(hashlib.sha256(block).digest() for block in blocks)
+    starts = range(0, len(numbers), size)
+    return b"".join([hashlib.sha256(numbers[at : at + size]).digest() for at in starts])
 
 
 @functools.cache
@@ -304,13 +304,17 @@ def weights() -> NDArray[np.uint64]:
 def _powers() -> NDArray[np.uint64]:
     import numpy as np
 
-    powers = [pow(_weight("trial"), n, 1 << 64) for n in range(FOLD_SIZE)]
+    powers = [pow(TRIAL_WEIGHT, n, 1 << 64) for n in range(FOLD_SIZE)]
     return np.array(powers, dtype=np.uint64)
 
 
 def _weight(name: str) -> int:
     """The first eight bytes of the SHA-256 of a name, little-endian, with the lowest bit set."""
     return int.from_bytes(hashlib.sha256(name.encode()).digest()[:8], "little") | 1
+
+
+TRIAL_WEIGHT = _weight("trial")
+"""The variable of the polynomials in `block_digest`."""
 
 
 def digest_of(trials: int, blocks: Iterable[bytes]) -> str:

@@ -43,11 +43,15 @@ def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
     return found
 
 
+def interval_ranks(sizes: Ints) -> Ints:
+    """For each size of a sample, the ranks of both ends of each interval; 0 for an unknown end."""
+    distinct, which = np.unique(sizes, return_inverse=True)
+    return np.array([*map(_interval_ranks, distinct.tolist())])[which]
+
+
 @functools.lru_cache(maxsize=1024)
-def _ranks(size: int) -> list[int]:
-    """The first and the last rank, then those of both ends of each interval; 0 if it has none."""
-    ends = [end or 0 for name in INTERVALS for end in quantile_ranks(size, PERCENTILES[name])]
-    return [1, size, *ends]
+def _interval_ranks(size: int) -> list[int]:
+    return [end or 0 for name in INTERVALS for end in quantile_ranks(size, PERCENTILES[name])]
 
 
 def statistics(
@@ -66,7 +70,7 @@ def statistics(
     Student's if the size of an event is nan.
     """
     distinct, which = np.unique(sizes, return_inverse=True)
-    ranks = np.array([_ranks(size) for size in distinct.tolist()])[which]
+    ranks = np.column_stack([np.ones_like(sizes), sizes, interval_ranks(sizes)])
     least, most, *ends = np.where(ranks > 0, pick(np.maximum(ranks, 1)), np.nan).T
     t = np.array([t_quantile(n - 1) if n > 1 else math.nan for n in distinct.tolist()])[which]
     half = t * sds / np.sqrt(sizes)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import lru_cache
 from statistics import NormalDist
 
 import numpy as np
@@ -96,12 +97,18 @@ def rate_difference(
         ends, p, testable = found.ci95, found.p, found.testable
     else:
         sizes = reference.size, other.size
-        ends = newcombe(hits, sizes, z_of(alpha))
-        p = p_of_interval(lambda z: newcombe(hits, sizes, z))
+        ends, p = _unpaired_rates(hits, sizes, alpha)
         testable = 0 < sum(hits) < sum(sizes)
     shares = hits[0] / reference.size, hits[1] / other.size
     ratio = quotient(shares[1], shares[0])
     return Difference(*shares, shares[1] - shares[0], ends, p, ratio, testable=testable)
+
+
+@lru_cache(maxsize=4096)  # The points of a sweep often have the same few counts.
+def _unpaired_rates(
+    hits: tuple[int, int], sizes: tuple[int, int], alpha: float
+) -> tuple[Ends, float]:
+    return newcombe(hits, sizes, z_of(alpha)), p_of_interval(lambda z: newcombe(hits, sizes, z))
 
 
 def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Difference:

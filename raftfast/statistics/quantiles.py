@@ -109,23 +109,28 @@ def quantile_difference(
         return None
     if paired and np.array_equal(reference.by_trial, other.by_trial):
         return unchanged(estimates[0])
-    together = _correlation(reference, other, share) if paired else 0.0
-    scores = together * _SCORES + math.sqrt(1 - together**2) * _OTHER_SCORES
+    scores = _OTHER_SCORES
+    if paired:
+        together = _correlation(reference, other, share)
+        scores = together * _SCORES + math.sqrt(1 - together**2) * _OTHER_SCORES
     least, most = _confidence_bounds(reference, share, _SCORES)
     other_least, other_most = _confidence_bounds(other, share, scores)
     lows, highs = other_least - most, other_most - least
-    p = min(1.0, 2 * float(min(_WEIGHTS[lows <= 0].sum(), _WEIGHTS[highs >= 0].sum())))
+    p = min(1.0, 2 * float(min(_WEIGHTS.compress(x).sum() for x in (lows <= 0, highs >= 0))))
+    # Small samples often bound neither end, which is much faster to find out than the ends are.
+    is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha
     difference, ratios = None, UNKNOWN
     if estimates[0] is not None and estimates[1] is not None:
         difference = estimates[1] - estimates[0]
-        if min(most.min(), other_most.min()) > 0:
+        if not is_open and min(most.min(), other_most.min()) > 0:
             with np.errstate(divide="ignore"):
                 lows_of_ratio = np.maximum(other_least, 0) / most
                 highs_of_ratio = other_most / np.maximum(least, 0)
             low, high = _middle(lows_of_ratio, highs_of_ratio, alpha)
             ratios = low or None, high
     ratio = quotient(estimates[1], estimates[0])
-    return Difference(*estimates, difference, _middle(lows, highs, alpha), p, ratio, ratios)
+    ends = UNKNOWN if is_open else _middle(lows, highs, alpha)
+    return Difference(*estimates, difference, ends, p, ratio, ratios)
 
 
 def median_difference(reference: Sample, other: Sample) -> Difference | None:

@@ -321,9 +321,19 @@ def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str
     unavailable: the entry of `unavailable_ms`. Returns a rate, {"value", "ci95"}; its interval is
     [0, 1] if that of the mean is not known, as of a single trial with an outage.
     """
-    low_ms, high_ms = unavailable["ci95"]["mean"] or (0.0, duration_ms)
-    ends = [max(0.0, 1.0 - ms / duration_ms) for ms in (high_ms, low_ms)]
-    return {"value": 1.0 - unavailable["mean"] / duration_ms, "ci95": ends}
+    low_ms, high_ms = unavailable["ci95"]["mean"] or (math.nan, math.nan)
+    value, *ends = map(float, availabilities(unavailable["mean"], low_ms, high_ms, duration_ms))
+    return {"value": value, "ci95": ends}
+
+
+def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) -> list[Any]:
+    """The value and both ends of `availability`, from the mean outage and the ends of its interval.
+
+    Takes numbers or arrays of them. The ends may be nan; the results are nan if the duration is.
+    """
+    worst_ms = np.where(np.isnan(high_ms), duration_ms, high_ms)
+    ends = (np.maximum(0.0, 1.0 - ms / duration_ms) for ms in (worst_ms, np.nan_to_num(low_ms)))
+    return [1.0 - mean_ms / duration_ms, *ends]
 
 
 def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:

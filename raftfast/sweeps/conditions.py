@@ -5,61 +5,116 @@ from __future__ import annotations
 import math
 import operator
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..scenarios import settings
 from ..scenarios.messages import Origin, show
+from ..scenarios.range_parts import RANGES
+from ..scenarios.schema import KEYS
+from ..specs.axes import comparable, parse_list
+from ..units import COUNTS, SHARES, TIMES_MS, parse
 
-_COMPARE = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
-_FORM = re.compile(r"\s*([^\s<>=]+)\s*([<>]=?)\s*([^\s<>=%]+)\s*(%?)\s*")
+_ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_FORM = re.compile(r"\s*([^\s<>=!]+)\s*([<>=]=?|!=)\s*([^<>=!\s].*?)\s*", re.DOTALL)
+_QUOTED = r""""(?:\\.|[^"\\])*"|'[^']*'"""
+_CONJUNCTION = re.compile(rf"{_QUOTED}|(?<!\S)(and|or)(?!\S)|(&&|\|\|)", re.IGNORECASE)
+_NESTED = re.compile(rf"{_QUOTED}|\{{.*\}}", re.DOTALL)
+_EXAMPLES = "election_ms.p99<1.5s, rate.split_first_term<=1% or cluster.nodes=3,5"
 _WHERE = Origin("where")
 
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A comparison of a column with a number, such as election_ms.p99 < 800."""
+    """A comparison of a column with a number, or with the values that it must or must not have."""
 
     text: str
     column: str
-    compare: Callable[[float, float], bool]
-    number: float
+    sign: str
+    operand: Any
 
-    @classmethod
-    def parse(cls, text: str, column: Callable[[str], str]) -> Condition:
-        """Read a condition; `column` returns the whole name of a column, or raises InputError.
+    def holds(self, values: Sequence[Any]) -> list[bool]:
+        """Return whether each value of the column meets the condition; None never does.
 
-        A rate is from 0 to 1, or in per cent: "rate.multi_term<5%". Raises InputError for anything
-        else.
+        Raises InputError if a value that is not a number is compared with one.
         """
-        found = _FORM.fullmatch(text)
+        if self.sign not in _ORDERS:
+            wanted = self.sign != "!="
+            return [x is not None and (comparable(x) in self.operand) == wanted for x in values]
+        compare = _ORDERS[self.sign]
         try:
-            number = float(found[3]) if found else math.nan
-        except ValueError:
-            number = math.nan
-        if found is None or not math.isfinite(number):
-            example = "needless_campaigns.mean<0.1, or with <=, > or >="
-            raise _WHERE.wrong(text, f"must be a comparison such as {example}")
-        name = column(found[1])
-        if name.startswith("rate."):
-            number /= 100 if found[4] else 1
-            if not 0 <= number <= 1:
-                raise _WHERE.wrong(text, "a rate is from 0 to 1, or in per cent with a %")
-        elif found[4]:
-            raise _WHERE.wrong(text, "only rates are in per cent")
-        return cls(text, name, _COMPARE[found[2]], number)
+            return [value is not None and compare(value, self.operand) for value in values]
+        except TypeError:
+            wrong = next(x for x in values if not isinstance(x, int | float | None))
+            problem = f"{self.column} must have numbers, not {show(wrong)}"
+            if self.column in RANGES:
+                problem += f"; compare a part of it, such as {self.column}.low"
+            raise _WHERE.wrong(self.text, problem) from None
 
-    def holds(self, row: Mapping[str, Any]) -> bool:
-        """Return whether a row meets the condition; one without a value does not.
 
-        Raises InputError for a value that is not a number.
-        """
-        value = row[self.column]
-        if isinstance(value, int | float):
-            return self.compare(value, self.number)
-        if value is None:
-            return False
-        raise _WHERE.wrong(self.text, f"{self.column} must have numbers, not {show(value)}")
+def parse_conditions(
+    where: str | Sequence[str], column: Callable[[str], str], keys: Collection[str]
+) -> list[Condition]:
+    """Read conditions, each of which may be several that are joined by "and".
+
+    `column` returns the whole name of a column, or raises InputError. The values of the `keys` of a
+    scenario are written as for -L. Numbers can have units. Raises InputError for anything else.
+    """
+    texts = [where] if isinstance(where, str) else where
+    return [_parse(part, column, keys) for text in texts for part in _split(text)]
+
+
+def _split(text: str) -> Iterator[str]:
+    start = 0
+    for found in _CONJUNCTION.finditer(text):
+        word = (found[1] or found[2] or "").lower()
+        if word in ("or", "||"):
+            raise _WHERE.wrong(text, "conditions can only be joined by and; list values as KEY=A,B")
+        if word:
+            yield text[start : found.start()].strip()
+            start = found.end()
+    yield text[start:].strip()
+
+
+def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Condition:
+    found = _FORM.fullmatch(text)
+    if found is None or {*"<>="} & {*_NESTED.sub("", found[3])}:
+        raise _WHERE.wrong(text, f"must be a comparison such as {_EXAMPLES}; join several with and")
+    name, sign, written = column(found[1]), found[2], found[3]
+    if sign in _ORDERS:
+        return Condition(text, name, sign, _number(name, written, text))
+    values: Sequence[Any] = [part.strip() for part in written.split(",")]
+    if name in keys:
+        with _WHERE.blamed():
+            (values,) = parse_list(f"{name}={written}").columns
+    elif name != "digest":
+        values = [_number(name, value, text) for value in values]
+    return Condition(text, name, sign, {*map(comparable, values)})
+
+
+def _number(column: str, written: str, text: str) -> float:
+    """Return a number of a condition in the unit of its column."""
+    is_rate = column.startswith("rate.")
+    if _is_time(column):
+        units, expected = TIMES_MS, "a time, such as 800, 800ms or 1.5s"
+    elif is_rate or (column in KEYS and KEYS[column].expected.endswith("between 0 and 1")):
+        units, expected = SHARES, "a share, such as 0.01 or 1%"
+    else:
+        units, expected = COUNTS, "a number without a unit; only rates and shares are in per cent"
+    # A comma may separate values, thousands or decimals.
+    number = None if "," in written else parse(written, units)
+    if number is None or not math.isfinite(number):
+        raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
+    if is_rate and not 0 <= number <= 1:
+        raise _WHERE.wrong(text, "a rate is from 0 to 1, or in per cent with a %")
+    return number
+
+
+def _is_time(column: str) -> bool:
+    if "_ms" in column:
+        return not column.endswith((".count", ".ratio", ".sigma", ".shape"))
+    return settings.is_time(settings.whole_key(column).partition(".")[2])
 
 
 def order(value: Any) -> tuple[tuple[bool, float, str], ...]:

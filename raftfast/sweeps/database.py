@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
-from pathlib import Path
+from pathlib import Path, PurePath
 
 from ..errors import InputError, RunError
 from ..files import is_special
@@ -18,6 +19,11 @@ CELL_MAX = 1 << 25
 BUSY_S = 10.0
 """How long to wait for another program that writes to the file."""
 
+_MOUNTS = "/proc/self/mounts"
+_NETWORK_KINDS = (
+    "nfs", "nfs4", "cifs", "smb3", "smbfs", "afs", "ceph", "glusterfs", "lustre", "gpfs", "beegfs",
+    "sshfs", "9p",
+)  # fmt: skip
 _MAGIC = b"SQLite format 3\0"
 _DAMAGE = ("no such", "decode", "overflow")  # in messages of errors without a specific code
 _PROBLEMS = {
@@ -58,12 +64,32 @@ def is_database(path: str | os.PathLike[str]) -> bool:
         return False
 
 
+def uri_of(path: PurePath) -> str:
+    """Return the URI of an absolute path. SQLite refuses the server of a UNC path as a host."""
+    uri = path.as_uri()
+    return uri if uri.startswith("file:///") else f"file:////{uri.removeprefix('file://')}"
+
+
+def is_on_network(path: str) -> bool:
+    """Return whether a file is known to be on a network file system, such as NFS or SMB."""
+    place = os.path.realpath(path)
+    try:
+        with open(_MOUNTS, encoding="utf-8", errors="surrogateescape") as file:
+            mounts = [line.split()[1:3] for line in file]
+    except OSError:  # Only Linux has this list.
+        return place.startswith("\\\\")
+    # Of two file systems at one folder, the later one hides the earlier one.
+    kinds = {re.sub(r"\\([0-7]{3})", lambda x: chr(int(x[1], 8)), at): kind for at, kind in mounts}
+    nearest = next((str(x) for x in PurePath(place).parents if str(x) in kinds), "")
+    return kinds.get(nearest, "").removeprefix("fuse.") in _NETWORK_KINDS
+
+
 def connect(path: str, how: str) -> sqlite3.Connection:
     """Open a database in autocommit mode; `how` is the query of an SQLite URI."""
     try:
         if path == MEMORY:
             return sqlite3.connect(path, isolation_level=None, check_same_thread=False)
-        uri = f"{Path(os.path.abspath(path)).as_uri()}?{how}"
+        uri = f"{uri_of(Path(os.path.abspath(path)))}?{how}"
         connection = sqlite3.connect(
             uri, uri=True, isolation_level=None, timeout=BUSY_S, check_same_thread=False
         )

@@ -9,40 +9,36 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .. import extras
 from ..csv_text import csv_text
-from ..printable import in_line
+from ..printable import in_line, markdown_text
 
 if TYPE_CHECKING:
     from .results import SweepResult
+    from .store import RowBlock
 
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
 
-_ROWS = 1000
-_TABLES = 10
+_BLOCKS_IN_GROUP = 40  # Parquet compresses each group of rows by itself.
+
+Blocks = Iterator["RowBlock"]
 
 
-def export(result: SweepResult, form: str, file: BinaryIO, columns: Sequence[str] = ()) -> None:
-    """Write the finished points to a file in one of FORMATS: all columns, or those named.
+def export(
+    result: SweepResult,
+    form: str,
+    file: BinaryIO,
+    columns: Sequence[str] = (),
+    where: Sequence[str] = (),
+) -> None:
+    """Write the finished points that meet `where` to a file in one of FORMATS.
 
-    In CSV and Markdown, lists are written as JSON and missing values are empty. JSON is one list of
-    objects, JSON lines have one object each; missing values are null. Raises InputError if Parquet
-    is asked for and pyarrow is missing.
+    It gets all columns, or those named. In CSV and Markdown, lists are written as JSON and missing
+    values are empty. JSON is one list of objects, JSON lines have one object each; missing values
+    are null. Raises InputError for an invalid condition, for a row that does not match its
+    checksum, and if Parquet is asked for and pyarrow is missing.
     """
-    _WRITERS[form](result, file, list(columns))
-
-
-def _batches(result: SweepResult, columns: Sequence[str]) -> Iterator[list[list[Any]]]:
-    """Yield the rows, _ROWS at a time."""
-    rows = ([*row.values()] for row in result.rows(columns))
-    while batch := list(islice(rows, _ROWS)):
-        yield batch
-
-
-def _write_csv(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
-    names = columns or result.columns
-    file.write(csv_text([names]).encode())
-    for batch in _batches(result, names):
-        file.write(csv_text(map(as_text, row) for row in batch).encode())
+    defaults = ["point", *result.keys_swept, *MARKDOWN_COLUMNS] if form == "md" else result.columns
+    _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)
 
 
 def as_text(value: Any) -> Any:
@@ -50,47 +46,89 @@ def as_text(value: Any) -> Any:
     return json.dumps(value) if isinstance(value, list | dict | bool) else value
 
 
-def _write_json(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
+def _rows(result: SweepResult, blocks: Blocks, names: list[str]) -> Iterator[Sequence[Any]]:
+    return (row for block in blocks for row in result.table.rows(block, names))
+
+
+def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
+    file.write(csv_text([names]).encode())
+    for block in blocks:
+        if names != result.columns:
+            file.write(
+                csv_text(map(as_text, row) for row in result.table.rows(block, names)).encode()
+            )
+            continue
+        for head, cells in zip(block.heads, block.cells, strict=True):
+            file.write(b"%b,%b\n" % (csv_text([map(as_text, head)])[:-1].encode(), _numbers(cells)))
+
+
+def _numbers(cells: Sequence[float | None]) -> bytes:
+    """Return numbers as the csv module writes them, in a fifth of its time.
+
+    JSON has the same digits as `repr`, and differs only in when and how it writes an exponent.
+    """
+    from msgspec.json import encode
+
+    text = encode(cells)[1:-1].replace(b"null", b"")
+    if b"e" not in text and b"0.0000" not in text:
+        return text
+    both = zip(text.split(b","), cells, strict=True)
+    return b",".join([repr(x).encode() if b"e" in t or b"0.0000" in t else t for t, x in both])
+
+
+def _objects(result: SweepResult, blocks: Blocks, names: list[str]) -> Iterator[bytes]:
+    for row in _rows(result, blocks, names):
+        yield json.dumps(dict(zip(names, row, strict=True)), allow_nan=False).encode()
+
+
+def _write_json(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     between = b"[\n"
-    for row in result.rows(columns):
-        file.write(between + json.dumps(row, allow_nan=False).encode())
+    for text in _objects(result, blocks, names):
+        file.write(between + text)
         between = b",\n"
     file.write(b"\n]\n" if between == b",\n" else b"[]\n")
 
 
-def _write_jsonl(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
-    for row in result.rows(columns):
-        file.write((json.dumps(row, allow_nan=False) + "\n").encode())
+def _write_jsonl(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
+    for text in _objects(result, blocks, names):
+        file.write(text + b"\n")
 
 
-def _write_parquet(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
+def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
+    import numpy as np
+
     pa, pq = extras.load("pyarrow", "--format"), extras.load("pyarrow.parquet", "--format")
-    names = columns or result.columns
-    kinds = [_kind(result, name) for name in names]
+    kinds = {name: _kind(result, name) for name in names}
     types = {int: pa.int64(), float: pa.float64(), str: pa.string(), object: pa.string()}
-    schema = pa.schema([(name, types[kind]) for name, kind in zip(names, kinds, strict=True)])
-    tables = (pa.table(_columns(batch, kinds), schema=schema) for batch in _batches(result, names))
+    schema = pa.schema([(name, types[kind]) for name, kind in kinds.items()])
+    statistics = result.columns[result.table.head_size :]
+    others = [name for name in names if name not in statistics]
+    # The cells of the statistics would take five times the memory of their array.
+    parts = ((result.table.rows(x, others or ["point"]), x.statistics) for x in blocks)
     with pq.ParquetWriter(file, schema) as writer:
-        # Arrow's tables take a fifth of the memory of Python's cells, so row groups can be large.
-        while group := list(islice(tables, _TABLES)):
-            writer.write_table(pa.concat_tables(group))
+        while group := [*islice(parts, _BLOCKS_IN_GROUP)]:
+            numbers = np.concatenate([array for _, array in group]).T
+            cells = zip(*(row for rows, _ in group for row in rows), strict=True)
+            columns = dict(zip(statistics, numbers, strict=True)) | dict(
+                zip(others, cells, strict=False)
+            )
+            arrays = [_array(pa, columns[name], kind, types[kind]) for name, kind in kinds.items()]
+            writer.write_table(pa.table(arrays, schema=schema))
 
 
-def _columns(rows: Sequence[Sequence[Any]], kinds: Sequence[type]) -> list[Sequence[Any]]:
-    """Return the columns of some rows, those of objects as JSON."""
-    return [
-        [None if cell is None else json.dumps(cell) for cell in cells] if kind is object else cells
-        for kind, cells in zip(kinds, zip(*rows, strict=True), strict=True)
-    ]
+def _array(pa: Any, values: Any, kind: type, arrow_type: Any) -> Any:
+    """Return a column for Arrow, with objects as JSON and with null for nan."""
+    if kind is object:
+        values = [None if value is None else json.dumps(value) for value in values]
+    return pa.array(values, arrow_type, from_pandas=True)
 
 
 def _kind(result: SweepResult, name: str) -> type:
     """Return the type of a column: int, float, str, or object for values written as JSON."""
     from ..histograms.rows import COUNTS
 
-    if name in result.keys_swept:
-        cells = (row[name] for row in result.rows([name]))
-        kinds = {type(cell) for cell in cells if cell is not None}
+    if name in result.keys_swept or name not in result.columns:
+        kinds = {*map(type, *result.table.columns([name], also=result.keys_swept))} - {type(None)}
         if kinds <= {int, float}:
             return int if kinds == {int} else float
         return str if kinds == {str} else object
@@ -99,21 +137,25 @@ def _kind(result: SweepResult, name: str) -> type:
     return int if name in ("point", *COUNTS) or name.endswith(".count") else float
 
 
-def _write_markdown(result: SweepResult, file: BinaryIO, columns: list[str]) -> None:
-    names = columns or ["point", *result.keys_swept, *MARKDOWN_COLUMNS]
-    lines = [names, ["--:"] * len(names)]
-    lines += [[_shown(cell) for cell in row.values()] for row in result.rows(names)]
+def _write_markdown(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
+    # The names of columns are checked keys, in which Markdown interprets nothing.
+    lines = [
+        names,
+        ["--:"] * len(names),
+        *([*map(_shown, x)] for x in _rows(result, blocks, names)),
+    ]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
 
 
 def _shown(cell: Any) -> str:
     if cell is None:
         return ""
-    text = f"{cell:.6g}" if isinstance(cell, float) else str(as_text(cell))
-    return text.replace("|", "\\|")
+    if isinstance(cell, list) and all(type(number) in (int, float) for number in cell):
+        return json.dumps(cell)  # Without a target, the brackets of a range make no link.
+    return f"{cell:.6g}" if isinstance(cell, float) else markdown_text(str(as_text(cell)))
 
 
-_WRITERS: dict[str, Callable[[SweepResult, BinaryIO, list[str]], None]] = {
+_WRITERS: dict[str, Callable[[SweepResult, Blocks, list[str], BinaryIO], None]] = {
     "csv": _write_csv,
     "json": _write_json,
     "jsonl": _write_jsonl,

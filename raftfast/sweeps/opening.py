@@ -8,10 +8,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
-from itertools import islice
 from operator import itemgetter
-
-import numpy as np
 
 from ..errors import InputError, Notice, RunError
 from ..histograms import rows
@@ -59,7 +56,7 @@ def open_for(
     """
     spec_json = json.dumps(spec.to_dict(), allow_nan=False)
     meta = {"spec": spec_json, "fingerprint": spec.fingerprint(), "version": VERSION}
-    store = Store.create(path or MEMORY, meta, rows.header(spec.keys))
+    store = Store.create(path or MEMORY, meta, rows.header(spec.keys), spec.size)
     with store.closed_on_error():
         if store.meta()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
@@ -154,9 +151,6 @@ class Lock:
         self._file = None
 
 
-_BATCH = 500
-
-
 def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) -> SweepResult:
     """Copy the points of several results files of one spec into `out`, and return its results.
 
@@ -189,24 +183,24 @@ def _copy(source: Store, store: Store) -> None:
     trials, digest = theirs.index("trials"), theirs.index("digest")
     # The keys of a [[point]] may be in another order.
     head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
-    existing = {row[0]: row[1:] for row in store.rows(["point", "trials", "digest"])}
-    found = iter(source.rows())
-    while batch := list(islice(found, _BATCH)):
+    existing = {
+        row[0]: row[1:] for row in zip(*store.columns(["point", "trials", "digest"]), strict=True)
+    }
+    for block in source.blocks():
         wanted: list[Finished] = []
-        for row in batch:
+        for row, statistics in zip(block.heads, block.statistics, strict=True):
             count, had = existing.get(row[0], (0, ""))
             if row[trials] == count and row[digest] != had:
                 problem = f"{source.path}: the results of point {row[0]} differ from those in "
                 problem += f"{store.path}; were both written by the same version of raftfast?"
                 raise RunError(problem)
             if row[trials] > count and (whole := source.whole(row[0])) is not None:
-                statistics = np.array(row[digest + 1 :], dtype=np.float64)
                 wanted.append(Finished(head(row), statistics, whole))
         with store.writing():
             store.finish(wanted)
             for point in wanted:
                 number = point.whole.point
                 store.keep_samples((number, *kept) for kept in source.samples(number))
-    done = {point for (point,) in store.rows(["point"])}
+    done = {*store.columns(["point"])[0]}
     with store.writing():
         store.fail((p, error) for p, error in source.failures().items() if p not in done)

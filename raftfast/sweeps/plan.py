@@ -14,15 +14,16 @@ from ..histograms.histograms import Histograms, merge
 from ..specs.adaptive import has_enough, needed_columns
 from ..specs.spec import Spec
 from ..statistics.columns import BLOCK
+from ..statistics.summary import Floats
 from ..version import VERSION
 from .part import DIGEST_BYTES, Part
-from .points import Piece, Row, Runner
+from .points import Piece, Runner
 from .store import Store
 
-POINT_S = 3e-4
+POINT_S = 1e-4
 """Roughly what a point costs a worker in addition to its trials; only used to size tasks."""
 
-PIECES_MAX = 400
+PIECES_MAX = 1200
 """The most pieces in a task."""
 
 _LEAST_S = 0.02
@@ -125,12 +126,17 @@ class Plan:
         self._unopened = len(points)
         self.done: set[int] = set()
         self._trials: dict[int, int] = {}  # of finished points that need more
-        for point, trials, *known in store.rows(["point", *needed_columns(spec)]):
+        for point, trials, *known in zip(
+            *store.columns(["point", *needed_columns(spec)]), strict=True
+        ):
             if has_enough(spec, trials, *known):
                 self.done.add(point)
             else:
                 self._trials[point] = trials
         self._begun = store.trials_begun()
+        begun = [point for point in {*self.done, *self._trials, *self._begun} if point in points]
+        self._unopened_trials = (len(points) - len(begun)) * spec.trials
+        self._unopened_trials += sum(map(self._lacking, begun))
         self._reproducer = Reproducer(spec, store)
         self._waiting: deque[PointProgress] = deque()
 
@@ -160,25 +166,27 @@ class Plan:
         A short rest is not cut: joining costs more than an idle worker for that time.
         """
         first = point.issued
-        blocks = max(1, round(seconds * self.rate / BLOCK))
-        point.issued = min((first // BLOCK + blocks) * BLOCK, point.target)
-        if (point.target - first) / self.rate < _WHOLE_S:
-            point.issued = point.target
+        point.issued = point.target
+        if (point.target - first) / self.rate >= _WHOLE_S:
+            blocks = max(1, round(seconds * self.rate / BLOCK))
+            point.issued = min((first // BLOCK + blocks) * BLOCK, point.target)
         return Piece(point.point, first, point.issued - first)
 
     def _open_next(self) -> PointProgress | None:
         for index in self._next:
             self._unopened -= 1
+            self._unopened_trials -= self._lacking(index)
             if index in self.done:
                 self.already_done.append(index)
                 continue
             done = self._trials.get(index, 0)
-            target = self.spec.trials if done < self.spec.trials else self._doubled(done)
+            if not done and index not in self._begun:
+                return self._opened(PointProgress(index, self.spec.trials), [])
             parts = self.store.parts(index) if index in self._begun else []
             whole = self.store.whole(index) if done else None
             parts = self._reproducer.usable(index, whole, parts)
             finished = done if parts and parts[0] is whole else 0
-            return self._opened(PointProgress(index, target, finished), parts)
+            return self._opened(PointProgress(index, self._target(done), finished), parts)
         return None
 
     def _opened(self, point: PointProgress, parts: list[Part]) -> PointProgress:
@@ -190,17 +198,33 @@ class Plan:
         self.open[point.point] = point
         return point
 
+    def trials_left(self) -> int:
+        """Return the trials that no worker has returned yet, without later [adaptive] stages."""
+        open_points = self.open.values()
+        lacking = sum(x.target - sum(part.trials for part in x.parts) for x in open_points)
+        return self._unopened_trials + lacking
+
+    def _lacking(self, index: int) -> int:
+        """Return the trials that a point lacked at the start."""
+        if index in self.done:
+            return 0
+        done = self._trials.get(index, 0)
+        return max(0, self._target(done) - done - self._begun.get(index, 0))
+
+    def _target(self, done: int) -> int:
+        return self.spec.trials if done < self.spec.trials else self._doubled(done)
+
     def update_rate(self, trials: int, elapsed_s: float) -> None:
         """Update the estimate of the trials that a worker runs per second."""
         if elapsed_s > 0:
             self.rate += _RATE_WEIGHT * (trials / elapsed_s - self.rate)
 
-    def close(self, index: int, whole: Part, row: Row) -> bool:
+    def close(self, index: int, whole: Part, statistics: Floats) -> bool:
         """Finish a point, or begin its next stage; return whether it is done."""
         del self.open[index]
         if self.spec.adaptive is None:
             return True
-        found = dict(zip(rows.statistics(), row.statistics.tolist(), strict=True))
+        found = dict(zip(rows.statistics(), statistics.tolist(), strict=True))
         if has_enough(self.spec, whole.trials, *map(found.get, needed_columns(self.spec)[1:])):
             return True
         point = PointProgress(index, self._doubled(whole.trials), whole.trials)
@@ -261,5 +285,5 @@ class Reproducer:
             return True
         if part.first:
             return False
-        (outcome,) = self._runner.run([Piece(part.point, 0, min(part.trials, BLOCK))])
-        return outcome.part is not None and outcome.part.blocks == part.blocks[:DIGEST_BYTES]
+        outcome = self._runner.run([Piece(part.point, 0, min(part.trials, BLOCK))])
+        return any(again.blocks == part.blocks[:DIGEST_BYTES] for again in outcome.parts)

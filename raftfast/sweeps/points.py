@@ -1,10 +1,13 @@
-"""Runs trials of a sweep's points in a worker, and computes the points' rows."""
+"""Runs the trials of a sweep's points in a worker, and summarises them in blocks of points."""
 
 from __future__ import annotations
 
+import hashlib
+import math
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,33 +16,22 @@ from numpy.typing import NDArray
 from .. import engine as engines
 from ..core.config import EngineConfig
 from ..errors import RaftfastError
-from ..histograms import rows
-from ..histograms.batch_summary import BatchSummary
-from ..histograms.histograms import Histograms, count_block, new_builder
-from ..histograms.packing import pack_samples
-from ..runs.engine_config import engine_config
+from ..histograms.block import Collector, HistogramBlock
+from ..histograms.histograms import count_block, new_builder
+from ..histograms.packing import pack, pack_samples
+from ..runs.config_groups import config_groups
 from ..runs.worker import Worker
 from ..scenarios.scenario import Simulated
 from ..specs.spec import Spec
-from ..statistics import complete
-from ..statistics.columns import BLOCK, block_digest, digest_of, weighted_sums
-from ..statistics.summary import availability
+from ..statistics.columns import BLOCK, TRIAL_WEIGHT, weighted_sums
 from .part import Part
+from .point_rows import Rows, rows_of
 
+OVERDUE_S = 2.0
+"""A task that has run for this long returns its finished pieces, so that they can be stored."""
 
-class Row(NamedTuple):
-    """A point's row after its swept values: the cells of `rows.COUNTS` and, with nan for a missing
-    value, of `rows.statistics`."""
-
-    counts: tuple[int | str, ...]
-    statistics: NDArray[np.float64]
-
-
-_WORKERS_MAX = 8  # kept, each of a few megabytes
 _FAILURES = (RaftfastError, MemoryError)  # of one point: others may still succeed
-_RESTRICTED_MEAN = rows.STATISTICS.index("restricted_mean")
-_MOST_VIOLATIONS = rows.statistics().index("violations.max")
-_UNAVAILABLE = rows.METRICS.index("unavailable_ms")
+_BLOCK_BINS = 60_000  # The histograms that are summarised together should fit into the caches.
 
 
 class Piece(NamedTuple):
@@ -50,31 +42,47 @@ class Piece(NamedTuple):
     trials: int
 
 
-class Outcome(NamedTuple):
-    """The result of a piece, or the error.
+@dataclass
+class Outcome:
+    """The results of the pieces of a task, in any order.
 
-    `part` has the digests of all blocks with trials of the piece; the first block is digested from
-    its beginning. `row` is the row of the point, if the piece begins with trial 0. `columns` are
-    (first, count, packed samples), if samples are kept.
+    Each of the `parts` has the digests of all blocks with trials of its piece; the first block is
+    digested from its beginning. `rows` has a row for each part, which is the row of its point if
+    the part has all trials. `samples` are (point, first, count, packed samples), if samples are
+    kept. `failures` are pieces with their errors.
     """
 
+    parts: list[Part] = field(default_factory=list)
+    rows: list[Rows] = field(default_factory=list)
+    samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
+    failures: list[tuple[Piece, str]] = field(default_factory=list)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Plain tuples are pickled several times as fast as named ones.
+        return _unpickled, ([*map(tuple, self.parts)], self.rows, self.samples, self.failures)
+
+    def fail(self, piece: Piece, error: Exception) -> None:
+        """Record that a piece failed."""
+        problem = "out of memory" if isinstance(error, MemoryError) else str(error)
+        self.failures.append((piece, problem))
+
+
+def _unpickled(parts: Sequence[Sequence[Any]], *others: Any) -> Outcome:
+    return Outcome([*map(Part._make, parts)], *others)
+
+
+class _Counted(NamedTuple):
+    """A piece whose trials are counted, but not yet summarised."""
+
     piece: Piece
-    part: Part | None = None
-    row: Row | None = None
-    columns: tuple[tuple[int, int, bytes], ...] = ()
-    error: str = ""
-
-
-class FinishedPoint(NamedTuple):
-    """What the row of a point is computed from; `blocks` are the digests of its blocks, joined."""
-
-    histograms: Histograms
-    blocks: bytes
     scenario: Simulated
+    digests: bytes
+    elapsed_s: float
+    events: int
 
 
 class Runner:
-    """Runs pieces one after the other, until `stop`."""
+    """Runs tasks one after the other, until `stop`."""
 
     def __init__(self, spec: Spec, engine: str | None = None, samples: bool = False) -> None:
         self.spec = spec
@@ -82,7 +90,7 @@ class Runner:
         self.samples = samples
         self.stopped = threading.Event()
         self._worker: Worker | None = None
-        self._workers: list[Worker] = []
+        self._trials = 0
         self._builder = new_builder(self.engine)
         self._sums = np.empty(BLOCK, dtype=np.uint64)
 
@@ -93,118 +101,105 @@ class Runner:
         if worker is not None:
             worker.stop()
 
-    def run(self, pieces: Sequence[Piece]) -> list[Outcome]:
-        """Return the outcome of each piece, in any order; after `stop`, of the finished ones."""
-        failed: list[Outcome] = []
-        done: list[tuple[Outcome, FinishedPoint]] = []
+    def trials_done(self) -> float:
+        """Return the trials of the current task so far. May be called by another thread."""
+        worker = self._worker
+        return self._trials + (0.0 if worker is None else worker.trials_done())
+
+    def run(self, pieces: Sequence[Piece], overdue_s: float = math.inf) -> Outcome:
+        """Run the pieces of a task. Some are missing from the outcome after `stop`, and if the
+        others have taken `overdue_s`."""
+        outcome = Outcome()
+        block: list[_Counted] = []
+        collector = Collector()
+        until = time.monotonic() + overdue_s
+        for counted in self._count_all(pieces, outcome):
+            block.append(counted)
+            collector.add(self._builder)
+            if collector.bins > _BLOCK_BINS:
+                _summarise(block, collector.take(), outcome)
+                block = []
+            if time.monotonic() > until:
+                break
+        if block:
+            _summarise(block, collector.take(), outcome)
+        self._worker, self._trials = None, 0
+        return outcome
+
+    def _count_all(self, pieces: Sequence[Piece], outcome: Outcome) -> Iterator[_Counted]:
+        """Yield each piece that succeeds, while the builder has its counts, until `stop`.
+
+        The outcome gets the failures and the samples.
+        """
+        for group in config_groups(self._scenarios(pieces, outcome)):
+            self._worker = None
+            for piece, scenario, config in group:
+                try:
+                    counted = self._count(piece, scenario, self._worker_for(config), outcome)
+                except _FAILURES as error:
+                    outcome.fail(piece, error)
+                    self._worker = None
+                    continue
+                if counted is None:
+                    return
+                yield counted
+
+    def _scenarios(
+        self, pieces: Sequence[Piece], outcome: Outcome
+    ) -> Iterator[tuple[Piece, Simulated]]:
         for piece in pieces:
             try:
-                finished = self._run(piece)
+                yield piece, self.spec.simulated(piece.point)
             except _FAILURES as error:
-                problem = "out of memory" if isinstance(error, MemoryError) else str(error)
-                failed.append(Outcome(piece, error=problem))
-                continue
-            if finished is None:
-                break
-            done.append(finished)
-        # To compute the rows of many points at once takes an eighth of the time.
-        whole = rows_of([point for outcome, point in done if outcome.piece.first == 0])
-        return failed + [
-            outcome._replace(row=next(whole)) if outcome.piece.first == 0 else outcome
-            for outcome, _ in done
-        ]
+                outcome.fail(piece, error)
 
-    def _run(self, piece: Piece) -> tuple[Outcome, FinishedPoint] | None:
+    def _worker_for(self, config: EngineConfig) -> Worker:
+        if self._worker is None:
+            self._worker = Worker(config, self.engine)
+        else:
+            self._worker.reconfigure(config)
+        return self._worker
+
+    def _count(
+        self, piece: Piece, scenario: Simulated, worker: Worker, outcome: Outcome
+    ) -> _Counted | None:
         """Run the trials of a piece; None after `stop`."""
-        scenario = self.spec.simulated(piece.point)
-        worker = self._worker = self._worker_for(engine_config(scenario))
         self._builder.clear()
-        blocks = b""
-        columns = []
+        digests = b""
+        samples = []
         events = 0
-        elapsed = 0.0
+        elapsed_s = 0.0
         end = piece.first + piece.trials
         for start in range(piece.first - piece.first % BLOCK, end, BLOCK):
             if self.stopped.is_set():
                 return None
-            count = min(BLOCK, end - start)
+            count, skipped = min(BLOCK, end - start), max(piece.first - start, 0)
+            self._trials -= skipped
             began = time.perf_counter()
             values, handled = worker.run(scenario.seed, start, count)
-            elapsed += time.perf_counter() - began
+            elapsed_s += time.perf_counter() - began
             if values.shape[1] < count:
                 return None
-            blocks += self._count(values, max(piece.first - start, 0))
+            self._trials += count
+            digests += self._count_block(values, skipped)
             events += handled
             if self.samples:
-                columns.append((start, count, pack_samples(values)))
-        histograms = Histograms.from_builder(self._builder)
-        part = Part(*piece, histograms.to_bytes(), blocks, elapsed, events)
-        return Outcome(piece, part, columns=tuple(columns)), FinishedPoint(
-            histograms, blocks, scenario
-        )
+                samples.append((piece.point, start, count, pack_samples(values)))
+        outcome.samples += samples
+        return _Counted(piece, scenario, digests, elapsed_s, events)
 
-    def _worker_for(self, config: EngineConfig) -> Worker:
-        """Return a worker for a configuration: one that can be reconfigured, if possible."""
-        for i, worker in enumerate(self._workers):
-            if worker.reconfigure(config):
-                del self._workers[i]
-                break
-        else:
-            worker = Worker(config, self.engine)
-        # The last one used comes first: it mostly fits the next point, too.
-        self._workers = [worker, *self._workers[: _WORKERS_MAX - 1]]
-        return worker
-
-    def _count(self, values: NDArray[np.int64], skipped: int) -> bytes:
+    def _count_block(self, values: NDArray[np.int64], skipped: int) -> bytes:
         """Count the trials of a block except the first `skipped`; return the block's digest."""
         count_block(self._builder, values, self._sums, skipped)
         if skipped:
             self._sums[:skipped] = weighted_sums(values[:, :skipped])
-        return block_digest(self._sums[: values.shape[1]])
+        # The same as `block_digest`, whose calls of numpy take as long as fifty trials.
+        size = self._builder.fold(self._sums.data, values.shape[1], TRIAL_WEIGHT)
+        return hashlib.sha256(self._sums[:size].astype("<u8", copy=False).data).digest()
 
 
-def summary_of(
-    histograms: Histograms, scenario: Simulated
-) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the metrics and the rates of a point, as in `Result.summary`."""
-    stop = scenario.stop
-    metrics, rates = histograms.summary(limit_ms=stop.horizon_ms, outage_ms=scenario.outage_ms)
-    if stop.lasting_ms is not None:
-        rates["availability"] = availability(metrics["unavailable_ms"], stop.lasting_ms)
-    return metrics, rates
-
-
-def rows_of(points: Sequence[FinishedPoint]) -> Iterator[Row]:
-    """Yield the row of each point, in order."""
-    complete = iter(_complete([point for point in points if not point.histograms.censored]))
-    for point in points:
-        found = point.histograms
-        if found.censored:
-            cells = rows.cells(*summary_of(found, point.scenario))
-            statistics = np.array(cells, dtype=np.float64)
-        else:
-            statistics = next(complete)
-        violations = found.total("violations") if statistics[_MOST_VIOLATIONS] else 0
-        digest = digest_of(found.trials, [point.blocks])
-        yield Row((found.trials, found.censored, violations, digest), statistics)
-
-
-def _complete(points: Sequence[FinishedPoint]) -> NDArray[np.float64]:
-    """Return the statistics of each point, all of whose trials must have ended."""
-    cells = np.full((len(points), len(rows.statistics())), np.nan)
-    if not points:
-        return cells
-    outages_ms = [point.scenario.outage_ms for point in points]
-    summary = BatchSummary([point.histograms for point in points], outages_ms)
-    statistics = summary.statistics()
-    # Only censored trials make a restricted mean.
-    metrics = np.insert(statistics, _RESTRICTED_MEAN, np.nan, axis=2).reshape(len(points), -1)
-    rates = summary.rates().reshape(len(points), -1)
-    cells[:, : metrics.shape[1]] = metrics
-    cells[:, metrics.shape[1] : metrics.shape[1] + rates.shape[1]] = rates
-    for i, point in enumerate(points):
-        lasting_ms = point.scenario.stop.lasting_ms
-        if lasting_ms is not None:
-            outage = complete.entry(statistics[i, _UNAVAILABLE].tolist(), rows.PERCENTILES)
-            cells[i, -3:] = rows.rate_cells(availability(outage, lasting_ms))
-    return cells
+def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:
+    """Add the parts and the rows of some pieces to an outcome."""
+    pieces, scenarios, digests, *facts = zip(*block, strict=True)
+    outcome.rows.append(rows_of(histograms, digests, scenarios))
+    outcome.parts += map(Part, *zip(*pieces, strict=True), pack(histograms), digests, *facts)

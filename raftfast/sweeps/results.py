@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
-from functools import cached_property
+from contextlib import AbstractContextManager
+from copy import deepcopy
+from functools import cached_property, partial
+from itertools import compress
 from typing import Any
 
 import numpy as np
@@ -21,13 +23,14 @@ from ..scenarios.messages import Origin, hint
 from ..scenarios.scenario import Scenario
 from ..specs.adaptive import has_enough, needed_columns
 from ..specs.spec import Spec
-from ..specs.stored import parse
 from ..statistics.columns import COLUMNS, Columns
-from .conditions import Condition, order
+from .conditions import Condition, order, parse_conditions
 from .part import Part
-from .points import summary_of
-from .store import Store
+from .point_rows import summary_of
+from .store import RowBlock, Store
+from .table import DERIVED, Table
 
+_LONGEST_ELECTION = "election_ms.max"
 _SHORT_S = 1e-9  # only in a manipulated file is a session shorter
 
 
@@ -36,11 +39,14 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     `result["election_ms.p99"]` is a float64 array with one value for each finished point, nan if it
     has none. Swept keys are float64 too if all their values are numbers, otherwise objects. The
-    columns are those of `raftfast export`. Close it with `close`, or use it in a `with` statement.
+    columns are those of `raftfast export`. Ranges and their parts, such as
+    timeouts.election_ms.low, can be named even if they are not swept. Close the result with
+    `close`, or use it in a `with` statement.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
+        self.table = Table(store)
 
     def __repr__(self) -> str:
         """One line with the file and its progress; `status` has more."""
@@ -69,10 +75,10 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         """Close the file."""
         self._store.close()
 
-    @cached_property
+    @property
     def spec(self) -> Spec:
         """The resolved spec."""
-        return self._store.spec()
+        return self.table.spec
 
     @cached_property
     def _meta(self) -> dict[str, str]:
@@ -96,7 +102,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     @cached_property
     def columns(self) -> list[str]:
         """The names of the columns, as in the header of `raftfast export`."""
-        return self._store.header()
+        return [*self.table.header]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.columns)
@@ -105,70 +111,165 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        if name not in self.columns:
+        if name not in self.columns and name not in DERIVED:
             raise KeyError(name)
-        cells = [self._value(name, cell) for (cell,) in self._store.rows([name])]
-        if all(cell is None or isinstance(cell, int | float) for cell in cells):
-            return np.array(cells, dtype=np.float64)
+        if (numbers := self.table.numbers(name, also=self.interval_of(name))) is not None:
+            return numbers.copy()
+        (cells,) = self.table.columns([name])
         array = np.empty(len(cells), dtype=object)
-        array[:] = cells
+        array[:] = [*map(_own, cells)]
         return array
 
-    def _value(self, name: str, cell: Any) -> Any:
-        """Return the value that was stored as a cell: lists and tables are stored as JSON."""
-        if name in self.spec.keys and isinstance(cell, str) and cell[:1] in ("[", "{", "t", "f"):
-            with suppress(InputError):
-                return parse(cell)
-        return cell
-
-    def rows(self, columns: Sequence[str] = ()) -> Iterator[dict[str, Any]]:
+    def rows(
+        self, columns: Sequence[str] = (), where: str | Sequence[str] = ()
+    ) -> Iterator[dict[str, Any]]:
         """Yield the row of each finished point as a dict of all columns, or of those named.
 
-        A missing value is None.
+        A missing value is None. `where` is as for `ranked`.
         """
-        names = columns or self.columns
-        return (self._named(names, row) for row in self._store.rows(columns))
+        if not columns:
+            return (row for block in self.blocks(where) for row in self._dicts(block, self.columns))
+        for name in columns:
+            if name not in self.columns and name not in DERIVED:
+                raise KeyError(name)
+        meets, (_, *values) = self.table.meet(self.conditions(where), columns)
+        rows = compress(zip(*values, strict=True), meets)
+        return (dict(zip(columns, map(_own, row), strict=True)) for row in rows)
 
-    def rows_of(self, points: Sequence[int]) -> list[dict[str, Any]]:
-        """Return the rows of some points, in the order of `points`, without unfinished ones."""
-        found = {row[0]: self._named(self.columns, row) for row in self._store.rows(points=points)}
-        return [found[point] for point in points if point in found]
+    def blocks(self, where: str | Sequence[str] = ()) -> Iterator[RowBlock]:
+        """Yield the whole rows of the finished points that meet `where`, some hundred at a time.
 
-    def _named(self, names: Sequence[str], row: Sequence[Any]) -> dict[str, Any]:
-        return {name: self._value(name, cell) for name, cell in zip(names, row, strict=True)}
+        Raises InputError if a row, even one that is left out, does not match its checksum.
+        """
+        conditions = self.conditions(where)
+        names = [condition.column for condition in conditions]
+        if conditions:
+            self.table.meet(conditions)  # This raises its errors before the first row is written.
+        return (
+            x
+            for block in self.table.blocks()
+            if (x := self._meeting(block, conditions, names)).heads
+        )
+
+    def _meeting(
+        self, block: RowBlock, conditions: Sequence[Condition], names: Sequence[str]
+    ) -> RowBlock:
+        if not conditions:
+            return block
+        columns = zip(*self.table.rows(block, names), strict=True)
+        meets = np.all([one.holds(x) for one, x in zip(conditions, columns, strict=True)], axis=0)
+        heads, cells = ([*compress(rows, meets)] for rows in block[:2])
+        return RowBlock(heads, cells, block.statistics[meets])
+
+    def rows_of(self, points: Sequence[int], derived: Sequence[str] = ()) -> list[dict[str, Any]]:
+        """Return the rows of some points, in the order of `points`, without unfinished ones.
+
+        derived: ranges and parts of ranges to add, if they are not swept.
+        """
+        names = list(dict.fromkeys([*self.columns, *derived]))
+        rows = (row for block in self.table.blocks(points) for row in self._dicts(block, names))
+        by_point = {row["point"]: row for row in rows}
+        return [by_point[point] for point in points if point in by_point]
+
+    def _dicts(self, block: RowBlock, names: Sequence[str]) -> Iterator[dict[str, Any]]:
+        for values in self.table.rows(block, names):
+            row = dict(zip(names, values, strict=True))
+            row.update((key, _own(row[key])) for key in self.spec.keys)
+            yield row
+
+    def _frame(self, pandas: Any) -> Any:
+        """Return all rows as a data frame, without creating an object for each statistic."""
+        names = self.columns[self.table.head_size :]
+        heads: list[Sequence[Any]] = []
+        with self.unchanging():
+            numbers = np.empty((len(names), len(self["point"])))
+            for block in self.blocks():
+                numbers[:, len(heads) : len(heads) + len(block.heads)] = block.statistics.T
+                heads += block.heads
+        if not heads:
+            return pandas.DataFrame()
+        columns = dict(
+            pandas.DataFrame(heads, columns=self.columns[: self.table.head_size]).items()
+        )
+        for name, values in zip(names, numbers, strict=True):
+            is_missing = np.isnan(values)
+            if is_missing.all():
+                columns[name] = np.full(len(heads), None)
+            else:
+                is_whole = name.endswith(".count") and not is_missing.any()
+                columns[name] = values.astype(np.int64) if is_whole else values
+        return pandas.DataFrame(columns, copy=False)
 
     def top(
-        self, metric: str, count: int = 10, *, largest: bool = False, where: Sequence[str] = ()
+        self,
+        metric: str,
+        count: int = 10,
+        *,
+        largest: bool = False,
+        where: str | Sequence[str] = (),
     ) -> list[dict[str, Any]]:
         """Return the rows of the first points of `ranked`, which describes the arguments."""
         return self.rows_of(self.ranked(metric, largest=largest, where=where)[:count])
 
-    def ranked(self, metric: str, *, largest: bool = False, where: Sequence[str] = ()) -> list[int]:
+    def ranked(
+        self, metric: str, *, largest: bool = False, where: str | Sequence[str] = ()
+    ) -> list[int]:
         """Return the finished points, that with the smallest (or largest) value of a column first.
 
-        Points without a value, such as an unreached quantile, come last. where: conditions that all
-        points must meet, such as "needless_campaigns.mean<0.1" or "rate.multi_term<=5%". Raises
-        InputError for an unknown column, and for a condition that is malformed or compares
-        something other than numbers.
+        Points without a value, such as an unreached quantile or the time of an election that never
+        took place, come last. where: conditions that all points must meet, such as
+        "election_ms.p99<1.5s and rate.multi_term<=5%" or "cluster.nodes=3,5". Raises InputError for
+        an unknown column, and for a condition that is malformed or does not fit its column.
         """
         by = self.column(metric)
-        conditions = [Condition.parse(text, self.column) for text in where]
-        names = list(dict.fromkeys(["point", by, *(one.column for one in conditions)]))
-        rows = [row for row in self.rows(names) if all(one.holds(row) for one in conditions)]
-        rows.sort(key=lambda row: order(row[by]), reverse=largest)
-        rows.sort(key=lambda row: row[by] is None)
-        return [row["point"] for row in rows]
+        conditions, also = self.conditions(where), [*self.interval_of(by), _LONGEST_ELECTION]
+        with self.unchanging():
+            meets, (_, values) = self.table.meet(conditions, [by], also)
+            points, numbers = self["point"].astype(np.int64), self.table.numbers(by)
+            if numbers is None:
+                in_order = sorted(
+                    range(len(values)), key=lambda i: order(values[i]), reverse=largest
+                )
+                places = np.array(sorted(in_order, key=lambda i: values[i] is None), dtype=np.intp)
+            else:
+                numbers = np.where(self._lacks_election(by), np.nan, numbers)
+                places = np.argsort(-numbers if largest else numbers, kind="stable")
+        ranked: list[int] = points[places[meets[places]]].tolist()
+        return ranked
+
+    def interval_of(self, column: str) -> list[str]:
+        """Return the columns with both ends of a statistic's interval, if it has an interval."""
+        ends = [f"{column}.low", f"{column}.high"]
+        return ends if ends[0] in self.columns[self.table.head_size :] else []
+
+    def unchanging(self) -> AbstractContextManager[None]:
+        """Return a context in which a sweep that is running seems to add no points to the file."""
+        return self._store.reading()
+
+    def without_election(self, column: str) -> set[int]:
+        """Return the points for which a column is 0 only because they start with a leader."""
+        with self.unchanging():
+            return {*self["point"][self._lacks_election(column)].astype(np.int64).tolist()}
+
+    def _lacks_election(self, column: str) -> NDArray[np.bool_]:
+        if column.startswith("election_ms.") and not column.endswith(".count"):
+            return np.asarray(self[_LONGEST_ELECTION] == 0)
+        return np.zeros(self["point"].size, dtype=bool)
+
+    def conditions(self, where: str | Sequence[str]) -> list[Condition]:
+        """Read conditions as `ranked` takes them. Raises InputError for an invalid one."""
+        return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED}) if where else []
 
     def column(self, name: str) -> str:
         """Return the name of a column; for a metric such as "messages", that of its mean.
 
         Raises InputError for an unknown name, with a suggestion if there is a similar one.
         """
-        if name in self.columns:
+        if name in self.columns or name in DERIVED:
             return name
         if name in METRICS:
             return f"{name}.mean"
-        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics()])
+        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics(), *DERIVED])
         raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
 
     def whole(self, point: int) -> Part:
@@ -237,13 +338,12 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         needs no more.
         """
         failures = self._store.failures()
-        done = trials = violations = 0
-        columns = ["point", "violations", *needed_columns(self.spec)]
-        for point, broken, count, *known in self._store.rows(columns):
-            done += has_enough(self.spec, count, *known) and point not in failures
-            trials += count
-            violations += broken
-        trials += sum(self._store.trials_begun().values())
+        points, broken, *needed = self.table.columns(
+            ["point", "violations", *needed_columns(self.spec)]
+        )
+        is_done = map(partial(has_enough, self.spec), *needed)
+        done, violations = len({*compress(points, is_done)} - {*failures}), sum(broken)
+        trials = sum(needed[0]) + sum(self._store.trials_begun().values())
         sessions = self._store.sessions()
         elapsed = sum(session["elapsed_s"] for session in sessions)
         last = sessions[-1] if sessions else None
@@ -261,3 +361,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             "trials_per_s": rate,
             "sessions": sessions,
         }
+
+
+def _own(value: Any) -> Any:
+    """Return a value that the caller may change, as rows of the table share their lists."""
+    return deepcopy(value) if isinstance(value, list | dict) else value

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sqlite3
 from collections.abc import Sequence
 from contextlib import closing
@@ -99,9 +100,32 @@ def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
 
     SQLite returns None for nan, 0.0 for -0.0, and may return a whole number as int or float.
     """
-    numbers = np.array(statistics, dtype=np.float64) + 0.0
-    numbers[np.isnan(numbers)] = np.nan  # whose bits may differ
+    numbers = np.array(statistics, dtype=np.float64)
+    numbers += 0.0
+    np.copyto(numbers, np.nan, where=np.isnan(numbers))  # The bits of nan may differ.
     return numbers
+
+
+def insert_rows(head_size: int, statistics: NDArray[np.float64]) -> tuple[str, list[int]]:
+    """Return the SQL that inserts rows with these statistics, and the columns that it needs.
+
+    Its parameters are the cells before the statistics, those columns, and the checksum. Binding a
+    value takes longer than storing it, and most columns are constant or equal to another one.
+    """
+    first = statistics[0]
+    is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
+    is_literal &= np.isnan(first) | (first == first.round()) & (abs(first) < 2**53)
+    bound: dict[bytes, int] = {}
+    cells = []
+    for i, (literal, value) in enumerate(zip(is_literal.tolist(), first.tolist(), strict=True)):
+        if literal:
+            cells.append("NULL" if math.isnan(value) else str(int(value)))
+        else:
+            cells.append(f"s{bound.setdefault(statistics[:, i].tobytes(), i)}")
+    head = [f"h{i}" for i in range(head_size)]
+    parameters = ", ".join(f"? {name}" for name in (*head, *(f"s{i}" for i in bound.values()), "c"))
+    row = f"SELECT {', '.join([*head, *cells])}, c FROM (SELECT {parameters})"
+    return f"INSERT OR REPLACE INTO result {row}", [*bound.values()]
 
 
 def row_checksum(head: Sequence[Any], statistics: NDArray[np.float64]) -> int:

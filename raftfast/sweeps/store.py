@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
-from itertools import islice
+from itertools import chain, islice
 from typing import Annotated, Any, NamedTuple
 
 import msgspec
@@ -28,12 +28,13 @@ from .migration import OLDEST, migrate
 from .part import Part
 
 _CHECKED_MAX = 1 << 28  # bytes: checking the pages of a larger file takes seconds
-_READ_MAX = 1 << 25  # bytes: all points of a smaller file are read when it is opened
+_READ_MAX = 1 << 22  # bytes: all points of a smaller file are read when it is opened
 _STEPS = 10_000_000  # of SQLite's virtual machine, between two calls of the progress handler
 _STEPS_A_BYTE = 4  # reading a whole file takes two at most
 _NUMBER_MAX = 1e30  # far beyond any statistic, and its square is finite
 _SESSIONS_MAX = 100_000
-_BLOCK = 64  # rows that are read at once
+_MANY_POINTS = 1000
+_BLOCK = 256  # rows that are read or written at once
 _OBJECTS_MAX = 100  # read of what a file defines; a results file defines ten
 _META = ("spec", "fingerprint", "version")
 
@@ -65,6 +66,15 @@ class Finished(NamedTuple):
     head: Sequence[Any]
     statistics: NDArray[np.float64]
     whole: Part
+
+
+class RowBlock(NamedTuple):
+    """Some rows of finished points: the cells before the statistics, the statistics as cells with
+    None for a missing value, and the statistics as an array with nan."""
+
+    heads: Sequence[Sequence[Any]]
+    cells: Sequence[Sequence[float | None]]
+    statistics: NDArray[np.float64]
 
 
 class Store:
@@ -109,10 +119,14 @@ class Store:
 
     @classmethod
     def create(
-        cls, path: str | os.PathLike[str], meta: Mapping[str, str], header: Sequence[str]
+        cls,
+        path: str | os.PathLike[str],
+        meta: Mapping[str, str],
+        header: Sequence[str],
+        points: int = 0,
     ) -> Store:
         """Open a file to write, or create it; `header` names the columns of a new file's rows,
-        `point` first. Raises InputError as `open` does."""
+        `point` first, and `points` is their expected number. Raises InputError as `open` does."""
         source = os.fspath(path)
         store = cls(database.connect(source, "mode=rwc"), source)
         with store.closed_on_error(), store._translate_errors():
@@ -120,6 +134,8 @@ class Store:
             # SQLite rolls back to empty at the first query.
             (pages,) = store._db.execute("PRAGMA page_count").fetchone()
             if not pages and (source == database.MEMORY or not os.path.getsize(source)):
+                if points >= _MANY_POINTS:  # The default page holds two rows and is a fifth empty.
+                    store._db.execute("PRAGMA page_size = 16384")
                 store._create_tables(meta, header)
         return store if source == database.MEMORY else store._checked(log=True)
 
@@ -149,6 +165,10 @@ class Store:
         return self
 
     def _begin_log(self) -> None:
+        # The log needs memory that all readers share, which a network file system cannot provide.
+        if database.is_on_network(self._place):
+            self._db.execute("PRAGMA journal_mode = DELETE")
+            return
         self._logs = True
         self._db.execute("PRAGMA journal_mode = WAL")
         self._db.execute("PRAGMA synchronous = NORMAL")
@@ -204,7 +224,7 @@ class Store:
             if verdict != "ok":
                 raise self._damaged(verdict)
         if size <= _READ_MAX:  # Reading checks every row.
-            deque(self.rows(), maxlen=0)
+            deque(self.blocks(), maxlen=0)
             deque(self._wholes(), maxlen=0)
 
     def _check_tables(self, metrics: Sequence[str]) -> None:
@@ -227,6 +247,11 @@ class Store:
     ) -> Iterator[tuple[Any, ...]]:
         """Yield the rows of a query. Raises InputError if a cell is not of its kind; cells beyond
         `kinds` are not checked."""
+        return chain.from_iterable(self._select_blocks(query, kinds, *values))
+
+    def _select_blocks(
+        self, query: str, kinds: Sequence[Any], *values: object
+    ) -> Iterator[list[tuple[Any, ...]]]:
         with self._translate_errors():
             found = self._db.execute(query, values)
             while block := found.fetchmany(_BLOCK):
@@ -236,7 +261,7 @@ class Store:
                         wrong = next(row for row in block if not _are(kind, [row[i]]))
                         problem = f"a row has a value of the wrong type: {wrong[:3]!r:.100}"
                         raise self._damaged(problem)
-                yield from block
+                yield block
 
     # Reading.
 
@@ -292,29 +317,52 @@ class Store:
         if stored != checksum:
             raise self._damaged(f"{name} does not match its checksum")
 
-    def rows(
-        self, columns: Sequence[str] = (), points: Iterable[int] | None = None
-    ) -> Iterator[tuple[Any, ...]]:
-        """Yield the rows of finished points in the spec's order: all columns, or those named; all
-        points, or some.
+    def blocks(self, points: Iterable[int] | None = None) -> Iterator[RowBlock]:
+        """Yield the rows of all finished points, or of some, in the spec's order.
 
-        Raises InputError for a damaged row; only whole rows have a checksum.
+        Raises InputError for a row that does not match its checksum.
         """
-        names = ", ".join(map(schema.quoted, columns)) or "*"
-        kinds = [self._kinds[name] for name in columns or self._header[: self._head]]
         chosen = "" if points is None else f"WHERE point IN ({', '.join(map(str, points))})"
-        found = self._select(f"SELECT {names} FROM result {chosen} ORDER BY point", kinds)
-        if columns:
-            yield from found
-            return
-        for *row, checksum in found:
-            head, statistics = row[: self._head], row[self._head :]
-            if not _are(_Statistic, statistics):
-                raise self._damaged(f"point {row[0]} has an impossible statistic")
-            self._compare(
-                f"point {row[0]}", checksum, schema.row_checksum(head, schema.as_stored(statistics))
-            )
-            yield tuple(row)
+        kinds = [self._kinds[name] for name in self._header[: self._head]]
+        for block in self._select_blocks(f"SELECT * FROM result {chosen} ORDER BY point", kinds):
+            heads = [row[: self._head] for row in block]
+            cells = [row[self._head : -1] for row in block]
+            if not _are(tuple[_Statistic, ...], cells):
+                wrong = next(row for row in block if not _are(_Statistic, row[self._head : -1]))
+                raise self._damaged(f"point {wrong[0]} has an impossible statistic")
+            statistics = schema.as_stored(cells)
+            for row, head, numbers in zip(block, heads, statistics, strict=True):
+                self._compare(f"point {row[0]}", row[-1], schema.row_checksum(head, numbers))
+            yield RowBlock(heads, cells, statistics)
+
+    def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
+        """Return the cells of some columns, in the spec's order and all as of the same moment.
+
+        Checksums are not checked, because they are of whole rows.
+        """
+        query = f"SELECT {', '.join(map(schema.quoted, names))} FROM result ORDER BY point"
+        with self._translate_errors():
+            columns: list[Sequence[Any]] = [*zip(*self._db.execute(query), strict=True)]
+        for name, cells in zip(names, columns, strict=False):
+            if not _are(self._kinds[name], cells):
+                raise self._damaged(f"its column {name} has a value of the wrong type")
+        return columns or [()] * len(names)
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Let all queries within the context see the file as it was at the first of them."""
+        with self._translate_errors():
+            self._db.execute("SAVEPOINT reading")
+            try:
+                yield
+            finally:
+                with suppress(sqlite3.Error):
+                    self._db.execute("RELEASE reading")
+
+    def revision(self) -> tuple[int, int]:
+        """Return numbers that change whenever any program commits a change to the file."""
+        with self._translate_errors():
+            return self._db.execute("PRAGMA data_version").fetchone()[0], self._db.total_changes
 
     def trials_begun(self) -> dict[int, int]:
         """Return the number of trials so far of each unfinished point."""
@@ -393,17 +441,16 @@ class Store:
 
     def finish(self, points: Sequence[Finished]) -> None:
         """Store finished points, and delete their parts and errors."""
-        if not points:
-            return
-        marks = ", ".join("?" * (len(self._header) + 1))
+        for start in range(0, len(points), _BLOCK):
+            self._finish_block(points[start : start + _BLOCK])
+
+    def _finish_block(self, points: Sequence[Finished]) -> None:
         statistics = schema.as_stored([point.statistics for point in points])
-        # Row by row: all numbers as Python objects at once would not fit into the caches.
+        insert, needed = schema.insert_rows(self._head, statistics)
+        cells = zip(points, statistics[:, needed].tolist(), statistics, strict=True)
         self._db.executemany(
-            f"INSERT OR REPLACE INTO result VALUES ({marks})",
-            (
-                (*point.head, *numbers.tolist(), schema.row_checksum(point.head, numbers))
-                for point, numbers in zip(points, statistics, strict=True)
-            ),
+            insert,
+            [(*head, *bound, schema.row_checksum(head, row)) for (head, _, _), bound, row in cells],
         )
         self._db.executemany(
             "INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)",
@@ -412,9 +459,10 @@ class Store:
                 for _, _, p in points
             ),
         )
-        numbers = [(point.whole.point,) for point in points]
-        self._db.executemany("DELETE FROM part WHERE point = ?", numbers)
-        self._db.executemany("DELETE FROM failure WHERE point = ?", numbers)
+        for table in ("part", "failure"):
+            if self._db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone():
+                numbers = ((point.whole.point,) for point in points)
+                self._db.executemany(f"DELETE FROM {table} WHERE point = ?", numbers)
 
     def keep_parts(self, parts: Iterable[Part]) -> None:
         """Store parts of unfinished points; each replaces the parts that it contains."""

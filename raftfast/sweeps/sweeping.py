@@ -14,14 +14,17 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..errors import InputError, Notice, RunError
+from ..histograms.block import HistogramBlock
 from ..specs.spec import Spec
+from ..statistics.summary import Floats
 from ..version import VERSION
 from .database import BusyError
 from .executors import Executor, SchedulerLostError, make
 from .opening import open_locked
 from .part import Part
 from .plan import Plan, join
-from .points import FinishedPoint, Outcome, Piece, Row, rows_of
+from .point_rows import rows_of
+from .points import Outcome, Piece
 from .results import SweepResult
 from .store import Finished, Store, as_cell
 
@@ -32,7 +35,7 @@ ATTEMPTS_MAX = 3
 """How often a task is run together with others while workers die."""
 
 _COMMIT_S = 0.5
-_CHECKPOINT_S = 60.0  # a copy of the file without its log lacks at most the points of this time
+_CHECKPOINT_S = 2.0  # a copy of the file without its log lacks at most the points of this time
 _LOCK_TIMEOUT_S = 0.2  # for another program that writes to the file, while the sweep runs
 _LAST_S = 10.0  # for the same program at the end
 _SHUTDOWN_S = 0.7
@@ -41,15 +44,19 @@ _ALONE_S = 3.0  # without workers, until the sweep says so
 
 @dataclass(frozen=True)
 class Progress:
-    """The progress of a sweep, or of its shard, in points.
+    """The progress of a sweep, or of its shard, in points and in trials.
 
-    `trials` were run in this session, also of unfinished points. `failed` points are not in `done`.
+    `failed` points are not in `done`. `trials` were run in this session and returned by workers,
+    also for unfinished points. `trials_left` are still missing, but workers have already done
+    `trials_running` of them. With [adaptive], `trials_left` grows with each further stage.
     """
 
     points: int
     done: int
     failed: int
     trials: int
+    trials_left: int = 0
+    trials_running: float = 0.0
 
 
 Report = Callable[[Progress], None]
@@ -97,8 +104,7 @@ def sweep(
             executor, spec, jobs, samples=samples, scheduler=scheduler, in_child=in_child
         )
         try:
-            report = progress or (lambda at: None)
-            _Sweep(spec, store, workers, points, fail_fast, report).run()
+            _Sweep(spec, store, workers, points, fail_fast, progress).run()
         finally:
             workers.close()
     # The lock is released: another sweep may add trials while these results are open.
@@ -113,6 +119,10 @@ def shard_of(size: int, shard: tuple[int, int] | None) -> range:
     if not 1 <= k <= n:
         raise InputError(f"{k}/{n}: must be K/N with K from 1 to N", key="--shard")
     return range(k - 1, size, n)
+
+
+_Whole = tuple[Part, Sequence[Any], Floats]
+"""All trials of a point, and its row of `Rows`."""
 
 
 @dataclass
@@ -141,14 +151,14 @@ class _Sweep:
     workers: Executor
     points: range
     fail_fast: bool
-    report: Report
+    report: Report | None
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
         # An existing file may have the keys in another order than the spec.
         names = self.store.header()
         self.keys = names[1 : names.index("trials")]
-        self.pending: dict[Future[list[Outcome]], _Task] = {}
+        self.pending: dict[Future[Outcome], _Task] = {}
         self.suspects: list[_Task] = []
         self.unsaved = _Unsaved()
         self.done = {point for point in self.plan.done if point in self.points}
@@ -221,7 +231,11 @@ class _Sweep:
         self._report_progress()
 
     def _report_progress(self) -> None:
-        self.report(Progress(len(self.points), len(self.done), len(self.failed), self.trials))
+        if self.report is not None:
+            points = len(self.points), len(self.done), len(self.failed)
+            left = self.plan.trials_left()
+            running = min(left, max(0.0, self.workers.trials_running())) if self.pending else 0.0
+            self.report(Progress(*points, self.trials, left, running))
 
     def _submit_tasks(self) -> None:
         """Submit two tasks for each worker: one runs, and one waits."""
@@ -238,24 +252,23 @@ class _Sweep:
     def _submit(self, task: _Task) -> None:
         self.pending[self.workers.submit(task.pieces)] = task
 
-    def _receive(self, future: Future[list[Outcome]]) -> None:
+    def _receive(self, future: Future[Outcome]) -> None:
         task = self.pending.pop(future)
         try:
-            outcomes = future.result()
+            outcome = future.result()
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) or not self.workers.died(error):
                 raise
             self._retry(task)
             return
-        for outcome in outcomes:
-            self._take(outcome)
-        # A worker that was asked to end returns only the pieces it has finished.
-        received = {outcome.piece for outcome in outcomes}
-        if left := [piece for piece in task.pieces if piece not in received]:
-            self._submit(replace(task, pieces=left))
-        if outcomes:
-            elapsed = sum(outcome.part.elapsed_s for outcome in outcomes if outcome.part)
-            self.plan.update_rate(sum(outcome.piece.trials for outcome in outcomes), elapsed)
+        self._take(outcome)
+        # A worker that was asked to end, or whose task is overdue, returns only some pieces.
+        received = {part[:3] for part in outcome.parts} | {piece for piece, _ in outcome.failures}
+        left = [piece for piece in task.pieces if piece not in received]
+        for half in filter(None, (left[::2], left[1::2])):
+            self._submit(replace(task, pieces=half))
+        parts = outcome.parts
+        self.plan.update_rate(sum(x.trials for x in parts), sum(x.elapsed_s for x in parts))
 
     def _retry(self, task: _Task) -> None:
         """Run the task of a worker that died again; after ATTEMPTS_MAX, each piece on its own."""
@@ -264,7 +277,7 @@ class _Sweep:
                 self.suspects.append(_Task(task.pieces, task.attempts + 1, alone=True))
             else:
                 crashed = "the worker process crashed twice running only this point; was it out of "
-                self._take(Outcome(task.pieces[0], error=f"{crashed}memory?"))
+                self._fail(task.pieces[0].point, f"{crashed}memory?")
         elif task.attempts < ATTEMPTS_MAX:
             self._submit(_Task(task.pieces, task.attempts + 1))
         else:
@@ -273,39 +286,53 @@ class _Sweep:
             self.suspects += [_Task([piece], alone=True) for piece in task.pieces]
 
     def _take(self, outcome: Outcome) -> None:
-        index = outcome.piece.point
-        point = self.plan.open.get(index)
-        if point is None:  # Another piece of it failed.
-            return
-        if outcome.part is None:
+        """Take the results of a task, except those of points of which a piece has failed."""
+        for piece, error in outcome.failures:
+            self._fail(piece.point, error)
+        self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
+        rows = (row for block in outcome.rows for row in zip(*block, strict=True))
+        finished: list[_Whole] = []
+        complete: list[list[Part]] = []
+        for part, row in zip(outcome.parts, rows, strict=True):
+            if (point := self.plan.open.get(part.point)) is None:
+                continue
+            self.trials += part.trials
+            if part.trials == point.target:
+                finished.append((part, *row))
+                continue
+            joined = point.add(part)
+            if point.contiguous < point.target:
+                self.unsaved.parts.append(joined)
+            else:
+                complete.append(point.parts)
+        self._finish(finished + self._joined(complete))
+
+    def _fail(self, index: int, error: str) -> None:
+        if index in self.plan.open:
             self.plan.drop(index)
             self.failed.add(index)
             self.done.discard(index)
-            self.unsaved.failures.append((index, outcome.error))
-            return
-        self.trials += outcome.piece.trials
-        self.unsaved.samples += [(index, *columns) for columns in outcome.columns]
-        joined = point.add(outcome.part)
-        if point.contiguous < point.target:
-            self.unsaved.parts.append(joined)
-        else:
-            # A worker that ran the whole point has computed its row.
-            self._finish(
-                index, point.parts, outcome.row if outcome.part.trials == point.target else None
-            )
+            self.unsaved.failures.append((index, error))
 
-    def _finish(self, index: int, parts: Sequence[Part], row: Row | None) -> None:
-        """Store a point that has all its trials; `row` is None if it must be computed."""
-        whole = parts[0]
-        if row is None:
-            whole, histograms = join(parts)
-            (row,) = rows_of([FinishedPoint(histograms, whole.blocks, self.spec.scenario(index))])
-        values = self.spec.effective_values(index)
-        head = [index, *(as_cell(values.get(key)) for key in self.keys), *row.counts]
-        self.unsaved.finished[index] = Finished(head, row.statistics, whole)
-        if self.plan.close(index, whole, row):
-            self.done.add(index)
-            self.finished += 1
+    def _joined(self, parts_of_points: Sequence[Sequence[Part]]) -> list[_Whole]:
+        """Join the parts of each point that ran in several pieces, and compute its row."""
+        if not parts_of_points:
+            return []
+        wholes, records = zip(*map(join, parts_of_points), strict=True)
+        scenarios = [self.spec.simulated(whole.point) for whole in wholes]
+        rows = rows_of(HistogramBlock.of(records), [whole.blocks for whole in wholes], scenarios)
+        return [*zip(wholes, *rows, strict=True)]
+
+    def _finish(self, points: Sequence[_Whole]) -> None:
+        """Keep points that have all their trials for the next commit."""
+        values = self.spec.swept_values([whole.point for whole, *_ in points], as_cell)
+        swept = zip(*(values[key] for key in self.keys), strict=True)
+        for (whole, counts, statistics), cells in zip(points, swept, strict=True):
+            index = whole.point
+            self.unsaved.finished[index] = Finished([index, *cells, *counts], statistics, whole)
+            if self.plan.close(index, whole, statistics):
+                self.done.add(index)
+                self.finished += 1
 
     def _save(self) -> None:
         """Commit all results. After an interrupt they can be committed again."""
@@ -318,7 +345,7 @@ class _Sweep:
             if part.point not in finished or part.first >= finished[part.point].whole.trials
         ]
         with self.store.writing(_LOCK_TIMEOUT_S):
-            self.store.finish(list(finished.values()))
+            self.store.finish([finished[point] for point in sorted(finished)])
             self.store.keep_parts(parts)
             self.store.keep_samples(unsaved.samples)
             self.store.clear_failures(self.plan.already_done)
@@ -350,8 +377,7 @@ class _Sweep:
         done, _ = wait(self.pending, timeout=_SHUTDOWN_S)
         for future in done:
             if not future.cancelled() and future.exception() is None:
-                for outcome in future.result():
-                    self._take(outcome)
+                self._take(future.result())
 
 
 def _machine() -> str:

@@ -1,0 +1,244 @@
+"""The best points of a sweep: overall, for each environment, or those that no other point beats."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+
+from ..scenarios.messages import Origin, hint
+from ..scenarios.range_parts import PART_KEYS
+from ..specs.axes import comparable
+from ..sweeps.conditions import order
+from ..sweeps.results import SweepResult
+from ..sweeps.table import DERIVED
+from .selection import numbers_of, ranked
+
+NAME = "name"
+"""The column with the name of a [[point]]."""
+
+_MORE = (
+    "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
+    "election_ms.p99.9", "needless_campaigns.mean", "messages.mean",
+)  # fmt: skip
+_MORE_LASTING = (
+    "leader_changes.mean", "needless_campaigns.mean", "rate.availability", "unavailable_ms.p99",
+    "messages.mean",
+)  # fmt: skip
+"""The columns shown next to the ranked one if the user names none, as many as fit;
+`_MORE_LASTING` is for trials with a fixed duration."""
+
+_COUNT = 10
+_ROWS_MAX = 10_000
+
+Row = Mapping[str, Any]
+
+
+@dataclass
+class Group:
+    """The points with the same values of the keys in `Ranking.per`.
+
+    points: those that meet the conditions, the best one first. rows: those of the chosen points.
+    rivals: the number of other points whose interval overlaps the interval of the best point.
+    """
+
+    values: Mapping[str, Any]
+    points: list[int] = field(default_factory=list)
+    rows: Sequence[Row] = ()
+    rivals: int = 0
+
+
+@dataclass(frozen=True)
+class Ranking:
+    """Points sorted by the column `by`, best first, in one group or one for each value of `per`.
+
+    where: the conditions that they meet. frontier: a second column, if only points are chosen that
+    no other point of their group beats in both. without_election: the number of points that were
+    left out for that reason. keys: the other swept keys, and `ranges` those whose parts are swept.
+    ends: the columns with the interval of `by`. more: more columns, the most important ones first;
+    all are `needed` if the user has named them.
+    """
+
+    by: str
+    largest: bool
+    where: Sequence[str]
+    per: Sequence[str]
+    frontier: str | None
+    groups: Sequence[Group]
+    without_election: int
+    keys: Sequence[str]
+    ranges: Sequence[str]
+    ends: Sequence[str]
+    more: Sequence[str]
+    needed: bool = False
+
+    @property
+    def rows(self) -> list[Row]:
+        """The rows of all chosen points."""
+        return [row for group in self.groups for row in group.rows]
+
+    @property
+    def total(self) -> int:
+        """The number of points that meet the conditions."""
+        return sum(len(group.points) for group in self.groups)
+
+    @property
+    def settings(self) -> list[str]:
+        """The keys that tell a reader what to configure: not `per`, and ranges for their parts."""
+        keys = (
+            PART_KEYS[key][0] if key in PART_KEYS else key
+            for key in self.keys
+            if key not in self.per
+        )
+        return [key for key in dict.fromkeys(keys) if key not in (self.by, *self.per)]
+
+    @property
+    def shown(self) -> list[str]:
+        """All columns in order."""
+        second = [] if self.frontier is None else [self.frontier]
+        names = ["point", *self.keys, *self.ranges, self.by, *self.ends, *second, *self.more]
+        return list(dict.fromkeys(names))
+
+
+def is_better_if_larger(column: str) -> bool:
+    """Return whether large values of a column are best, unless the user says otherwise."""
+    return column == "rate.availability"
+
+
+def rank(
+    result: SweepResult,
+    by: str | None = None,
+    count: int | None = None,
+    largest: bool | None = None,
+    more: Sequence[str] | None = None,
+    where: Sequence[str] = (),
+    *,
+    per: Sequence[str] = (),
+    frontier: str | None = None,
+) -> Ranking:
+    """The best points by a column.
+
+    by: unavailable_ms.mean by default if trials have a fixed duration, else election_ms.p99.
+    count: how many points of each group; by default ten, one with `per`, and the whole frontier.
+    largest: whether large values are best; by default only for availability.
+    where: conditions on the points, as for `selection.ranked`.
+    Raises InputError for an unknown column or key, or an invalid condition.
+    """
+    lasting = result.spec.scenario(0).stop.lasting_ms is not None
+    by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
+    largest = is_better_if_larger(by) if largest is None else largest
+    per = [_swept(result, key) for key in dict.fromkeys(per)]
+    frontier = None if frontier is None else _second_column(result, frontier, by)
+    compared = [condition.column for condition in result.conditions(where)]
+    names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
+    swept = [*dict.fromkeys([*per, *result.keys_swept])]
+    ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
+    others = [
+        x
+        for x in dict.fromkeys(map(result.column, names))
+        if x not in ("point", by, frontier, *swept, *ranges)
+    ]
+    derived = [name for name in (by, frontier, *per, *ranges, *others) if name in DERIVED]
+    with result.unchanging():
+        groups = _groups(result, ranked(result, by, largest=largest, where=where), per)
+        chosen = [group.points for group in groups]
+        if frontier is not None:
+            chosen = _frontiers(result, chosen, (by, largest), frontier)
+        elif per:
+            _count_rivals(result, groups, by)
+        count = count or (_ROWS_MAX if frontier else 1 if per else _COUNT)
+        rows = {
+            row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
+            for row in result.rows_of([x for points in chosen for x in points[:count]], derived)
+        }
+        left_out = len(result.without_election(by))
+    for group, points in zip(groups, chosen, strict=True):
+        group.rows = [rows[point] for point in points[:count]]
+    keys = [
+        key
+        for key in dict.fromkeys((*per, NAME, *swept))
+        if key in per or (key != by and any(row[key] is not None for row in rows.values()))
+    ]
+    return Ranking(
+        by, largest, where, per, frontier, groups, left_out, keys,
+        [key for key in ranges if key not in swept], result.interval_of(by), others,
+        needed=more is not None,
+    )  # fmt: skip
+
+
+def _swept(result: SweepResult, key: str) -> str:
+    keys = result.keys_swept
+    if key not in keys and key not in DERIVED:
+        raise Origin("per").wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
+    return key
+
+
+def _second_column(result: SweepResult, name: str, by: str) -> str:
+    column = result.column(name)
+    if column == by:
+        raise Origin("frontier").wrong(name, "must be another column than that of --by")
+    return column
+
+
+def _groups(result: SweepResult, points: list[int], per: Sequence[str]) -> list[Group]:
+    """Divide ranked points into groups, in the order of their values.
+
+    Values whose finished points are not among them have an empty group. Raises InputError for more
+    groups than a table can show.
+    """
+    if not per:
+        return [Group({}, points)]
+    numbers, *columns = result.table.columns(["point", *per])
+    groups: dict[object, Group] = {}
+    group_of = {}
+    for point, *values in zip(numbers, *columns, strict=True):
+        name = (*map(comparable, values),)
+        if name not in groups:
+            groups[name] = Group(dict(zip(per, values, strict=True)))
+        group_of[point] = groups[name]
+    if len(groups) > _ROWS_MAX:
+        problem = f"has {len(groups):,} combinations; at most {_ROWS_MAX:,} can be shown"
+        raise Origin("per").wrong(",".join(per), problem)
+    for point in points:
+        group_of[point].points.append(point)
+    return sorted(groups.values(), key=lambda group: [*map(order, group.values.values())])
+
+
+def _count_rivals(result: SweepResult, groups: Sequence[Group], by: str) -> None:
+    if not result.interval_of(by):
+        return
+    numbers, values, lows, highs = (result[x] for x in ("point", by, *result.interval_of(by)))
+    for group in groups:
+        if group.points:
+            best, *_ = places = numbers.searchsorted(group.points)
+            is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
+            group.rivals = int((~is_apart & ~np.isnan(values[places]))[1:].sum())
+
+
+def _frontiers(
+    result: SweepResult, groups: Sequence[list[int]], first: tuple[str, bool], second: str
+) -> list[list[int]]:
+    """Return the points of each group that no other point of it beats, in the order of `first`.
+
+    A point beats another if it is better in one column and at least as good in the other. Points
+    that lack a value are left out.
+    """
+    by, largest = first
+    numbers = result["point"]
+    xs = numbers_of(result, by) * (-1 if largest else 1)
+    ys = numbers_of(result, second, "frontier") * (-1 if is_better_if_larger(second) else 1)
+    ys[np.isin(numbers, [*result.without_election(second)])] = np.nan
+    frontiers = []
+    for points in groups:
+        places = numbers.searchsorted(points)
+        pairs = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
+        last, unbeaten = (math.inf, math.inf), []
+        for x, y, point in sorted(pair for pair in pairs if not math.isnan(pair[0] + pair[1])):
+            if y < last[1] or (x, y) == last:
+                last = x, y
+                unbeaten.append(point)
+        frontiers.append(unbeaten)
+    return frontiers

@@ -1,0 +1,79 @@
+"""Groups the configurations of many scenarios by kind, so that each group needs one ensemble.
+
+Configurations are of one kind if they differ only in `RECONFIGURABLE` fields. Creating an ensemble
+takes as long as 500 trials, and reconfiguring it takes as long as ten.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeVar
+
+from msgspec import Struct
+from msgspec.msgpack import encode
+from msgspec.structs import asdict, replace
+
+from ..core.config import NETWORK_FIELDS, RECONFIGURABLE, EngineConfig
+from ..scenarios.scenario import Simulated
+from .engine_config import environment_fields, environment_inputs, server_fields, server_inputs
+
+Item = TypeVar("Item")
+Label = TypeVar("Label")
+
+_NUMBERS_MAX = 1 << 20
+"""Limits the memory: a configuration can hold all samples of a file, or a matrix of latencies."""
+
+
+def config_groups(
+    scenarios: Iterable[tuple[Label, Simulated]],
+) -> Iterator[list[tuple[Label, Simulated, EngineConfig]]]:
+    """Yield lists of labelled scenarios with their `engine_config`; each list is of one kind.
+
+    Tables that several scenarios share, as the points of a sweep do, are converted once.
+    """
+    # By kind, and then by their servers' half: changing only the network is the fastest.
+    groups: dict[object, dict[int, list[tuple[Label, Simulated, EngineConfig]]]] = {}
+    servers, environments = _Halves(server_fields), _Halves(environment_fields)
+    numbers = 0
+    for label, scenario in scenarios:
+        server, server_kind = servers[server_inputs(scenario)]
+        environment, environment_kind = environments[environment_inputs(scenario)]
+        same = groups.setdefault((server_kind, environment_kind), {}).setdefault(id(server), [])
+        if same:
+            config = replace(same[0][2], **{name: environment[name] for name in NETWORK_FIELDS})
+        else:
+            config = EngineConfig(**server, **environment)
+        same.append((label, scenario, config))
+        numbers += len(config.pool) + len(config.link_latencies or ())
+        if numbers > _NUMBERS_MAX:
+            yield from map(_joined, groups.values())
+            groups, numbers = {}, 0
+            environments.clear()
+    yield from map(_joined, groups.values())
+
+
+def _joined(lists: Mapping[int, list[Item]]) -> list[Item]:
+    return [item for items in lists.values() for item in items]
+
+
+class _Halves(dict[tuple[Any, ...], tuple[dict[str, Any], object]]):
+    """The fields of a configuration that `convert` returns, and their kind, by its arguments."""
+
+    def __init__(self, convert: Callable[..., dict[str, Any]]) -> None:
+        self._convert = convert
+
+    def __missing__(self, inputs: tuple[Any, ...]) -> tuple[dict[str, Any], object]:
+        fields = self._convert(*inputs)
+        # An ensemble reads the links only once, and a detector reads the heartbeat interval once.
+        is_unique = fields.get("link_latencies") is not None or fields.get("detector")
+        half = self[inputs] = fields, object() if is_unique else encode(_fixed(fields))
+        return half
+
+
+def _fixed(fields: Mapping[str, Any], prefix: str = "") -> list[Any]:
+    """Return the values of the fields that `Ensemble.reconfigure` cannot change."""
+    return [
+        _fixed(asdict(value), f"{name}.") if isinstance(value, Struct) else value
+        for name, value in fields.items()
+        if prefix + name not in RECONFIGURABLE
+    ]

@@ -1,0 +1,124 @@
+"""The parts of a range, such as timeouts.election_ms.low: keys that change it, or describe it.
+
+Any two parts determine a range. If only `low` is given, the ratio stays as it was; if only another
+part is given, the low end stays.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from ..printable import joined
+from ..units import MS_MAX
+from .messages import Origin
+from .schema import KEYS, Timeouts, checked
+
+if TYPE_CHECKING:
+    from .layers import Given
+
+PARTS = ("low", "high", "width", "ratio")
+
+RANGES = tuple(key for key, shape in KEYS.items() if shape.is_range)
+"""The keys whose values are ranges. All of them are in [timeouts]."""
+
+PART_KEYS: Mapping[str, tuple[str, str]] = {
+    f"{key}.{part}": (key, part) for key in RANGES for part in PARTS
+}
+"""The key of the range and the name of the part, by the key of that part."""
+
+
+def short_name(key: str) -> str:
+    """Return any key without its table: "loss", but "election_ms.low" for the part of a range."""
+    return key.partition(".")[2] if key in PART_KEYS else key.rpartition(".")[2]
+
+
+def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:
+    """Return the range of one of RANGES; an unset range is the range of election timeouts."""
+    return getattr(timeouts, key.partition(".")[2]) or timeouts.election_ms
+
+
+def part_of(ends: tuple[float, float], part: str) -> float | None:
+    """Return a part of a range; None for the ratio of a range that begins at 0."""
+    low, high = ends
+    if part == "ratio":
+        return _tidy(high / low) if low else None
+    return _tidy({"low": low, "high": high, "width": high - low}[part])
+
+
+def apply(given: Given) -> Given:
+    """Return the values with the ranges that their parts describe, and without the parts.
+
+    Of three parts, the two from the highest layers count. Raises InputError if they are not two,
+    and for parts that no range has.
+    """
+    if given.values.keys().isdisjoint(PART_KEYS):
+        return given
+    values = {key: value for key, value in given.values.items() if key not in PART_KEYS}
+    rank = {key: given.rank[key] for key in values}
+    for key in RANGES:
+        # A setting of a higher layer, which is not merged like a key, may have replaced the range.
+        keys = [f"{key}.{part}" for part in PARTS]
+        keys = [one for one in keys if given.rank.get(one, -1) >= given.rank.get(key, 0)]
+        keys.sort(key=lambda one: -given.rank[one])
+        if len(keys) > 2 and given.rank[keys[1]] == given.rank[keys[2]]:
+            names = joined([PART_KEYS[one][1] for one in keys])
+            raise given.error(f"{names} are given; two parts determine a range", keys[2])
+        if keys:
+            ends = range_of(_timeouts(values, given), key)
+            values[key], rank[key] = _changed(ends, keys[:2], given), given.rank[keys[0]]
+    return replace(given, values=values, rank=rank)
+
+
+def _timeouts(values: Mapping[str, object], given: Given) -> Timeouts:
+    """Return the default timeouts with the ranges among some values."""
+    keys = [key for key in RANGES if key in values]
+    ranges = {
+        key.partition(".")[2]: checked(key, values[key], given.layer(key).source) for key in keys
+    }
+    return Timeouts(**ranges)
+
+
+def _changed(ends: tuple[float, float], keys: list[str], given: Given) -> list[float]:
+    """Return a range after one or two of its parts were changed."""
+    parts = {PART_KEYS[key][1]: _number(key, given) for key in keys}
+    if len(parts) == 1 and "low" in parts:
+        parts["ratio"] = ends[1] / ends[0] if ends[0] else 1.0
+    elif len(parts) == 1:
+        parts["low"] = ends[0]
+    if "low" in parts:
+        low = parts["low"]
+    elif "high" in parts:
+        low = parts["high"] - parts["width"] if "width" in parts else parts["high"] / parts["ratio"]
+    elif parts["ratio"] > 1:
+        low = parts["width"] / (parts["ratio"] - 1)
+    else:
+        raise given.error("a width and a ratio of 1 do not determine a range; give low", *keys)
+    high = parts.get(
+        "high", low + parts["width"] if "width" in parts else low * parts.get("ratio", 1)
+    )
+    if not 0 <= low <= high:
+        problem = f"gives the range [{low:.12g}, {high:.12g}]; it must have 0 <= low <= high"
+        raise given.error(problem, *keys)
+    return [_tidy(low), _tidy(high)]
+
+
+def _number(key: str, given: Given) -> float:
+    value, is_ratio = given.values[key], PART_KEYS[key][1] == "ratio"
+    if (
+        isinstance(value, int | float)
+        and not isinstance(value, bool)
+        and is_ratio <= value <= MS_MAX
+    ):
+        return value
+    expected = "a number from 0 to 1e9 milliseconds"
+    if is_ratio:
+        expected = "a number from 1 to 1e9, the high end divided by the low end"
+    raise Origin(key, given.layer(key).source).mismatch(value, expected)
+
+
+def _tidy(number: float) -> float:
+    """Return a number without errors of rounding, and a whole number as an integer."""
+    rounded = float(f"{number:.12g}")
+    return int(rounded) if rounded.is_integer() else rounded

@@ -1,0 +1,59 @@
+"""Computes the rows of a sweep's points from their histograms, for many points at once."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ..histograms import rows
+from ..histograms.batch_summary import BatchSummary
+from ..histograms.block import HistogramBlock
+from ..histograms.histograms import Histograms
+from ..scenarios.scenario import Simulated
+from ..statistics.columns import digest_of
+from ..statistics.summary import Floats, availabilities, availability
+
+_NAMES = rows.statistics()
+_RESTRICTED_MEAN = rows.STATISTICS.index("restricted_mean")
+_OUTAGE = [_NAMES.index(f"unavailable_ms.mean{end}") for end in ("", ".low", ".high")]
+
+
+class Rows(NamedTuple):
+    """The rows of some points after their swept values: for each point the cells of `rows.COUNTS`,
+    and a row of `rows.statistics` with nan for a missing value."""
+
+    counts: list[tuple[int, int, int, str]]
+    statistics: Floats
+
+
+def rows_of(
+    block: HistogramBlock, digests: Sequence[bytes], scenarios: Sequence[Simulated]
+) -> Rows:
+    """Return the rows of a block's points; each has the digests of its blocks of trials, joined."""
+    outages_ms = [scenario.outage_ms for scenario in scenarios]
+    summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
+    table, restricted = summary.statistics()
+    metrics = np.insert(table, _RESTRICTED_MEAN, restricted, axis=2).reshape(block.size, -1)
+    durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
+    mean_ms, low_ms, high_ms = metrics[:, _OUTAGE].T
+    available = availabilities(mean_ms, low_ms, high_ms, durations_ms)
+    statistics = np.column_stack([metrics, summary.rates().reshape(block.size, -1), *available])
+    trials = summary.trials.tolist()
+    names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
+    counts = zip(
+        trials, summary.censored.tolist(), summary.totals("violations"), names, strict=True
+    )
+    return Rows([*counts], statistics)
+
+
+def summary_of(
+    histograms: Histograms, scenario: Simulated
+) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the metrics and the rates of a point, as in `Result.summary`."""
+    stop = scenario.stop
+    metrics, rates = histograms.summary(limit_ms=stop.horizon_ms, outage_ms=scenario.outage_ms)
+    if stop.lasting_ms is not None:
+        rates["availability"] = availability(metrics["unavailable_ms"], stop.lasting_ms)
+    return metrics, rates

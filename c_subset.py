@@ -13,7 +13,7 @@ from functools import cache
 from itertools import permutations
 from pathlib import Path
 
-from c_types import FLOAT, INTEGER, MASK, UNSIGNED, VECTORS, Declarations, Method, stop
+from c_types import FLOAT, INTEGER, MASK, UNSIGNED, VECTORS, Declarations, Method, stop, takes_gil
 
 _C_SYNTAX = (
     ast.Assign, ast.AugAssign, ast.AnnAssign, ast.Expr, ast.If, ast.While, ast.For, ast.With,
@@ -27,7 +27,7 @@ _GROWING = (ast.Add, ast.Sub, ast.Mult, ast.LShift)
 
 _WORDS = (UNSIGNED, "Words")
 _C_ARRAY = re.compile(r"(int64_t|Ints|Floats)\[[^:]+\]")
-_IMPORTED = ("array", "exp", "log", "sqrt")
+_IMPORTED = ("array", "exp", "isnan", "log", "sqrt")
 """The names from outside `core` that the joined module has, too."""
 
 Problems = Iterator[tuple[ast.AST, str]]
@@ -60,7 +60,7 @@ class Subset:
                 yield from self._integer_problems(method, node, parents)
                 yield from self._vector_problems(method, node, parents)
                 yield from self._order_problems(method, node)
-                if method.is_compiled:
+                if method.is_compiled and not takes_gil(method.node):
                     yield from self._syntax_problems(node, parents)
 
     def _type(self, method: Method, node: ast.AST) -> str:

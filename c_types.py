@@ -19,6 +19,7 @@ VECTORS = (MASK, "Ints", "Words", "Floats")
 WIDTHS = ("", INTEGER, UNSIGNED, FLOAT, *VECTORS)
 ANNOTATIONS = {
     "None": "void",
+    "Any": "object",
     "int": INTEGER,
     "uint64": UNSIGNED,
     "float": FLOAT,
@@ -33,6 +34,7 @@ ANNOTATIONS = {
     "list[Floats]": "Floats*",
 }
 C_TYPES = {*VECTORS, *(name for name in ANNOTATIONS.values() if not name.endswith("[]"))}
+C_TYPES -= {"object"}
 ITEMS = {"b": "signed char", "h": "short", "i": "int", "q": INTEGER, "Q": UNSIGNED, "d": FLOAT}
 ARRAYS = {"integers": f"{INTEGER}[::1]", "floats": f"{FLOAT}[::1]"}
 _C_FUNCTION = re.compile(r"^    (\w+) (\w+)\(", re.MULTILINE)
@@ -66,7 +68,7 @@ class Declarations:
             name: FLOAT if isinstance(value, float) else UNSIGNED if value >= 1 << 63 else INTEGER
             for name, value in constants.items()
         }
-        self.results = {"log": FLOAT, "exp": FLOAT, "sqrt": FLOAT} | {
+        self.results = {"log": FLOAT, "exp": FLOAT, "sqrt": FLOAT, "isnan": "bint"} | {
             name: result for result, name in _C_FUNCTION.findall(functions)
         }
         self.members = {  # the types of the attributes and methods of each class
@@ -121,7 +123,9 @@ class Declarations:
             # A subclass could replace a method that Python sees: C would look it up at each call.
             is_compiled = _is_compiled(method) and not (is_base and method.name in visible)
             self.methods[node.name][method.name] = Method(path, method, names, is_compiled)
-            if is_compiled:
+            if is_compiled and takes_gil(method):
+                lines.append(_header(method, names, members[method.name], visible=False))
+            elif is_compiled:
                 _check(path, variables, names)
                 local = ", ".join(f"{v}={names[v]}" for v in variables if v not in parameters)
                 lines += [f"    @cython.locals({local})"] if local else []
@@ -226,6 +230,12 @@ def _is_compiled(method: ast.FunctionDef) -> bool:
     )
 
 
+def takes_gil(method: ast.FunctionDef) -> bool:
+    """Whether the body of a method is a block `with gil:`, in which it can use Python objects."""
+    last = method.body[-1]
+    return isinstance(last, ast.With) and ast.unparse(last.items[0]) == "gil"
+
+
 def _check(path: Path, lines: Mapping[str, int], types: Mapping[str, str]) -> None:
     for name, line in lines.items():
         if not types[name]:
@@ -243,5 +253,5 @@ def _header(method: ast.FunctionDef, names: Mapping[str, str], result: str, visi
     releases = any(isinstance(node, ast.With) for node in ast.walk(method))
     kind = "cpdef" if visible else "cdef"
     result = f"inline inlined_{result}" if method.decorator_list else result
-    end = "" if releases else " noexcept nogil"
+    end = " noexcept with gil" if takes_gil(method) else "" if releases else " noexcept nogil"
     return f"    {kind} {result} {method.name}({parameters}){end}"

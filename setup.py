@@ -41,14 +41,16 @@ MODULES = {
         "timeout tune"
     ),
     "detector": "dynatune kind on_heartbeat start timeout",
-    "timer_settings": "dynatune first invalid_timeout",
-    "timeouts": "apply clear deadline start stop",
     "raft": (
         "become_follower contact forget_leader got_unknown has_message leader let_logs_grow "
         "log lose_state nodes on_timeout out_packet out_term out_to pre_vote quorum replicate "
         "repoll role set_lease set_log start_as_leader step stop term timer_events to_persist "
         "transfer_leadership use_explicit_leases voted_for votes_granted votes_refused"
     ),
+    "formula": "",
+    "strategy": "callback invalid_frame invalid_ms registers",
+    "timer_settings": "dynatune first",
+    "timeouts": "apply clear deadline start stop",
     "leases": "",
     "backoff": "",
     "connections": "",
@@ -67,7 +69,7 @@ MODULES = {
     "lease_holder": "",
     "availability": "",
     "faults": "",
-    "parts": "dynatune events lanes_row now row safety status timeouts trace_buffer",
+    "parts": "dynatune events lanes_row now row safety status strategy timeouts trace_buffer",
     "trial_start": "",
     "ensemble": "cancel next_replay run run_trial",
     "bin_table": "bins_of_ranks encode",
@@ -101,7 +103,7 @@ def runs_width(width): return supports_width(width)
 """
 TYPES_HEAD = f"""\
 cimport cython
-from libc.math cimport exp, log, sqrt
+from libc.math cimport exp, isnan, log, sqrt
 from libc.stdint cimport int64_t, uint64_t
 cdef extern from *:
     \"""
@@ -218,6 +220,7 @@ def join_modules(extension: str, modules: dict[str, str]) -> dict[int, Path]:
     # Lists of zeros are C arrays, which have them from the start.
     code = re.sub(r"^( +)self\.\w+(: \S+)? = \[0\] \* ", r"\1pass  # ", code, flags=re.MULTILINE)
     code = code.replace("with nogil:", "with cython.nogil:").replace("    @inline\n", "\n")
+    code = code.replace("with gil:", "if True:")  # The declaration of its method takes the GIL.
     write(JOINED / f"{extension}.pxd", declared)
     write(JOINED / f"{extension}.py", code)
     write(JOINED / "__init__.py", "")

@@ -177,6 +177,7 @@ WORKLOADS: Mapping[str, Workload] = {
         _trials({"cluster": {"nodes": 51}, "scenario": {"kind": "leader-crash"}}, "compiled"),
     ),
     "many strategies": Workload("trial", 1_000, ENGINE, _trials(_RICH, "compiled")),
+    "a formula": Workload("trial", 5_000, ENGINE, _trials({"strategy": "slots"}, "compiled")),
     "steady, with events": Workload("trial", 100, ENGINE, _trials(_STEADY, "compiled")),
     "a year of etcd": Workload(
         "trial", 10, ENGINE, _trials({"preset": "etcd-3.5", **YEAR}, "compiled")

@@ -11,6 +11,7 @@ from .notebook import Displayed as _Displayed
 from .version import VERSION as __version__
 
 if TYPE_CHECKING:
+    from .callbacks import Draw
     from .comparisons.compared import Compared
     from .comparisons.comparing import compare
     from .live.machine import Raft
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Compared",
+    "Draw",
     "InputError",
     "Raft",
     "RaftfastError",
@@ -45,6 +47,7 @@ __all__ = [
 
 _MODULES = {
     "Compared": "comparisons.compared",
+    "Draw": "callbacks",
     "Raft": "live.machine",
     "Recommendation": "tuning.recommendation",
     "Result": "runs.result",

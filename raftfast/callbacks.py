@@ -1,41 +1,29 @@
-"""Custom timeout strategies: Python classes, or compiled functions that run at full speed."""
+"""Timeout strategies in Python or C: what they are given, and how the engine calls them."""
 
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Callable
-from typing import Any, NamedTuple, Protocol, runtime_checkable
+import math
+import traceback
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple, Protocol, Self, runtime_checkable
 
 from .errors import InputError
-from .limits import NS_PER_MS
 
 SIGNATURE = "int64_t (int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double)"
 """The C signature of a compiled strategy.
 
-The arguments are those of `Draw` in the same order, with times in whole nanoseconds; it returns the
+The arguments are the first seven fields of `Draw`, with times in whole nanoseconds; it returns the
 timeout in nanoseconds. It is called without the GIL and from several threads at once, so its result
 must depend on its arguments alone.
 """
 
-_TYPE = ctypes.CFUNCTYPE(
-    ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double
-)  # numba: types.int64(*[types.int64] * 6, types.float64)
 # The base class of every ctypes function. It has no public name.
-_FUNCTION: Any = _TYPE.__mro__[1]
+_FUNCTION: Any = ctypes.CFUNCTYPE(None).__mro__[1]
+_new_tuple = tuple.__new__
 
 
-class Draw(NamedTuple):
-    """The arguments of a strategy, which is called once for every timeout.
-
-    server: the server that waits.
-    campaigning: whether it waits as a candidate or pre-candidate.
-    lost: how many campaigns it has started in a row before this one.
-    now_ms: the current simulated time.
-    low_ms, high_ms: the timeout range that the scenario gives this server.
-    u: a random number in [0, 1). Under one seed it is the same for every strategy, so comparisons
-        use common random numbers.
-    """
-
+class _FirstFields(NamedTuple):
     server: int
     campaigning: bool
     lost: int
@@ -45,40 +33,137 @@ class Draw(NamedTuple):
     u: float
 
 
+def _later_field(index: int) -> Any:
+    return property(lambda draw: draw._later[index])
+
+
+class Draw(_FirstFields):
+    """What a strategy knows when a server starts its timer with a new timeout.
+
+    As a tuple, a `Draw` has the first seven fields. The others are attributes only.
+
+    server: the server that waits, from 0.
+    campaigning: whether it waits as a candidate or pre-candidate.
+    lost: how many campaigns it has started in a row before this one.
+    now_ms: the simulated time.
+    low_ms, high_ms: the timeout range that the scenario gives this server.
+    u: a random number in [0, 1). Under one seed it is the same for every strategy, so comparisons
+        use common random numbers.
+    nodes: the number of servers.
+    term: the server's term.
+    previous_ms: its last timeout, or 0 before the first.
+    campaign_ms: how long its last campaign took, including the pre-vote, or 0 before the first.
+    gap_ms: the moving average of the gaps between the heartbeats that it has received. The latest
+        gap has a weight of 0.2, and the first value is the heartbeat interval.
+    uniform_ms: the timeout that it would draw from its range without a strategy.
+    """
+
+    _later: tuple[Any, ...]
+
+    nodes = _later_field(0)
+    term = _later_field(1)
+    previous_ms = _later_field(2)
+    campaign_ms = _later_field(3)
+    gap_ms = _later_field(4)
+    uniform_ms = _later_field(5)
+
+    def __new__(
+        cls, server: int, campaigning: bool, lost: int, now_ms: float, low_ms: float,
+        high_ms: float, u: float, nodes: int = 0, term: int = 0, previous_ms: float = 0.0,
+        campaign_ms: float = 0.0, gap_ms: float = 0.0, uniform_ms: float | None = None,
+    ) -> Self:  # fmt: skip
+        draw = super().__new__(cls, server, campaigning, lost, now_ms, low_ms, high_ms, u)
+        uniform_ms = low_ms + (high_ms - low_ms) * u if uniform_ms is None else uniform_ms
+        draw._later = (nodes, term, previous_ms, campaign_ms, gap_ms, uniform_ms)
+        return draw
+
+    @classmethod
+    def _make(cls, iterable: Iterable[Any]) -> Self:  # type: ignore[override]
+        return cls(*iterable)
+
+    def _replace(self, **changes: Any) -> Self:
+        names = [name for name, member in vars(Draw).items() if isinstance(member, property)]
+        later = dict(zip(names, self._later, strict=True))
+        return type(self)(**{**self._asdict(), **later, **changes})
+
+
 @runtime_checkable
 class Strategy(Protocol):
-    """A strategy written in Python. It runs on the interpreted backend only."""
+    """A strategy in Python.
+
+    If a class is given, each server has a new instance in each trial, which may keep state. A
+    given instance is shared by all of them, so its results must depend on `draw` alone.
+    """
 
     def timeout_ms(self, draw: Draw) -> float:
-        """Return the timeout in ms, above 0 and at most 1e9. Must depend on `draw` alone."""
+        """Return the timeout in ms, above 0 and at most 1e9."""
 
 
-Callback = Callable[[int, int, int, int, int, int, float], int]
+class Callback:
+    """Calls a Python strategy for one ensemble (core/strategy.py).
+
+    The engine cannot pass on exceptions. A call that fails returns nan, and sets `error`.
+    """
+
+    def __init__(self, strategy: Any, name: str, parameters: Mapping[str, float]) -> None:
+        self.error: BaseException | None = None
+        self._strategy = strategy
+        self._name = name
+        self._parameters = parameters
+        self._trial = 0
+        self._methods: dict[int, Callable[[Draw], float]] = {}
+
+    def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
+        """Return the timeout in ms for the first and the later fields of a `Draw`."""
+        # A trial makes some ten calls, which take most of its time. Hence the direct construction.
+        draw = _new_tuple(Draw, first)
+        draw._later = later
+        server = first[0]
+        if trial != self._trial:
+            self._trial = trial
+            self._methods.clear()
+        try:
+            wait_ms = (self._methods.get(server) or self._start(server))(draw)
+        except BaseException as error:
+            self.error = self._explained(error, draw)
+            return math.nan
+        try:
+            return wait_ms if type(wait_ms) is float else float(wait_ms * 1.0)
+        except (TypeError, ValueError, OverflowError):
+            self.error = refusal(self._name, wait_ms)
+            return math.nan
+
+    def _start(self, server: int) -> Callable[[Draw], float]:
+        strategy = self._strategy
+        instance = strategy(**self._parameters) if isinstance(strategy, type) else strategy
+        self._methods[server] = instance.timeout_ms
+        return self._methods[server]
+
+    def _explained(self, error: BaseException, draw: Draw) -> BaseException:
+        """Return one line for the exception of a class. That of an instance stays as it is."""
+        if not isinstance(self._strategy, type):
+            return error
+        code = getattr(self._strategy.timeout_ms, "__code__", None)  # type: ignore[attr-defined]
+        when = f"in {self._name}, for server {draw.server} at {draw.now_ms:.1f} ms"
+        return failure(error, code.co_filename if code else self._name, when)
+
+
+def failure(error: BaseException, path: str, when: str) -> InputError:
+    """Return the error for an exception of a user's code, with its last line in the file `path`."""
+    frames = traceback.extract_tb(error.__traceback__)
+    lines = [frame.lineno for frame in frames if frame.filename == path]
+    message = str(error)
+    if isinstance(error, SyntaxError) and error.filename == path:
+        lines, message = [error.lineno], error.msg
+    problem = ": ".join(filter(None, (type(error).__name__, message)))
+    explained = InputError(f"{problem} ({when})", source=f"{path}:{lines[-1]}" if lines else path)
+    explained.__cause__ = error
+    return explained
 
 
 def is_python(strategy: object) -> bool:
-    """Whether a strategy is written in Python and so needs the interpreted backend."""
-    return isinstance(strategy, Strategy)
-
-
-def in_python(strategy: object) -> Callback:
-    """Wrap a strategy for the interpreted backend. Raises InputError as `address` does."""
-    if isinstance(strategy, Strategy):
-        callback = strategy
-
-        def draw(
-            server: int, campaigning: int, lost: int, now: int, low: int, high: int, u: float
-        ) -> int:
-            times = (now / NS_PER_MS, low / NS_PER_MS, high / NS_PER_MS)
-            wait_ms = callback.timeout_ms(Draw(server, bool(campaigning), lost, *times, u))
-            try:
-                return round(wait_ms * NS_PER_MS)
-            except (TypeError, ValueError, OverflowError):  # None, nan or infinite.
-                raise refusal(name_of(callback), wait_ms) from None
-
-        return draw
-    function = _TYPE(address(strategy))
-    return lambda *arguments: int(function(*arguments))
+    """Whether a strategy is a Python class, or an instance of one."""
+    return callable(getattr(strategy, "timeout_ms", None))
 
 
 def name_of(strategy: object) -> str:
@@ -88,10 +173,10 @@ def name_of(strategy: object) -> str:
     return str(getattr(strategy, "__name__", type(strategy).__name__))
 
 
-def refusal(name: str, wait_ms: object) -> InputError:
-    """The error for a strategy that returned an invalid timeout."""
+def refusal(name: str, wait_ms: object, inputs: str = "") -> InputError:
+    """The error for a strategy that returned an invalid timeout, given some `inputs`."""
     problem = f"{name} returned a timeout of {wait_ms} ms; must be above 0 and at most 1e9 ms"
-    return InputError(problem, key="strategy")
+    return InputError(f"{problem} ({inputs})" if inputs else problem, key="strategy")
 
 
 def address(strategy: object) -> int:

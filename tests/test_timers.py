@@ -9,6 +9,7 @@ import raftfast
 from raftfast import Scenario
 from raftfast import engine as engines
 from raftfast.core import constants
+from raftfast.core.config import StrategyConfig, VotingConfig
 from raftfast.scenarios.timer_policies import policy
 
 TRIALS = 100_000
@@ -83,7 +84,9 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     ms = 1_000_000
     options = policy("jitter", "keep")
     clock, detector = classes.Clock(rng, 1), classes.Detector(1, 0, ms, 1)
-    timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, None)
+    raft = classes.RaftServers(VotingConfig([1], 1, 0, [1], [0]))
+    plain = classes.Strategy(raft, StrategyConfig(), 0)
+    timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, plain)
     timer.clear(0)
     timer.start(0, 0, 1)
     waits = []

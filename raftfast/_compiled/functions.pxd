@@ -3,6 +3,7 @@ from libc.stdint cimport int64_t, uint64_t
 
 cdef extern from *:
     """
+    #include <math.h>
     static inline int64_t to_int(double x) { return (int64_t)x; }
     #if defined(__SIZEOF_INT128__)
     static inline uint64_t fold_product(uint64_t x, uint64_t y) {
@@ -19,6 +20,7 @@ cdef extern from *:
     static inline uint64_t bit_of(int server) { return UINT64_C(1) << (server & 63); }
     typedef int64_t (*strategy_pointer)(int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double);
     static inline strategy_pointer strategy_function(size_t address) { return (strategy_pointer)address; }
+    #define power pow
     static inline uint64_t random_key(int64_t purpose, int64_t part) { return (purpose << 24) + part; }
     static inline int64_t make_packet(int64_t kind, int64_t sender, int64_t receiver, int64_t payload) {
         return kind + (sender << 4) + (receiver << 14) + (payload << 24);
@@ -42,9 +44,11 @@ cdef extern from *:
     #endif
     #define inlined_void ALWAYS_INLINE void
     #define inlined_int64_t ALWAYS_INLINE int64_t
+    #define inlined_double ALWAYS_INLINE double
     """
     ctypedef void inlined_void
     ctypedef int64_t inlined_int64_t
+    ctypedef double inlined_double
     int64_t to_int(double x) noexcept nogil
     uint64_t bit_of(int server) noexcept nogil
     uint64_t fold_product(uint64_t x, uint64_t y) noexcept nogil
@@ -63,6 +67,7 @@ cdef extern from *:
     ctypedef int64_t (*strategy_pointer)(
         int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double) noexcept nogil
     strategy_pointer strategy_function(size_t address) noexcept nogil
+    double power(double x, double y) noexcept nogil
 
 cdef int64_t[::1] integers(content)
 cdef double[::1] floats(content)

@@ -30,7 +30,7 @@ from ..histograms.histograms import Histograms
 from ..scenarios.layers import flatten
 from ..scenarios.messages import show
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import Stop
+from ..scenarios.schema import STRATEGY, Stop
 from ..specs import contents
 from ..specs.identity import Identity, differences, fingerprint
 from ..statistics.quantiles import Sample
@@ -216,6 +216,9 @@ class Baseline(_File, frozen=True, kw_only=True):
             problem = f"has {record.trials:,} trials in the baseline; to compare them, run as many"
             raise BaselineError(f"{where} {problem}: -n {record.trials}")
         others = [f"{line} (raftfast corrected the preset)" for line in corrected]
+        code = scenario.timeouts.code
+        if code is not None and not own and code.reference != record.scenario.get(STRATEGY):
+            others.append(f"the source of {code.name} has changed")
         if self.raftfast.version != VERSION:
             others.append(f"raftfast: {self.raftfast.version} in the baseline, {VERSION} now")
         return Reference(record, own, others)
@@ -262,6 +265,9 @@ def _differences(scenario: Scenario, record: Record) -> list[str]:
     sides = record.scenario, identity(scenario)
     keys = {*sides[0], *sides[1]}
     then, now = ({key: side.get(key, default.get(key)) for key in keys} for side in sides)
+    for side in (then, now) if STRATEGY in keys else ():
+        # A change of the code is what such a check is for, like a change of raftfast.
+        side[STRATEGY] = side[STRATEGY] and str(side[STRATEGY]).partition("@")[0]
     if then["stop.on"] == now["stop.on"] == "duration":
         # It has no effect, and earlier releases had another default.
         then["stop.limit_ms"] = now["stop.limit_ms"]

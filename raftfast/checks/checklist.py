@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -69,6 +69,13 @@ class Checklist:
         reader = _Reader(tables, source, fixed)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
+
+    def with_strategy(self, strategy: object) -> Checklist:
+        """Return the checklist with one strategy in all scenarios. Raises InputError."""
+        if not self.entries:
+            raise InputError("needs a scenario to simulate", key="strategy")
+        entries = (replace(x, scenario=x.scenario.with_strategy(strategy)) for x in self.entries)
+        return replace(self, entries=tuple(entries))
 
 
 class _Reader:

@@ -11,7 +11,19 @@ import click
 
 from ..errors import InputError, RaftfastError
 from ..files import whole_file
-from .options import FILE, Settings, advise, asked, examples, is_given, option, run_options, tell
+from .options import (
+    FILE,
+    Settings,
+    advise,
+    advise_once,
+    asked,
+    examples,
+    is_given,
+    option,
+    run_options,
+    strategy_option,
+    tell,
+)
 from .output import show
 
 if TYPE_CHECKING:
@@ -48,6 +60,7 @@ _SHOWN = 3
 @option(
     "--allow-changed", "Also compare scenarios whose keys, seed or trials differ from the baseline."
 )
+@strategy_option("It applies to all scenarios.")
 @option("--github", "Write a GitHub step summary, and an annotation for each cause.")
 @option("--junit FILE", "Write JUnit XML with a test case per threshold.")
 @run_options
@@ -58,6 +71,7 @@ def command(
     measured: tuple[str, ...],
     column: str | None,
     allow_changed: bool,
+    strategy: str | None,
     github: bool,
     junit: str | None,
     settings: Settings,
@@ -91,7 +105,6 @@ def command(
     """
     from ..checks import checking
     from ..checks.baseline import Baseline
-    from ..checks.checklist import Checklist
     from ..reports.check import CheckReport
     from .progress import reporting
 
@@ -104,19 +117,10 @@ def command(
         others = {checklist: "the file of scenarios", against: "the baseline"}
         _check_output("--junit", junit, {**others, save: "the file of --save"})
         elections = _elections(measured, column) if measured else None
-        try:
-            wanted = Checklist.load(
-                checklist, trials=settings.trials, seed=settings.seed, is_measured=bool(measured)
-            )
-        except InputError as error:
-            is_missing = error.problem == "no such file" and error.source == checklist
-            if is_missing and measured and not is_given("checklist"):
-                wanted = Checklist(checklist, ())
-            elif is_missing:
-                problem = "no such file; `raftfast init --check` writes an example"
-                raise InputError(problem, source=checklist) from None
-            else:
-                raise
+        wanted = _checklist(checklist, settings, is_measured=bool(measured))
+        if strategy is not None:
+            wanted = wanted.with_strategy(strategy)
+        advise_once(entry.scenario.strategy_note for entry in wanted.entries)
         if save is None and against is None:
             _suggest_baseline(wanted, elections is not None)
         baseline = None if against is None else Baseline.load(against)
@@ -143,6 +147,21 @@ def command(
     _report_exit_code(report, against)
     if report.exit_code:
         raise click.exceptions.Exit(report.exit_code)
+
+
+def _checklist(path: str, settings: Settings, *, is_measured: bool) -> Checklist:
+    """The file of scenarios, which measured elections do not need. Raises InputError."""
+    from ..checks.checklist import Checklist
+
+    try:
+        trials, seed = settings.trials, settings.seed
+        return Checklist.load(path, trials=trials, seed=seed, is_measured=is_measured)
+    except InputError as error:
+        if error.problem != "no such file" or error.source != path:
+            raise
+    if is_measured and not is_given("checklist"):
+        return Checklist(path, ())
+    raise InputError("no such file; `raftfast init --check` writes an example", source=path)
 
 
 @contextmanager

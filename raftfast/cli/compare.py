@@ -25,6 +25,7 @@ from .options import (
     option,
     preset_option,
     run_options,
+    strategy_option,
     where_option,
     whole,
 )  # fmt: skip
@@ -43,6 +44,7 @@ _SIMULATION = {
     "file",
     "preset",
     "builtin",
+    "strategy",
     "overrides",
     "trials",
     "seed",
@@ -87,6 +89,8 @@ def _complete_side(
     epilog=examples(
         "raftfast compare etcd-3.4 etcd-3.5 consul --scenario leader-crash",
         "raftfast compare before.toml after.toml --until decided",
+        "raftfast compare etcd-3.5 --strategy uniform --strategy slots --strategy mine.py:Slots",
+        "raftfast compare etcd-3.5 --strategy all --stalls 1/day --stall-ms 200..2000",
         "raftfast compare wan.toml -L timeouts.timer=redraw,keep",
         "raftfast compare etcd-3.5 raft-rs consul --stalls 1/day --stall-ms 200..2000",
         "raftfast compare results.db --by network.loss",
@@ -103,6 +107,7 @@ def _complete_side(
     "-P KEY=START..STOP[:STEP]", "Compare the values of a range that includes STOP, as -L does.",
     to="ranges", multiple=True,
 )  # fmt: skip
+@strategy_option("Repeatable; all ranks the named ones.", multiple=True)
 @option("--reference NAME", "Compare the others with this one.  [default: the first]")
 @option("--file FILE.toml", "Apply a scenario file on top of every preset.", FILE)
 @preset_option("Start every scenario file from this preset, instead of its own.")
@@ -136,6 +141,7 @@ def command(
     words: tuple[str, ...],
     lists: tuple[str, ...],
     ranges: tuple[str, ...],
+    strategy: tuple[str, ...],
     file: str | None,
     preset: str | None,
     builtin: str | None,
@@ -172,7 +178,7 @@ def command(
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)
-        alone = not (words or lists or ranges) and common == Source(None, None, ())
+        alone = not (words or lists or ranges or strategy) and common == Source(None, None, ())
         if alone and len(files) == 1 and not measured:
             problem = f"{files[0]}: add another file of measured times, or a scenario"
             raise InputError(problem, key="compare")
@@ -190,7 +196,9 @@ def command(
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
     options |= {"metrics": _names(metrics), "band": band / 100}
-    axes = _axes(ranges, lists)
+    from .variants import named, variants, with_strategies
+
+    common, axes = with_strategies(strategy, words, common, _axes(ranges, lists))
     if measured:
         compare_with_measured(words, common, axes, measured, column, settings)
     elif by is not None:
@@ -198,8 +206,6 @@ def command(
             words, by, {**options, "where": where, "jobs": cores.workers(settings.jobs)}
         )
     else:
-        from .variants import named, variants
-
         sides = variants(words, common, axes)
         options["reference"] = named(options["reference"], sides)
         options["stalls"] = (stalls, stall_ms) if stall_ms else stalls
@@ -240,12 +246,13 @@ def _compare_scenarios(
     options: those of `raftfast.compare`. After an interrupt, the result is that of the rounds of
     trials that were complete, and KeyboardInterrupt is raised.
     """
-    from ..comparisons.comparing import Interrupted, compare
+    from ..comparisons.comparing import Interrupted, compare, with_prices
     from ..reports.comparison import ComparisonReport
     from .progress import reporting
     from .run import report_violations
+    from .variants import load_all
 
-    scenarios = [side.load() for side in sides]
+    scenarios, stalls = load_all(sides), options.pop("stalls")
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
     begin = settings.trials or scenarios[first].trials
@@ -262,6 +269,9 @@ def _compare_scenarios(
             )  # fmt: skip
         except Interrupted as error:
             compared, interrupted = error.compared, True
+    if stalls is not None and not interrupted:
+        with reporting(len(sides), "scenarios with stalls") as progress:
+            compared = with_prices(compared, stalls, settings.jobs, progress)
     labels = {side.name: side.label for side in sides if side.label}
     report = ComparisonReport(compared, varied=[*sides[0].keys], labels=labels)
     show(report, begin, compared.sides[0].seed)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
@@ -81,12 +81,28 @@ class Source:
     overrides: tuple[str, ...]
     builtin: str | None = None
     point: int | None = None
+    strategy: str | None = None
 
-    def load(self, defaults: Mapping[str, Any] | None = None) -> Scenario:
+    def load(self, defaults: Mapping[str, Any] | None = None, *, warns: bool = True) -> Scenario:
         """The scenario. Raises InputError.
 
-        defaults: the tables of the scenario if no file or preset was given.
+        defaults: the tables of the scenario if no file or preset was given. warns: whether to name
+        the keys that have no effect on stderr.
         """
+        from .strategy_options import Loader
+
+        loader = Loader(self.strategy)
+        with loader.blaming_option():
+            source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
+            scenario = source._scenario(defaults).with_code(loader.codes)
+        # A built-in scenario may end trials in another way than the file. Keys without an effect
+        # are no error: scripts may pass the same ones for every system.
+        if warns and self.builtin is None and not asked("quiet"):
+            for error in scenario.without_effect():
+                tell(str(error))
+        return scenario
+
+    def _scenario(self, defaults: Mapping[str, Any] | None) -> Scenario:
         from ..scenarios.scenario import Scenario
 
         if self.point is not None:
@@ -99,13 +115,7 @@ class Source:
         else:
             scenario = Scenario.from_dict(defaults or {}, overrides=self.overrides)
         # A built-in scenario depends on the cluster; -p overrides both.
-        if self.builtin is not None:
-            return scenario.under(self.builtin, self.overrides)
-        # A built-in scenario may end trials in another way than the file. Keys without an effect
-        # are no error: scripts may pass the same ones for every system.
-        for error in () if asked("quiet") else scenario.without_effect():
-            tell(str(error))
-        return scenario
+        return scenario if self.builtin is None else scenario.under(self.builtin, self.overrides)
 
     def _point_of_sweep(self, point: int) -> Scenario:
         """The scenario of a point in a results file, with the trials that the point has there."""
@@ -126,6 +136,7 @@ class Source:
         words += [] if self.point is None else ["--point", str(self.point)]
         words += [] if self.preset is None else ["--preset", self.preset]
         words += [] if self.builtin is None else ["--scenario", self.builtin]
+        words += [] if self.strategy is None else ["--strategy", self.strategy]
         return words + [word for text in self.overrides for word in ("-p", text)]
 
 
@@ -201,6 +212,12 @@ def advise(text: str) -> None:
         tell(text)
 
 
+def advise_once(texts: Iterable[str | None]) -> None:
+    """Write each of the different texts as advice."""
+    for text in dict.fromkeys(filter(None, texts)):
+        advise(text)
+
+
 def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
     """Refuse `-p KEY VALUE` before VALUE is taken for the scenario file."""
     if texts:
@@ -219,6 +236,12 @@ def complete_preset(ctx: click.Context, param: click.Parameter, incomplete: str)
 
 def complete_builtin(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     return [name for name in builtin.names() if name.startswith(incomplete)]
+
+
+def complete_strategy(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from ..scenarios.named_strategies import named
+
+    return [name for name in named() if name.startswith(incomplete)]
 
 
 def complete_key(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
@@ -259,6 +282,16 @@ def preset_option(help_text: str) -> Decorator:
 def builtin_option(help_text: str) -> Decorator:
     """--scenario NAME, passed to the command as `builtin`."""
     return option("--scenario NAME", help_text, to="builtin", shell_complete=complete_builtin)
+
+
+def strategy_option(help_text: str = "", **how: Any) -> Decorator:
+    """--strategy NAME, passed to the command as `strategy`."""
+    kinds = (
+        "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
+        "-p timeouts.parameters.k=5, or FILE.py:Class."
+    )
+    text = f"Timeout strategy: {kinds} {help_text}"
+    return option("--strategy NAME", text, shell_complete=complete_strategy, **how)
 
 
 def keys_option(help_text: str) -> Decorator:
@@ -302,13 +335,14 @@ scenario_options = combined(
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option("Start from a preset, instead of that of the file."),
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
+    strategy_option(),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
     option(
         "--point N", "Replay this point of a sweep; give its results file instead of a scenario.",
         whole(0, INT64_MAX),
     ),
 )  # fmt: skip
-"""[SCENARIO.toml] --preset --scenario -p --point, passed to the command as `source`, a Source."""
+"""[SCENARIO.toml] --preset --scenario --strategy -p --point, passed on as `source`, a Source."""
 
 
 def format_option(*formats: str) -> Decorator:

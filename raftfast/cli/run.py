@@ -48,6 +48,7 @@ class _WithScenarios(click.Command):
         "raftfast run --preset etcd-3.5 --scenario leader-crash",
         "raftfast run -p cluster.nodes=7 -p network.loss=0.01 -n 1e6",
         "raftfast run cluster.toml --scenario rolling-upgrade --clients kubernetes",
+        "raftfast run --preset etcd-3.5 --strategy slots",
         "raftfast run wan.toml --format json",
         "raftfast run results.db --point 12",
     ),
@@ -121,7 +122,8 @@ def equal_timeouts(timeouts: Timeouts) -> str | None:
 
     low_ms, high_ms = timeouts.election_ms
     is_random = timeouts.timer != "fixed" and not POLICIES[timeouts.timer].free_running
-    if low_ms != high_ms or timeouts.server or not is_random:
+    has_own = timeouts.server or timeouts.strategy or timeouts.formula
+    if low_ms != high_ms or has_own or not is_random:
         return None
     return (
         f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "

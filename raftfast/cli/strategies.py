@@ -1,62 +1,140 @@
-"""`raftfast strategies`: the timer and voting strategies that a scenario can use."""
+"""`raftfast strategies`: the named strategies, and the timers and voting rules of systems."""
 
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import chain, groupby
 from typing import TYPE_CHECKING
 
 import click
+from msgspec.structs import asdict
 
 from .. import formats
+from ..printable import joined
 from ..reports.document import Aside, Code, Heading, Lines, Listing, Strong, Table
 from ..reports.words import WIDTH
+from ..toml import inline, pairs
 from .options import format_option
 from .output import show
 
 if TYPE_CHECKING:
     from ..reports.document import Item
+    from ..scenarios.named_strategies import NamedStrategy
     from ..scenarios.strategies import Strategy
 
-_LABEL_WIDTH = 16
+    Named = Mapping[str, NamedStrategy]
+
+_LABEL_WIDTH, _NAME_WIDTH = 16, 19
 _LINES = 2
 _CONDITIONS = (
     "Average failover, and needless elections with a stall of 0.2 to 5 s a day; five servers, "
     "election_ms = [1000, 2000]."
 )
+_OWN = (
+    "A strategy of your own is a formula, such as --strategy 'low_ms + step*server + 5*u' -p "
+    "timeouts.parameters.step=20. It can use server, nodes, campaigning, lost (campaigns in a "
+    "row), low_ms, high_ms, u (random, from 0 to 1), uniform_ms, now_ms, term, previous_ms, "
+    "campaign_ms and gap_ms. --strategy FILE.py:Class loads a class whose method timeout_ms(draw) "
+    "gets the same fields."
+)
 _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from ..scenarios.named_strategies import named
     from ..scenarios.strategies import entries
 
-    words = dict.fromkeys(
-        word
-        for entry in entries()
-        for word in (entry.key, entry.value)
-        if isinstance(word, str) and word.startswith(incomplete)
-    )
-    return list(words)
+    words = (*named(), *(word for entry in entries() for word in (entry.key, entry.value)))
+    return [x for x in dict.fromkeys(map(str, words)) if x in words and x.startswith(incomplete)]
 
 
-@click.command("strategies", short_help="List the timer and voting strategies, or show one.")
+@click.command(
+    "strategies", short_help="List the timeout strategies and voting rules, or show one."
+)
 @click.argument("name", required=False, metavar="[NAME]", shell_complete=_complete)
 @format_option(*formats.FORMATS)
 def command(name: str | None) -> None:
-    """List the timer and voting strategies, or show those called NAME: what each does, who uses it,
-    when it hurts, and its TOML. NAME is a key such as timeouts.timer, a value such as poll, or
-    both: timeouts.timer=poll."""
+    """List the strategies, or show those called NAME: what each does, its source, and its TOML.
+
+    The named strategies come first: --strategy selects them in run, compare, sweep, trace and
+    check. The timers and voting rules of real systems follow, with who uses them and when they
+    hurt. For these, NAME is a key such as timeouts.timer, a value such as poll, or both:
+    timeouts.timer=poll.
+    """
     from ..scenarios import strategies
 
-    found = strategies.entries() if name is None else strategies.find(name)
-    page = [_table(found), *_best()] if name is None else [*chain(*map(_page, found))]
+    named, found = strategies.find_all(name)
+
+    def items(width: int | None) -> list[Item]:
+        if name is not None and width:
+            return [_toml(named, found)]
+        if name is not None:
+            return [*chain(*map(_named_page, named.items())), *chain(*map(_page, found))]
+        if width:
+            return [*_named_list(named), *_list(found)]
+        return [_named_table(named), _table(found), *_best()]
+
+    described = [{"name": name, **asdict(strategy)} for name, strategy in named.items()]
+    rows = [["strategy", name, x.what, x.source, "", _selection(name)] for name, x in named.items()]
     report = Listing(
-        lambda width: page if width is None else _list(found) if name is None else [_toml(found)],
-        {"strategies": [entry._asdict() for entry in found]},
-        (_FIELDS, [[entry.key, entry.label, *entry[2:]] for entry in found]),
+        items,
+        {"named": described, "strategies": [entry._asdict() for entry in found]},
+        (_FIELDS, [*([entry.key, entry.label, *entry[2:]] for entry in found), *rows]),
     )
     show(report)
+
+
+def _named_table(named: Named) -> Table:
+    rows = [[Code(name), _plain(x.what), _definition(x), x.source] for name, x in named.items()]
+    return Table(["named strategy", "what it does", "definition", "source"], rows, range(4))
+
+
+def _named_list(named: Named) -> list[Item]:
+    """Every named strategy and what it does."""
+    lines = (
+        line
+        for name, strategy in named.items()
+        for line in textwrap.wrap(
+            _plain(strategy.what),
+            WIDTH,
+            initial_indent=f"  {name:<{_NAME_WIDTH}}  ",
+            subsequent_indent=" " * (_NAME_WIDTH + 4),
+        )
+    )
+    return [
+        Strong("Named strategies, for --strategy NAME"),
+        Lines([*lines, ""], indent=0),
+        Lines([*textwrap.wrap(_OWN, WIDTH), ""], indent=0),
+    ]
+
+
+def _plain(text: str) -> str:
+    return text.replace("`", "")
+
+
+def _definition(strategy: NamedStrategy) -> str:
+    """The formula and the keys of a named strategy, in one line."""
+    parts = [strategy.formula, *pairs(strategy.parameters)]
+    parts += (f"{key} = {inline(value)}" for key, value in strategy.keys.items())
+    parts += (f"{key} = {x:g} times the width of the range" for key, x in strategy.widths.items())
+    parts.append(f"timer {joined([*map(inline, strategy.timers)], 'or')}")
+    return "; ".join(filter(None, parts))
+
+
+def _selection(name: str) -> str:
+    return f"strategy = {inline(name)}\n"
+
+
+def _named_details(strategy: NamedStrategy) -> list[tuple[str, str]]:
+    return [("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
+
+
+def _named_page(item: tuple[str, NamedStrategy]) -> list[Item]:
+    name, strategy = item
+    details = (x for title, text in _named_details(strategy) for x in (Heading(title, 3), text))
+    toml = Lines([_selection(name).strip()], "toml")
+    return [Heading(Code(f"--strategy {name}")), _plain(strategy.what), *details, toml]
 
 
 def _table(found: Sequence[Strategy]) -> Table:
@@ -128,14 +206,19 @@ def _costs(entry: Strategy) -> str:
     return f"{'; '.join(parts) or 'not simulated yet'}. {_CONDITIONS}"
 
 
-def _toml(found: Sequence[Strategy]) -> Lines:
+def _toml(named: Named, found: Sequence[Strategy]) -> Lines:
     """Valid scenario files: the TOML of each strategy, with the texts as comments."""
     lines: list[str] = []
-    for entry in found:
-        texts = [f"{entry.name}: {entry.what}", *map(": ".join, _details(entry))]
+    parts = [
+        (f"--strategy {name}: {_plain(x.what)}", _named_details(x), _selection(name))
+        for name, x in named.items()
+    ]
+    parts += ((f"{entry.name}: {entry.what}", _details(entry), entry.toml) for entry in found)
+    for title, details, toml in parts:
+        texts = [title, *map(": ".join, details)]
         lines += [""] if lines else []
         lines += (f"# {line}" for text in texts for line in textwrap.wrap(text, WIDTH - 2))
-        lines += entry.toml.strip().splitlines()
+        lines += toml.strip().splitlines()
     return Lines(lines, indent=0)
 
 

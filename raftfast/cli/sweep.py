@@ -23,6 +23,7 @@ from ..sweeps.export import export
 from .options import (
     Settings,
     advise,
+    advise_once,
     asked,
     builtin_option,
     examples,
@@ -31,18 +32,21 @@ from .options import (
     preset_option,
     repeat,
     run_options,
+    strategy_option,
     tell,
 )
 from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
     from ..reports.ranking import SweepReport
-    from ..specs.spec import Spec
+    from ..specs.spec import Axis, Spec
     from ..sweeps.results import SweepResult
     from ..sweeps.sweeping import Progress
     from .progress import Reporter
+    from .strategy_options import Loader
 
 _SHOWN = 5
+_FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
 def _shard(text: str) -> tuple[int, int]:
@@ -63,6 +67,8 @@ def _shard(text: str) -> tuple[int, int]:
         "    -P timeouts.election_ms.low=100ms..1s:100ms \\\n"
         "    -L timeouts.election_ms.ratio=1.5,2,4 -o results.db",
         "raftfast top results.db --per network.latency_ms",
+        "raftfast sweep --preset paper --strategy 'low_ms + step*server + 5*u' \\\n"
+        "    -P timeouts.parameters.step=10..60:10 -L network.latency_ms=1,10,25 -o results.db",
         "raftfast sweep results.db",
     ),
 )
@@ -73,6 +79,7 @@ def _shard(text: str) -> tuple[int, int]:
 )  # fmt: skip
 @preset_option("Start from a preset, without a spec.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
+@strategy_option("To vary it: -L strategy=A,B.")
 @keys_option("Set a key of every point. Repeatable.")
 @option(
     "-P KEY=START..STOP[:STEP]", "Vary a key over a range that includes STOP, such as "
@@ -96,6 +103,7 @@ def command(
     out: str | None,
     preset: str | None,
     builtin: str | None,
+    strategy: str | None,
     overrides: tuple[str, ...],
     ranges: tuple[str, ...],
     lists: tuple[str, ...],
@@ -118,34 +126,30 @@ def command(
     `raftfast export`, json that of `raftfast status`.
     """
     from ..reports.ranking import SweepReport
-    from ..specs.spec import Spec, parse_list, parse_range
+    from ..specs.spec import parse_list, parse_range
     from ..sweeps.database import is_database
-    from ..sweeps.results import SweepResult
-    from ..sweeps.sweeping import shard_of, sweep
+    from ..sweeps.sweeping import check_code, shard_of, sweep
     from .progress import reporting
+    from .strategy_options import Loader
 
-    axes = [*map(parse_range, ranges), *map(parse_list, lists)]
-    path = out
-    if file is not None and is_database(file):
-        if preset is not None or builtin is not None or overrides or axes:
-            problem = "holds the results of a sweep, whose keys cannot be changed: remove "
-            raise InputError(f"{problem}--preset, --scenario, -p, -P and -L", source=file)
-        with SweepResult.open(file) as begun:
-            resolved = begun.spec
-            samples = samples or begun.has_samples
-        path = out or file
-    elif file is not None:
-        resolved = Spec.load(file, overrides, axes, preset, builtin)
-        if out is None and not resolved.is_scenario:
-            path = f"{os.path.splitext(file)[0]}.db"
-    elif axes:
-        base = {} if preset is None else {"base": {"preset": preset}}
-        resolved = Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)
-    else:
-        problem = "give a spec (`raftfast init` writes one), or vary keys with -P or -L"
-        raise InputError(problem, key="sweep")
-    resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
-    resolved = _checked(resolved, leave_out=bool(axes))
+    loader = Loader(strategy)
+    axes = loader.axes([*map(parse_range, ranges), *map(parse_list, lists)])
+    keys, path = loader.overrides(overrides), out
+    with loader.blaming_option():
+        if file is not None and is_database(file):
+            if preset is not None or builtin is not None or overrides or axes:
+                raise InputError(f"{_FIXED} --preset, --scenario, -p, -P and -L", source=file)
+            resolved, has_samples = _stored_spec(file, loader)
+            path, samples = out or file, samples or has_samples
+        else:
+            resolved = _new_spec(file, keys, axes, preset, builtin)
+            if file is not None and out is None and not resolved.is_scenario:
+                path = f"{os.path.splitext(file)[0]}.db"
+        resolved = resolved.with_code(loader.codes)
+        resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
+        resolved = _checked(resolved, leave_out=bool(axes))
+    check_code(resolved)
+    advise_once(resolved.scenario(point).strategy_note for point in resolved.strategy_points())
     points = shard_of(resolved.size, shard)
     _warn_equal_timeouts(resolved)
     if dry_run:
@@ -166,6 +170,44 @@ def command(
         finally:
             _write(report, asked("form"))
         _report_failures(result)
+
+
+def _new_spec(
+    file: str | None,
+    overrides: Sequence[str],
+    axes: Sequence[Axis],
+    preset: str | None,
+    builtin: str | None,
+) -> Spec:
+    """The spec of a file and the options. Raises InputError."""
+    from ..specs.spec import Spec
+
+    if file is not None:
+        return Spec.load(file, overrides, axes, preset, builtin)
+    if not axes:
+        problem = "give a spec (`raftfast init` writes one), or vary keys with -P or -L"
+        raise InputError(problem, key="sweep")
+    base = {} if preset is None else {"base": {"preset": preset}}
+    return Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)
+
+
+def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
+    """The spec in a results file, and whether the file has samples.
+
+    Raises InputError unless --strategy is missing or is code that the sweep began with.
+    """
+    from ..sweeps.results import SweepResult
+
+    if loader.strategy is not None and not loader.codes:
+        raise InputError(f"{_FIXED} --strategy", source=path)
+    with SweepResult.open(path) as begun:
+        spec, has_samples = begun.spec, begun.has_samples
+    used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
+    for name in (code.name for code in loader.codes.values() if code.reference not in used):
+        has_changed = any(other.startswith(f"{name}@") for other in used)
+        problem = f"began with another source of {name}" if has_changed else f"does not use {name}"
+        raise InputError(f"this sweep {problem}; start a new one with another file", source=path)
+    return spec, has_samples
 
 
 def _report_progress(reporter: Reporter, at: Progress) -> None:

@@ -10,7 +10,16 @@ import click
 from .. import formats
 from ..errors import RunError
 from ..limits import INT64_MAX
-from .options import Settings, Source, examples, option, run_options, scenario_options, whole
+from .options import (
+    Settings,
+    Source,
+    advise,
+    examples,
+    option,
+    run_options,
+    scenario_options,
+    whole,
+)
 from .output import picture_options, show
 from .run import simulate
 
@@ -52,6 +61,8 @@ def command(source: Source, settings: Settings, trial: int | str, summary: bool)
     Formats text and table are the same.
     """
     scenario = source.load()
+    if scenario.strategy_note:
+        advise(scenario.strategy_note)
     from ..reports.trace import TraceReport
     from ..runs.trace import trace
 

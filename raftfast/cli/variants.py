@@ -5,23 +5,30 @@ from __future__ import annotations
 import itertools
 import math
 import os
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
+from ..scenarios.named_strategies import is_parameter
+from ..scenarios.named_strategies import named as named_strategies
 from ..scenarios.preset import is_file
 from ..sweeps.database import is_database
 from ..toml import inline
-from .options import Source
+from .options import Source, advise
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
     from ..specs.axes import Axis
 
 _VARIANTS_MAX = 10_000
-_FIELDS = {"preset": "preset", "file": "path", "under": "builtin"}
+_FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
+_OPTION = "--strategy"
+_OWN = "its own"
+"""Stands for the scenario as it is, beside the strategies that are compared with it."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +47,7 @@ class Variant:
     def load(self) -> Scenario:
         """The scenario. Raises InputError, with the option as its source for a varied value."""
         try:
-            return self.source.load()
+            return self.source.load(warns=False)
         except InputError as error:
             for key, option in self.keys.items():
                 if (
@@ -50,6 +57,49 @@ class Variant:
                 ):
                     raise InputError(error.problem, key=error.key, source=option) from None
             raise
+
+
+def load_all(sides: Sequence[Variant]) -> list[Scenario]:
+    """Return the scenarios, and name keys without an effect on stderr. Raises InputError.
+
+    A parameter is meant for the strategies that have it, so one of them is enough.
+    """
+    scenarios = [side.load() for side in sides]
+    plain = (x for x, side in zip(scenarios, sides, strict=True) if side.source.builtin is None)
+    errors = Counter((x.key or "", str(x)) for one in plain for x in one.without_effect())
+    for (key, message), count in errors.items():
+        if not is_parameter(key) or count == len(sides):
+            advise(message)
+    return scenarios
+
+
+def with_strategies(
+    strategies: Sequence[str], words: Sequence[str], common: Source, axes: Sequence[Axis]
+) -> tuple[Source, list[Axis]]:
+    """Return the common arguments and the axes with the values of --strategy.
+
+    One strategy applies to everything that is compared. If nothing else is, or if the scenario has
+    a strategy of its own, the scenario as it is comes first. Raises InputError.
+    """
+    if not strategies:
+        return common, [*axes]
+    from ..specs.axes import Axis
+
+    names = [x for text in strategies for x in (named_strategies() if text == "all" else [text])]
+    names = [*dict.fromkeys(names)]
+    if len(names) == 1 and (len(words) > 1 or axes):
+        return replace(common, strategy=names[0]), [*axes]
+    if len(names) == 1 or _has_strategy(words, common):
+        names.insert(0, _OWN)
+    return common, [*axes, Axis(("strategy",), (names,), _OPTION)]
+
+
+def _has_strategy(words: Sequence[str], common: Source) -> bool:
+    with suppress(InputError):  # The variants report it, unless they complete the scenario.
+        return (_source(words[0], common) if words else common).load(
+            warns=False
+        ).strategy is not None
+    return False
 
 
 def variants(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> list[Variant]:
@@ -130,17 +180,25 @@ def _variant(common: Source, values: dict[str, Any], options: Mapping[str, str |
 
     source = common
     for key, value in values.items():
-        if key in _FIELDS:
+        if key in _FIELDS and value != _OWN:
             if getattr(common, _FIELDS[key]) is not None:
                 raise InputError("already given; remove one of the two", key=key, source="-L")
             changes: dict[str, Any] = {_FIELDS[key]: str(value)}
             source = replace(source, **changes)
+    if source.strategy != common.strategy:
+        # A formula among the -p options belongs to the scenario as it is.
+        kept = (x for x in source.overrides if x.partition("=")[0].strip() != "timeouts.formula")
+        source = replace(source, overrides=tuple(kept))
     own = {key: value for key, value in values.items() if key not in _FIELDS}
     added = tuple(f"{key}={inline(value)}" for key, value in own.items())
     source = replace(source, overrides=(*source.overrides, *added))
     name = ", ".join(f"{key}={_text(value)}" for key, value in values.items())
     label = ", ".join(f"{short_name(key)}={_text(x)}" for key, x in values.items())
-    return Variant(name, source, {key: options[key] for key in own}, label)
+    if [*values] == ["strategy"]:
+        scenario = common.path or common.preset or "default"
+        name = label = scenario if values["strategy"] == _OWN else _text(values["strategy"])
+    varied = {key: option for key, option in options.items() if key in own or key == "strategy"}
+    return Variant(name, source, varied, label)
 
 
 def _text(value: Any) -> str:

@@ -44,7 +44,9 @@ class Side:
     def to_dict(self) -> dict[str, Any]:
         """As a dict that strict JSON can hold, without the result."""
         names = ("name", "trials", "seed", "censored", "violations", "digest")
-        head = {} if self.point is None else {"point": self.point}
+        head: dict[str, Any] = {} if self.point is None else {"point": self.point}
+        strategy = None if self.result is None else self.result.strategy
+        head |= {} if strategy is None else {"strategy": strategy}
         return {**head, **{name: getattr(self, name) for name in names}}
 
 
@@ -54,7 +56,8 @@ class PairwiseResult:
 
     group: the other keys of the points of a sweep, which are equal on both sides; empty for
     scenarios. trials: those of the smaller side. paired: whether trial k used the same random
-    numbers on both sides.
+    numbers on both sides. have_leaders: whether the reference, and this side, had a leader in any
+    trial.
     """
 
     name: str
@@ -62,6 +65,7 @@ class PairwiseResult:
     trials: int
     paired: bool
     rows: tuple[Comparison, ...]
+    have_leaders: tuple[bool, bool] = (True, True)
 
     def to_dicts(self) -> list[dict[str, Any]]:
         """One dict per metric, which strict JSON can hold."""
@@ -217,7 +221,7 @@ def judged(
     """The results of sides that are read together; `judge` describes the arguments."""
     rows_of_each = judge([one for *_, one in found], band=band, correction=correction, looks=looks)
     return tuple(
-        PairwiseResult(name, group, one.trials, one.paired, tuple(rows))
+        PairwiseResult(name, group, one.trials, one.paired, tuple(rows), one.have_leaders)
         for (name, group, one), rows in zip(found, rows_of_each, strict=True)
     )
 

@@ -63,7 +63,8 @@ def compare(
     """Compare scenarios, or results of `run`, with one of them, metric by metric.
 
     Scenarios are given as for `run`. The reference is the first side, or the one that `reference`
-    names. names: by default those of the presets, files or scenarios. trials, seed: for scenarios,
+    names. names: by default those of the presets, files, scenarios or strategies.
+    trials, seed: for scenarios,
     by default those of the reference. With equal seeds trial k uses the same random numbers on all
     sides, and trials are compared in pairs. Results are not run again; they are paired if their
     seeds are equal.
@@ -122,6 +123,8 @@ def compare(
         os.fspath(side) if isinstance(side, str | os.PathLike) else _scenario(one).name
         for side, one in zip(sides, given, strict=True)
     ]
+    if len({*own}) < len(own):
+        own = [_scenario(side).strategy or name for side, name in zip(given, own, strict=True)]
     labels = _labels(own, names)
     first = _reference_index(labels, reference)
     given.insert(0, given.pop(first))
@@ -134,14 +137,25 @@ def compare(
     seed = _scenario(given[0]).seed if seed is None else seed
     runs = _Runs(labels, given, seed, jobs, progress or (lambda done, total: None))
     compared = _run_looks(runs, sizes, band, correction, metrics)
-    if stalls is None:
-        return compared
+    return compared if stalls is None else with_prices(compared, stalls, jobs)
+
+
+def with_prices(
+    compared: Compared,
+    stalls: Stalls | Literal["own"],
+    jobs: int | None = None,
+    progress: Progress | None = None,
+) -> Compared:
+    """Return a comparison of scenarios with its `prices`; `compare` describes `stalls`.
+
+    progress(done, sides) is called now and then. Raises InputError for a scenario without "own"
+    stalls.
+    """
     from .prices import prices_of  # imports all that `tune` simulates with
 
-    results = [(side.name, side.result) for side in compared.sides if side.result is not None]
-    return replace(
-        compared, prices=prices_of(results, None if stalls == "own" else stalls), stalls=stalls
-    )
+    scenarios = {x.name: x.result.scenario for x in compared.sides if x.result is not None}
+    prices = prices_of(scenarios, None if stalls == "own" else stalls, jobs, progress)
+    return replace(compared, prices=prices, stalls=stalls)
 
 
 def _elections(name: str, times: Times) -> Sample:

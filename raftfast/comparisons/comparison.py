@@ -61,11 +61,13 @@ class Differences:
     """The differences of two sides by metric, before p is corrected and verdicts are given.
 
     trials: those of the smaller side. paired: whether trial k used the same random numbers on both.
+    have_leaders: whether each side has a trial that was not censored.
     """
 
     trials: int
     paired: bool
     metrics: tuple[tuple[str, Difference], ...]
+    have_leaders: tuple[bool, bool] = (True, True)
 
     @property
     def tests(self) -> int:
@@ -120,7 +122,7 @@ def find(
     if paired is None:
         paired = reference.seed is not None and reference.seed == other.seed
     sides = TwoSides(reference, other, paired=paired, alpha=alpha)
-    return Differences(sides.trials, paired, tuple(sides.metrics(chosen)))
+    return Differences(sides.trials, paired, tuple(sides.metrics(chosen)), sides.have_leaders)
 
 
 def judge(

@@ -3,16 +3,18 @@ one: a short timeout is fast, and takes many stalls for crashes."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
+from ..runs.batch import Progress, TrialsDone
 from ..scenarios.distributions import Distribution
 from ..tuning.expectation import Expectation, Stalling, expect
 from ..tuning.stall_rates import Stalls, of_distribution, of_scenario
 
 if TYPE_CHECKING:
-    from ..runs.result import Result
+    from ..scenarios.scenario import Scenario
 
 CRASHES_PER_MONTH = 1.0
 _SAME = 0.03, 0.1
@@ -33,27 +35,45 @@ class Price:
         return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
 
 
-def prices_of(sides: Sequence[tuple[str, Result]], stalls: Stalls | None) -> tuple[Price, ...]:
+def prices_of(
+    sides: Mapping[str, Scenario],
+    stalls: Stalls | None,
+    jobs: int | None = None,
+    progress: Progress | None = None,
+) -> tuple[Price, ...]:
     """Simulate each side for months in which its leader stalls, and crashes once a month.
 
     stalls: by default, the repeated stalls of the leader in each scenario. Raises InputError if
-    there are none.
+    there are none. progress(done, sides) also gets the estimated share of the current side.
     """
     found: dict[str, Expectation] = {}
-    for name, result in sides:
+
+    def report(share: float) -> None:
+        done = TrialsDone(len(found))
+        done.exact = done + share
+        if progress is not None:
+            progress(done, len(sides))
+
+    for name, scenario in sides.items():
         rates = (
-            of_scenario(result.scenario)
+            of_scenario(scenario)
             if stalls is None
             else [of_distribution("pause", stalls[0], Distribution("uniform", stalls[1]))]
         )
-        stalling = Stalling(result.scenario, rates, result.configure)
-        found[name] = expect(result.scenario, stalling, CRASHES_PER_MONTH, result.configure)
+        stalling = Stalling(scenario, rates, jobs=jobs, progress=report)
+        found[name] = expect(scenario, stalling, CRASHES_PER_MONTH)
     return tuple(Price(name, one, _winner(name, found)) for name, one in found.items())
 
 
 def _winner(name: str, found: dict[str, Expectation]) -> str | None:
-    """The side that beats this one, the fastest if they are several."""
-    costs = {side: (one.failover_ms, one.needless_per_month) for side, one in found.items()}
+    """The side that beats this one, the fastest if they are several.
+
+    A side that never replaces a crashed leader has no needless elections, but beats nothing.
+    """
+    costs = {
+        side: (math.inf, math.inf) if x.leaderless == 1 else (x.failover_ms, x.needless_per_month)
+        for side, x in found.items()
+    }
     winners = [side for side, cost in costs.items() if beats(cost, costs[name])]
     return min(winners, key=costs.__getitem__, default=None)
 

@@ -87,6 +87,12 @@ class TwoSides:
             and any(bool(self._goes_on(i).any()) for i in range(2))
         )
 
+    @property
+    def have_leaders(self) -> tuple[bool, bool]:
+        """Whether each side has a trial that was not censored."""
+        first, second = (not self._values(i, "censored").all() for i in range(2))
+        return first, second
+
     def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
         """The differences of the chosen metrics, all by default: times, counts and rates."""
         for metric in names():
@@ -115,7 +121,7 @@ class TwoSides:
         values = self._values(i, name)
         if name not in TIMES:
             return Column(values, limited=bool(self._cut[i].any()))
-        if name == "unavailable_ms":
+        if name in ("unavailable_ms", "longest_outage_ms"):
             # A trial that was censored without a leader is unavailable for at least the horizon.
             beyond, watched = self._cut[i] & (values >= self.horizon_ms), True
         else:
@@ -136,6 +142,8 @@ class TwoSides:
             return all(side.stop.on == "followed" for side in self.both)
         if self._outlasted:
             return name in ("election_ms", "detect_ms")
+        if name == "leaseless_ms" and any(cut.any() for cut in self._cut):
+            return False  # It is not known for how long a censored trial would lack its lease.
         if name in ON_REQUEST:
             return not any(np.isnan(self._values(i, name)).all() for i in range(2))
         return name in (*TIMES, *COUNTS)

@@ -8,6 +8,8 @@ from typing import Any
 
 from msgspec import Struct
 
+from .constants import INPUTS_SIZE
+
 DistributionRow = tuple[int, int, float, float, float, int, int, int]
 """kind, base_ns, a, b, c, first component's row, start in the pool, count: see distributions.py."""
 
@@ -140,6 +142,36 @@ class LeaseConfig(Struct, frozen=True):
     contenders: int = 0
 
 
+class FormulaConfig(Struct, frozen=True):
+    """The program of a formula, for `core.formula.Formula`.
+
+    `registers` are their first values, and the last instruction gives the timeout. The
+    instructions before the position `varying` use only constants and the inputs `server`,
+    `campaigning`, `lost`, `low_ms`, `high_ms` and `nodes`. `is_monotonic` is 1 if the other
+    instructions use only the random number, and their result only rises or only falls with it.
+    """
+
+    program: Sequence[int] = ()
+    registers: Sequence[float] = (0.0,) * INPUTS_SIZE
+    varying: int = 0
+    is_monotonic: int = 0
+
+
+class StrategyConfig(Struct, frozen=True):
+    """A custom strategy, for `core.strategy.Strategy`. `kind` is a STRATEGY_ constant, or 0.
+
+    `name` is for errors. `has_history` is 1 if the strategy needs the time, the term or what a
+    server has seen. For STRATEGY_C, `function` is the address. For STRATEGY_PYTHON, it returns a
+    new `raftfast.callbacks.Callback`.
+    """
+
+    kind: int = 0
+    name: str = ""
+    has_history: int = 0
+    formula: FormulaConfig = FormulaConfig()
+    function: Any = None
+
+
 class EngineConfig(Struct, frozen=True):
     """All that `core.ensemble.Ensemble` needs to know about a scenario. It can be pickled.
 
@@ -148,8 +180,9 @@ class EngineConfig(Struct, frozen=True):
     timeout, four numbers per server, in nanoseconds or ticks. `latency`, `node_distributions`
     (process, persist, and the four writes of [node.persist]) and `link_latencies` are rows of
     `distributions`, -1 for none. `loses_state` is 1 if a server that restarts has lost its term and
-    vote. `strategy` draws the timeouts if it is set (see `raftfast.callbacks`); errors call it
-    `strategy_name`. `every_event` is 1 to take no shortcut (core/quiet_time.py).
+    vote. `leader` is the server that leads at the start, or -1 for a random one. `terms` are the
+    terms at the start, or empty for the usual ones. `every_event` is 1 to take no shortcut
+    (core/quiet_time.py).
     """
 
     nodes: int
@@ -193,8 +226,9 @@ class EngineConfig(Struct, frozen=True):
     duration_ns: int
     limit_ns: int
     lease: LeaseConfig
-    strategy: Any = None
-    strategy_name: str = ""
+    leader: int
+    terms: list[int]
+    strategy: StrategyConfig
     link_latencies: array[int] | None = None
     link_losses: array[float] | None = None
     link_duplicates: array[float] | None = None

@@ -89,6 +89,7 @@ DRAW_SLOW_START = 28
 DRAW_RECHECK = 29
 DRAW_RENEWAL = 30
 DRAW_TAKEOVER = 31
+DRAW_FAULT_PEER = 32
 
 # Kinds of distribution (distributions.py).
 CONSTANT = 0
@@ -205,6 +206,50 @@ DETECTOR_ATEN = 3
 DETECTOR_DYNATUNE = 4
 GAPS_MAX = 1000
 
+# Custom strategies (strategy.py): their kinds, and their inputs in the order of `Draw`.
+STRATEGY_FORMULA = 1
+STRATEGY_PYTHON = 2
+STRATEGY_C = 3
+INPUTS_SIZE = 13
+(
+    INPUT_SERVER,
+    INPUT_CAMPAIGNING,
+    INPUT_LOST,
+    INPUT_NOW_MS,
+    INPUT_LOW_MS,
+    INPUT_HIGH_MS,
+    INPUT_U,
+    INPUT_NODES,
+    INPUT_TERM,
+    INPUT_PREVIOUS_MS,
+    INPUT_CAMPAIGN_MS,
+    INPUT_GAP_MS,
+    INPUT_UNIFORM_MS,
+) = range(INPUTS_SIZE)
+GAP_WEIGHT = 0.2  # the weight of the latest gap between heartbeats in their moving average
+MILLISECOND_NS = 1e6
+ROUNDER = 1.5 * (1 << 52)  # its sum with a number below 2^51 has no fraction
+
+# The programs of formulas (formula.py). An instruction is an operation, the register of its result,
+# and the registers of three operands.
+INSTRUCTION_SIZE = 5
+(
+    OPERATION_MULTIPLY_ADD,
+    OPERATION_DIVIDE,
+    OPERATION_MODULO,
+    OPERATION_POWER,
+    OPERATION_MINIMUM,
+    OPERATION_MAXIMUM,
+    OPERATION_LESS,
+    OPERATION_AT_MOST,
+    OPERATION_EQUAL,
+    OPERATION_SELECT,
+    OPERATION_SQRT,
+    OPERATION_LOG,
+    OPERATION_EXP,
+) = range(13)
+EXP_MAX = 709.0  # Python's `exp` raises an error a little above this
+
 # Dynatune: the fewest measurements to tune by, the most in a list, the deviations in a timeout,
 # how rarely all heartbeats of a timeout may be lost (once in so many), and the shortest interval.
 LIST_MIN = 10
@@ -218,7 +263,7 @@ PRIORITY_DECAY = 1
 PRIORITY_DECAY_FIXED = 2
 PRIORITY_DECAY_AFTER_SKIP = 3
 
-# Faults (faults.py): of servers, and from PARTITION on of links. The last two stand for a server.
+# Faults (faults.py): of servers, and from PARTITION on of links. The last three stand for a server.
 CRASH = 1
 RESTART = 2
 PAUSE = 3
@@ -233,6 +278,7 @@ SLOW = 11
 ISOLATE = 12
 CURRENT_LEADER = -2
 RANDOM_SERVER = -3
+RANDOM_PEER = -4  # the other end of a link whose one end is RANDOM_SERVER
 
 # Sizes and limits, and flags in packets and keys. Times are in ns.
 SERVERS_SIZE = 1048  # of arrays by server: above the maximum, no power of two (cache conflicts)

@@ -12,8 +12,8 @@ class Counters:
     """The counts of one trial. Most of them are columns of its results.
 
     - `first_term` is the term of the first election: 1 after a cold start, 2 if the trial starts
-      with a leader, and a higher one if the first candidate skips terms (`protocol.priority =
-      "escape"`).
+      with a leader, and a higher one with `cluster.terms`, or if the first candidate skips terms
+      (`protocol.priority = "escape"`).
     - `distinct_terms` counts the terms with a campaign, `led_terms` those of them that had a
       leader.
     - `leaders` is the number of servers that lead now. It can exceed 1 until an old leader learns

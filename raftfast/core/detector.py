@@ -56,7 +56,7 @@ class Detector:
 
     def add_gap(self, server: int, gap: int) -> None:
         """Add a gap, in ns, in place of the oldest one if there are GAPS_MAX."""
-        self.average[server] += (gap - self.average[server]) * 0.2
+        self.average[server] += (gap - self.average[server]) * GAP_WEIGHT
         index = server * GAPS_MAX + self.count[server] % GAPS_MAX
         if self.count[server] >= GAPS_MAX:
             old = self.gaps[index]

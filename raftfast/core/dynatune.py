@@ -286,7 +286,12 @@ class Dynatune:
     # Attachments.
 
     def attach(self, packet: int, at: int) -> int:
-        """Return `packet`, sent at `at`, with an attachment if it is a heartbeat or response."""
+        """Return `packet`, sent at `at`, with an attachment if it is a heartbeat or response.
+
+        A message that TCP sends again keeps its attachment.
+        """
+        if payload_of(packet) > 1:
+            return packet
         sender = sender_of(packet)
         kind = kind_of(packet)
         if kind == APPEND_REQUEST:

@@ -176,7 +176,7 @@ class Ensemble(TrialStart):
             self.status = TRACE_FULL
         elif self.network.overflowed:
             self.status = DELAY_FULL
-        elif self.timeouts.strategy_failed:
+        elif self.strategy.failed:
             self.status = TIMEOUT_REFUSED
         elif self.raft.got_unknown or self.faults.has_unknown:
             self.status = UNKNOWN_EVENT

@@ -24,7 +24,8 @@ class Faults:
         who              a server, CURRENT_LEADER or RANDOM_SERVER (also a witness or learner); the
                          sender of a link; of a PARTITION, a server that is chosen when it begins
         to               the receiver of a link; for TRANSFER, the next leader, or RANDOM_SERVER;
-                         for PARTITION, the group of `who`
+                         for PARTITION, the group of `who`. If both ends of a link are random,
+                         they are RANDOM_SERVER and RANDOM_PEER
         duration         distribution of how long it lasts, or NONE if it does not end by itself
         amount           for SLOW, the extra delay in ns; for PARTITION, the first index in `groups`
 
@@ -66,7 +67,9 @@ class Faults:
         ends: dict[int, set[int]] = {}
         for row in rows:
             ends.setdefault(row[0], set()).update({row[5], row[6]} - {RANDOM_SERVER})
-        self.has_one_end = integers([len(ends[row[0]]) == 1 for row in rows])
+        self.has_one_end = integers(
+            [len(ends[row[0]]) == 1 and RANDOM_PEER not in ends[row[0]] for row in rows]
+        )
         self.fire_count = integers(self.rows)
         self.cancelled = integers(2 * self.rows)  # also their ends
         self.eligible = integers(config.eligible)
@@ -79,8 +82,8 @@ class Faults:
         for i in range(self.nodes):
             self.timeouts.forget_suspended(i)
         if crashed != NONE:
-            # If servers lose their term, term 1 can get a second leader, which must be reported.
-            self.safety.record_leader(crashed, 1)
+            # If servers lose their term, its term can get a second leader, which must be reported.
+            self.safety.record_leader(crashed, self.raft.term[crashed])
         for row in range(self.rows):
             self.fire_count[row] = 0
             if self.every[row] != NONE:
@@ -175,11 +178,14 @@ class Faults:
             return who
         if who == CURRENT_LEADER:
             return self.find_leader()
+        key = random_key(DRAW_FAULT_TARGET, self.fault[row])
+        if who == RANDOM_PEER:
+            other = self.target(row, RANDOM_SERVER, NONE)
+            key = random_key(DRAW_FAULT_PEER, self.fault[row])
         targets = 0
         for i in range(self.nodes):
             if i != other:
                 targets += self.is_target(i, self.do[row])
-        key = random_key(DRAW_FAULT_TARGET, self.fault[row])
         left = self.rng.below(key, self.fire_count[row], targets)
         for i in range(self.nodes):
             if i != other and self.is_target(i, self.do[row]):

@@ -6,6 +6,7 @@ A packet is what the event queue delivers, in one integer: its kind (4 bits), se
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from contextlib import nullcontext
 from typing import TypeVar
@@ -30,6 +31,9 @@ bit_length = int.bit_length
 nogil = nullcontext()
 """In a block `with nogil:`, C code lets other threads run."""
 
+gil = nullcontext()
+"""A method that is one block `with gil:` can use Python objects, although C code calls it."""
+
 
 def inline(method: Method) -> Method:
     """Mark a method that most events need: C code has it wherever it is called."""
@@ -47,9 +51,21 @@ def fold_product(x: int, y: int) -> int:
     return (product >> 64) ^ (product & MASK_64)
 
 
-def strategy_function(strategy: Callable[..., int]) -> Callable[..., int]:
-    """The function of a custom timeout strategy; in C, from its address."""
-    return strategy
+def strategy_function(address: int) -> Callable[..., int]:
+    """The C function of a timeout strategy, from its address."""
+    import ctypes
+
+    return ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)(address)
+
+
+def power(x: float, y: float) -> float:
+    """`pow` of C: an infinite number after an overflow, and nan if the result is not real."""
+    try:
+        return math.pow(x, y)
+    except OverflowError:
+        return -math.inf if x < 0 and y % 2 == 1 else math.inf
+    except ValueError:
+        return math.nan
 
 
 def random_key(purpose: int, part: int) -> int:

@@ -18,7 +18,7 @@ from . import constants
 from .config import NETWORK_FIELDS, EngineConfig, LaneConfig, LeaseConfig
 from .constants import *
 
-_TABLES = ("timers", "voting", "backoff", "writes", "lease")
+_TABLES = ("timers", "voting", "backoff", "writes", "lease", "strategy")
 
 _ANY_VALUE = {
     # Lanes simulate these settings.
@@ -37,13 +37,14 @@ _ANY_VALUE = {
     "voting.checks_quorum", "voting.checks_again", "voting.check_quorum_ns",
     "voting.heartbeats_per_check",
     # These matter only together with a setting that must be off.
-    "groups", "strategy_name", "voting.sticky_factor", "voting.priorities", "backoff.top_priority",
-    "writes.slow_interval", "writes.slow_write",
+    "groups", "voting.sticky_factor", "voting.priorities", "backoff.top_priority",
+    "writes.slow_interval", "writes.slow_write", "strategy.name", "strategy.has_history",
+    "strategy.formula", "strategy.function",
 }  # fmt: skip
 
 _OFF = {
     "every_event", "distinct_logs", "detector", "drift_ppm", "ordered", "idle_timeout_ns", "steady",
-    "faults", "overlapped_writes", "loses_state", "strategy", "timers.each_tick",
+    "faults", "overlapped_writes", "loses_state", "strategy.kind", "terms", "timers.each_tick",
     "timers.rank_delay", "backoff.decay", "voting.refuses_new_term", "voting.persists_pre_votes",
     "voting.wait_for", "voting.own_intervals", "voting.transfers", "voting.tie_break",
     *(f"lease.{field}" for field in LeaseConfig.__struct_fields__),
@@ -66,6 +67,7 @@ def _restart_on(config: EngineConfig, event: int) -> bool:
 _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
     "stop_on": lambda rule, _: rule == STOP_ON_LEADER,
     "nodes": lambda nodes, _: nodes <= LANE_SERVERS,
+    "leader": lambda leader, config: leader == NONE or not config.crash,
     "eligible": lambda eligible, config: eligible == config.up,
     "logs": lambda logs, _: _are_equal(logs),
     "timeout_ranges": lambda ranges, config: ranges == ranges[:4] * config.nodes,

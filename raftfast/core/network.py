@@ -313,6 +313,9 @@ class Network:
         link = link_key(packet)
         sender = sender_of(packet)
         pair = sender * self.nodes + receiver_of(packet)
+        # The data is attached first, because TCP can deliver a lost message later.
+        if self.dynatune.enabled:
+            packet = self.dynatune.attach(packet, at)
         if self.dynamic and self.blocked[pair] > 0:
             self.lose(pair, packet, term, at, ordinal)
             return
@@ -329,8 +332,6 @@ class Network:
         if loss > 0.0 and self.rng.draw(random_key(DRAW_LOSS, link), ordinal) * UNIT_SCALE < loss:
             self.lose(pair, packet, term, at, ordinal)
             return
-        if self.dynatune.enabled:
-            packet = self.dynatune.attach(packet, at)
         delay = self.distributions.sample(latency, random_key(DRAW_LATENCY, link), ordinal)
         if self.tcp and self.connections.failing_since[pair] != NEVER:
             self.connections.restore(pair)

@@ -24,6 +24,7 @@ from .rng import Rng
 from .safety import Safety
 from .server_queue import ServerQueue
 from .stop import Stop
+from .strategy import Strategy
 from .timeouts import Timeouts
 from .trace_buffer import TraceBuffer
 from .undisturbed import Undisturbed
@@ -35,8 +36,8 @@ class Parts:
     The capacities limit the deliveries in flight or waiting, the terms, and the rows of the trace.
 
     `has_optional_features` is 1 if the scenario needs more than messages and timers: busy servers,
-    repolls, faults, kept votes or Dynatune. `uses_slow_path` is 1 if it does, or if the trial is
-    traced. Other trials skip the methods for these features.
+    repolls, faults, kept votes, Dynatune or a Python class. `uses_slow_path` is 1 if it does, or if
+    the trial is traced. Other trials skip the methods for these features.
     """
 
     def __init__(
@@ -51,12 +52,13 @@ class Parts:
         self.clock = Clock(self.rng, nodes)
         self.clock.configure(config)
         detector = Detector(nodes, config.detector, config.heartbeat_ns, queue_capacity)
+        self.raft = RaftServers(config.voting)
+        self.strategy = Strategy(self.raft, config.strategy, config.tick_ns)
         self.timeouts = Timeouts(
-            self.clock, detector, config.timeout_ranges, config.up, config.timers, config.strategy
+            self.clock, detector, config.timeout_ranges, config.up, config.timers, self.strategy
         )
         self.dynatune = detector.dynatune
         self.uses_dynatune = self.dynatune.enabled
-        self.raft = RaftServers(config.voting)
         self.leases = Leases(self.clock, self.dynatune, self.raft)
         self.leases.configure(config)
         self.uses_leases = self.leases.enabled
@@ -137,6 +139,9 @@ class Parts:
         self.crash = config.crash
         self.steady = config.steady
         self.synchronised = config.synchronised
+        self.first_leader = config.leader
+        self.first_terms = integers(config.terms or [config.crash or config.steady] * self.nodes)
+        self.lowest_term = min(self.first_terms)
         for i in range(self.nodes):
             self.raft.set_log(i, self.logs[i])
         # With Dynatune, append requests carry its measurements instead.
@@ -159,4 +164,5 @@ class Parts:
             or self.safety.keeps_votes
             or self.uses_dynatune
             or config.tcp
+            or config.strategy.kind == STRATEGY_PYTHON
         )

@@ -58,7 +58,7 @@ class QuietTime:
             # Each heartbeat matters to these.
             and not config.detector
             and not (config.timers.jitter_window and config.tick_ns > 0)
-            and config.strategy is None
+            and not config.strategy.kind
             # Each message takes a random time, or may close a connection.
             and self.server_queue.process < 0
             and config.poll_range[0] == config.poll_range[1]

@@ -11,6 +11,7 @@ from .queue import Queue
 from .raft import RaftServers
 from .rng import Rng
 from .safety import Safety
+from .strategy import Strategy
 from .timeouts import Timeouts
 
 __all__ = [
@@ -25,5 +26,6 @@ __all__ = [
     "RaftServers",
     "Rng",
     "Safety",
+    "Strategy",
     "Timeouts",
 ]

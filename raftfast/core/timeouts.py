@@ -64,7 +64,13 @@ class Timeouts(TimerSettings):
         self.started_at[server] = now
         self.lost[server] = 0
         if self.starts_by_clock:
+            if self.bounds_formula:
+                self.draw_pending[server] = 0
+                self.timeout[server] = self.draw_by_formula(server)
+                return max(0, now + self.timeout[server])
             return max(0, self.clock.expiry_seen_at(server, self.draw(server), 0, now))
+        if self.strategy.has_history:
+            self.start_history(server, not boots, now)
         # A follower that did not boot keeps what Dynatune measured before the trial.
         if self.detector.kind > 0 and (boots or not self.dynatune.enabled):
             self.detector.start(server, now)
@@ -113,6 +119,11 @@ class Timeouts(TimerSettings):
             timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
         return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
 
+    def start_history(self, server: int, has_leader: int, now: int) -> None:
+        """Let the strategy forget what `server` has seen, including its last timeout."""
+        self.timeout[server] = 0
+        self.strategy.start(server, self.heartbeat_ns, has_leader, now)
+
     def slow_timeout(self, server: int, draws: int) -> int:
         """Return how long the timeouts of `server` stay longer after its start."""
         key = random_key(DRAW_SLOW_START, server)
@@ -150,6 +161,8 @@ class Timeouts(TimerSettings):
         """Begin a trial with the timer of `server` stopped, as if it were down."""
         if unlikely(self.detector.kind > 0):
             self.detector.start(server, 0)
+        if unlikely(self.strategy.has_history):
+            self.start_history(server, 0, 0)
         self.due[server] = NEVER
         self.draw_pending[server] = 0
         self.election_draws[server] = 0
@@ -204,6 +217,8 @@ class Timeouts(TimerSettings):
 
     def record_contact(self, server: int, timer_events: int, now: int) -> None:
         """Record a contact, for free-running timers and for timeouts that depend on heartbeats."""
+        if unlikely(self.strategy.has_history):
+            self.strategy.on_timer_events(server, timer_events, now)
         if self.dynatune.enabled:
             self.dynatune.on_timer_events(server, timer_events)
         elif self.free_running:
@@ -211,7 +226,7 @@ class Timeouts(TimerSettings):
                 self.last_contact[server] = now
             elif timer_events & (CAMPAIGN | PRE_CAMPAIGN):
                 self.slow_until[server] = 0
-        elif timer_events & CONTACT:
+        elif timer_events & CONTACT and self.detector.kind > 0:
             self.detector.on_heartbeat(server, now)
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
@@ -288,6 +303,11 @@ class Timeouts(TimerSettings):
                 self.lost[server] = 0
             elif timer_events & TIMER_EXPIRED:
                 self.lost[server] += 1
+        elif unlikely(timer_events & PRE_CAMPAIGN):
+            self.lost[server] += 1
+        if self.bounds_formula and self.draw_pending[server]:
+            self.set_due(server, now + self.strategy.shortest[self.frame_of(server)])
+            return
         timeout = self.draw(server)
         self.set_due(
             server, self.clock.expiry_seen_at(server, timeout, timer_events & TIMER_EXPIRED, now)
@@ -387,9 +407,7 @@ class Timeouts(TimerSettings):
         key = random_key(purpose, server)
         timeout = low
         if self.has_strategy:
-            timeout = self.draw_by_strategy(
-                server, low, low + span, self.rng.draw(key, ordinal) * UNIT_SCALE
-            )
+            timeout = self.draw_by_strategy(server, low, span, key, ordinal)
         elif self.each_tick and span > 0:
             # `survival` is the probability that the timer has not expired by this tick.
             survival = 1.0
@@ -404,6 +422,40 @@ class Timeouts(TimerSettings):
             timeout = self.apply_backoff(server, timeout)
         return timeout + self.rank_delay * self.rank[server]
 
+    def draw_by_strategy(self, server: int, low: int, span: int, key: int, ordinal: int) -> int:
+        """Return a timeout from the custom strategy, which gets the random number of this key."""
+        campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
+        lost = max(0, self.lost[server] - 1)
+        u = self.rng.draw(key, ordinal) * UNIT_SCALE
+        uniform = low + self.rng.below(key, ordinal, span)
+        if unlikely(self.strategy.has_history):
+            self.strategy.previous[server] = self.timeout[server]
+        now = self.started_at[server]
+        return self.strategy.timeout(server, campaigning, lost, now, low, span, u, uniform)
+
+    @inline
+    def frame_of(self, server: int) -> int:
+        """Return the formula's frame for the next timeout of `server`, prepared for its range."""
+        campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
+        lost = max(0, self.lost[server] - 1)
+        if unlikely(self.strategy.frame_lost[2 * server + campaigning] != lost):
+            low = self.candidate_low[server] if campaigning else self.election_low[server]
+            span = self.candidate_span[server] if campaigning else self.election_span[server]
+            self.strategy.find_shortest(server, campaigning, lost, low, span)
+        return 2 * server + campaigning
+
+    @inline
+    def draw_by_formula(self, server: int) -> int:
+        """Return what `draw_special` would, faster, for a follower if `bounds_formula`."""
+        frame = self.frame_of(server)
+        if unlikely(self.strategy.shortest[frame] == 0):
+            return self.draw_special(server)
+        key = random_key(DRAW_ELECTION, server)
+        ordinal = self.election_draws[server] - 1
+        u = self.rng.draw(key, ordinal) * UNIT_SCALE
+        offset = self.rng.below(key, ordinal, self.election_span[server])
+        return self.strategy.quick_timeout(frame, u, self.election_low[server] + offset)
+
     def apply_backoff(self, server: int, timeout: int) -> int:
         """Return a candidate's timeout with the backoff of `set_backoff`, at most `timeout_max`.
 
@@ -416,22 +468,6 @@ class Timeouts(TimerSettings):
             return timeout_max
         longer = to_int(scaled) + self.extra[server]
         return longer if longer < timeout_max else timeout_max
-
-    def draw_by_strategy(self, server: int, low: int, high: int, u: float) -> int:
-        """Return a timeout from the custom strategy, in ns.
-
-        The first result below 1 or above DURATION_MAX_NS is kept in `invalid_timeout`, and sets
-        `strategy_failed`, which ends the trial with an error.
-        """
-        campaigns = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
-        lost = self.lost[server] - 1 if self.lost[server] > 0 else 0
-        timeout: int = self.strategy(server, campaigns, lost, self.started_at[server], low, high, u)
-        if 1 <= timeout <= DURATION_MAX_NS:
-            return timeout
-        if not self.strategy_failed:
-            self.strategy_failed = 1
-            self.invalid_timeout = timeout
-        return DURATION_MAX_NS
 
     def set_due(self, server: int, at: int) -> None:
         """Let the timer of `server` expire at `at`, in ns; NEVER stops it.

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from .arrays import floats, integers
 from .clock import Clock
 from .config import TimersConfig
 from .constants import *
 from .detector import Detector
 from .functions import *
+from .strategy import Strategy
 
 
 class TimerSettings:
@@ -18,7 +17,7 @@ class TimerSettings:
     `ranges` has four numbers per server: the range [low, high) of its timeouts as a follower, then
     as a candidate. low == high is a fixed timeout. Timeouts are in ns, or in ticks if the clock
     ticks. `TimersConfig` describes the policy and its options. All timeouts come from `strategy` if
-    that is set: a function that raftfast/callbacks.py describes.
+    that has a kind.
     """
 
     def __init__(
@@ -28,7 +27,7 @@ class TimerSettings:
         ranges: list[int],
         up: list[int],
         options: TimersConfig,
-        strategy: Any,
+        strategy: Strategy,
     ) -> None:
         nodes = len(up)
         self.clock = clock
@@ -38,10 +37,10 @@ class TimerSettings:
         self.nodes = nodes
         self.heartbeat_ns = self.detector.heartbeat_ns
         self.up = integers(up)
-        self.set_options(options, strategy)
+        self.strategy = strategy
+        self.has_strategy = int(self.strategy.kind > 0)
+        self.set_options(options)
         self.choose_fast_paths()
-        self.strategy_failed = 0  # the strategy returned an invalid timeout: `invalid_timeout`
-        self.invalid_timeout = 0
 
         # The timer that expires first, or NONE if that is not known, and a time before which
         # none expires.
@@ -73,13 +72,14 @@ class TimerSettings:
 
     def set_ranges(self, ranges: list[int]) -> None:
         """Set the timeout ranges: four numbers per server, as described for the class."""
+        self.strategy.forget_frames()
         for i in range(self.nodes):
             self.election_low[i] = ranges[4 * i]
             self.election_span[i] = ranges[4 * i + 1] - ranges[4 * i]
             self.candidate_low[i] = ranges[4 * i + 2]
             self.candidate_span[i] = ranges[4 * i + 3] - ranges[4 * i + 2]
 
-    def set_options(self, options: TimersConfig, strategy: Any) -> None:
+    def set_options(self, options: TimersConfig) -> None:
         """Set the policy and its options."""
         self.redraw_on = options.redraw_on
         self.restart_on = options.restart_on
@@ -99,9 +99,6 @@ class TimerSettings:
         self.first_high = integers(options.first_ranges[1::2])
         self.has_backoff = options.has_backoff
         self.timeout_max = options.timeout_max
-        self.has_strategy = int(strategy is not None)
-        if self.has_strategy:
-            self.strategy = strategy_function(strategy)
 
     def set_backoff(self, server: int, scale: float, extra: int) -> None:
         """Multiply the timeouts of `server` as a candidate by `scale`, then add `extra`."""
@@ -117,13 +114,19 @@ class TimerSettings:
 
         With `fast_restart`, timers restart without `restart_by_clock`. With `fast_start`, `start`
         does not need `start_special`; with `starts_by_clock`, that has little to do. With
-        `tracks_contact`, `record_contact` is needed, and with `special_draw`, `draw_special`.
+        `tracks_contact`, `record_contact` is needed, and with `special_draw`, `draw_special`. With
+        `bounds_formula`, the shortest timeout of a formula is known, so that draws can be deferred.
         """
+        has_other_rule = self.each_tick or self.rank_delay or self.detector.kind or self.has_backoff
+        has_other_timer = self.jitter_window or self.single_draw or self.free_running
+        is_simple = self.clock.exact and not (has_other_rule or has_other_timer)
+        self.bounds_formula = 1 if is_simple and self.strategy.is_monotonic else 0
         varies = self.each_tick or self.rank_delay or self.has_strategy or self.detector.kind
         self.fast_restart = 1 if self.clock.exact and not (varies or self.jitter_window) else 0
-        self.tracks_contact = 1 if self.free_running or self.detector.kind > 0 else 0
+        watches = self.free_running or self.detector.kind > 0 or self.strategy.has_history
+        self.tracks_contact = 1 if watches else 0
         self.special_draw = 1 if varies or self.single_draw or self.has_backoff else 0
         special_boot = self.has_first_ranges or self.fast_forward or self.start_factor > 1.0
-        is_plain = not (self.special_draw or self.tracks_contact or special_boot)
-        self.fast_start = 1 if self.fast_restart and is_plain else 0
+        is_plain = not (self.tracks_contact or special_boot)
+        self.fast_start = 1 if self.fast_restart and is_plain and not self.special_draw else 0
         self.starts_by_clock = 1 if is_plain and not self.jitter_window else 0

@@ -27,6 +27,7 @@ class TrialStart(Parts):
             self.uses_slow_path = 1
             if self.uses_dynatune:
                 self.dynatune.clear()
+            self.strategy.start_trial()
         self.status = RUNNING
         self.raft.forget_entries()
         if self.distinct_logs:
@@ -37,11 +38,10 @@ class TrialStart(Parts):
         if self.backoff.enabled:
             self.backoff.clear()
         self.crashed = NONE
+        self.counters.clear(self.lowest_term + 1)
         if self.crash or self.steady:
-            self.counters.clear(2)
             self.start_with_leader()
         else:
-            self.counters.clear(1)
             self.start_cold()
         if self.uses_slow_path:
             self.start_optional_features()
@@ -60,11 +60,11 @@ class TrialStart(Parts):
             self.faults.start(self.crashed)
 
     def start_cold(self) -> None:
-        """Start with all servers as followers in term 0, whose timers start at t = 0."""
+        """Start with all servers as followers without a vote, whose timers start at t = 0."""
         # After a trial that was settled at once, no server has changed since its start.
         if not self.is_fresh:
             for i in range(self.nodes):
-                self.enter(i, 0, NONE, NONE, 0)
+                self.enter(i, self.first_terms[i], NONE, NONE, 0)
         if self.ranked:
             self.rank_logs(NONE)
         self.timeouts.start_all()
@@ -73,15 +73,16 @@ class TrialStart(Parts):
                 self.leases.renew(i, 0)
 
     def start_with_leader(self) -> None:
-        """Start with a leader in term 1, which crashes at t = 0, or stays if `steady`.
+        """Start with a leader, which crashes at t = 0, or stays if `steady`.
 
         The leader sent its last heartbeat at a random time within the interval before t = 0. The
         timer of a follower starts when that heartbeat arrives, which can be after t = 0. If
         `synchronised`, all timers start when it is sent: figure 16 of the Raft paper is closer to
         that than to one latency for all. With Dynatune, the followers have tuned their timeouts by
-        the heartbeats before.
+        the heartbeats before. A server in another term than the leader's knows no leader.
         """
         leader = self.choose_leader()
+        term = self.first_terms[leader]
         if self.ranked:
             self.rank_logs(NONE if self.steady else leader)
         broadcast = self.last_broadcast(leader)
@@ -94,7 +95,8 @@ class TrialStart(Parts):
                 contact = self.dynatune.sent_at[leader * self.nodes + i]
             if not self.synchronised and i != leader:
                 contact += self.network.broadcast_delay(leader, i)
-            self.enter(i, 1, leader, leader, contact)
+            known = leader if self.first_terms[i] == term else NONE
+            self.enter(i, self.first_terms[i], known, known, contact)
             self.network.alive[i] = self.network.up[i]
             if self.uses_leases and (self.steady or i != leader):
                 self.leases.renew(i, contact)
@@ -108,7 +110,9 @@ class TrialStart(Parts):
             self.crashed = leader
             self.network.alive[leader] = 0
             if self.trace_buffer.enabled:
-                self.trace_buffer.record(0, TRACE_INITIAL_CRASH, leader, NONE, 0, 1, 0, broadcast)
+                self.trace_buffer.record(
+                    0, TRACE_INITIAL_CRASH, leader, NONE, 0, term, 0, broadcast
+                )
 
     def last_broadcast(self, leader: int) -> int:
         """Return when `leader` sent its last append request before the trial, in ns, at most 0."""
@@ -126,21 +130,22 @@ class TrialStart(Parts):
 
         It sent its last heartbeat at `broadcast` (ns), and the next one is due an interval later.
         """
+        term = self.first_terms[leader]
         left = 0
         if self.raft.checks_quorum == QUORUM_CHECK_PERIODIC:
             heartbeats = self.raft.heartbeats_per_check[leader]
             left = 1 + self.rng.below(random_key(DRAW_QUORUM_CHECK, leader), 0, heartbeats)
         # The followers count as having answered at t = 0. Otherwise check-quorum could depose the
         # leader before they have received a heartbeat.
-        self.raft.start_as_leader(leader, 1, 0, left)
-        self.safety.set_leader(leader, 1)
+        self.raft.start_as_leader(leader, term, 0, left)
+        self.safety.set_leader(leader, term)
         self.counters.record_leader(0, 0)  # Its term had no campaign, and so does not count.
-        self.stop.start_with_leader(leader, 1)
+        self.stop.start_with_leader(leader, term)
         if self.clock.tick_ns > 0:
             self.clock.align_ticks(leader, broadcast)
         self.timeouts.start_leader(leader, broadcast + self.timeouts.heartbeat_ns)
         if self.trace_buffer.enabled:
-            self.trace_buffer.record(0, TRACE_INITIAL_LEADER, leader, NONE, 0, 1, 0, broadcast)
+            self.trace_buffer.record(0, TRACE_INITIAL_LEADER, leader, NONE, 0, term, 0, broadcast)
 
     def warm_up_dynatune(self, leader: int) -> int:
         """Tune the followers by the heartbeats that `leader` sent before the trial.
@@ -187,10 +192,12 @@ class TrialStart(Parts):
         self.safety.set_follower(server, term, voted_for)
 
     def choose_leader(self) -> int:
-        """Return one of the running servers with the longest log, at random.
+        """Return the given leader, or else a random one of the servers with the longest log.
 
-        Witnesses and learners cannot lead.
+        Witnesses, learners and servers that are down cannot lead.
         """
+        if unlikely(self.first_leader != NONE):
+            return self.first_leader
         longest = -1
         candidates = 0
         for i in range(self.nodes):
@@ -208,7 +215,10 @@ class TrialStart(Parts):
         return NONE
 
     def shuffle_logs(self) -> None:
-        """Give the servers the log lengths 0 .. nodes - 1 in random order (Fisher-Yates)."""
+        """Give the servers the log lengths 0 .. nodes - 1 in random order (Fisher-Yates).
+
+        A leader that the scenario names gets the longest log.
+        """
         for i in range(self.nodes):
             self.logs[i] = i
         for i in range(self.nodes - 1, 0, -1):
@@ -216,6 +226,11 @@ class TrialStart(Parts):
             length = self.logs[i]
             self.logs[i] = self.logs[j]
             self.logs[j] = length
+        if self.first_leader != NONE:
+            for i in range(self.nodes):
+                if self.logs[i] == self.nodes - 1:
+                    self.logs[i] = self.logs[self.first_leader]
+            self.logs[self.first_leader] = self.nodes - 1
         for i in range(self.nodes):
             self.raft.set_log(i, self.logs[i])
 

@@ -75,8 +75,9 @@ class Undisturbed:
             and self.raft.vote_targets == ALL_PEERS
             and self.raft.quorum > 1
             and not config.voting.wait_for
+            and not config.terms
             # They can draw timeouts of any length.
-            and config.strategy is None
+            and not config.strategy.kind
             and not config.detector
         )
         shortest = min(config.timeout_ranges[0::2] + config.timers.first_ranges[0::2])

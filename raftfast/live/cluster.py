@@ -36,6 +36,10 @@ _S_MAX = 1e9
 _SUPPORTED: dict[str, tuple[object, ...]] = {
     "cluster.witnesses": ((),),
     "cluster.learners": ((),),
+    "cluster.leader": (None,),
+    "cluster.terms": (None,),
+    "timeouts.strategy": (None,),
+    "timeouts.formula": (None,),
     "timeouts.timer": SIMPLE_POLICIES,
     "timeouts.backoff": ("none",),
     "timeouts.tick_ms": (0,),

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ..core import constants
-from ..core.config import VotingConfig
+from ..core.config import StrategyConfig, VotingConfig
 from ..engine import load
 from ..limits import NODES_MAX, SEED_MAX, ns
 from ..scenarios.timer_policies import SIMPLE_POLICIES, policy, ranges
@@ -173,7 +173,8 @@ class Raft:
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
-        self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, None)
+        plain = chosen.Strategy(self._raft, StrategyConfig(), 0)
+        self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, plain)
         self._timeouts.clear(0)
         self._raft.become_follower(
             self._server, first_term, first_vote, constants.NONE, self._now_ns

@@ -54,6 +54,8 @@ class ComparisonReport(Report):
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
             self.groups.setdefault(_common(pair.group), []).append(pair)
+        # Many strategies are easier to choose from if the fastest comes first.
+        self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > _DETAILED_MAX
         self.about = [*filter(None, [source])] if compared.by else self._facts(varied)
 
     @cached_property
@@ -118,8 +120,8 @@ class ComparisonReport(Report):
         return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
 
     def _sides(self, pairs: Pairs) -> metrics.SideTable:
-        compared = self.compared
-        return metrics.SideTable(compared.reference, pairs, compared.shown_rows, self._label)
+        reference, shown = self.compared.reference, self.compared.shown_rows
+        return metrics.SideTable(reference, pairs, shown, self._label, is_ranking=self.is_ranking)
 
     def _sentences(self) -> list[str]:
         """The result in words, the most important sentence first."""
@@ -202,7 +204,11 @@ class ComparisonReport(Report):
         first, *others = found = [describe(x.scenario) for x in self.results.values()]
         if varied:
             common = (fact for fact in first if all(fact in other for other in others))
-            return [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
+            lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
+            if "strategy" in varied and not self.is_ranking:
+                own = (x.scenario for x in self.results.values() if x.scenario.parameters)
+                lines += dict.fromkeys(describe(scenario)[-1] for scenario in own)
+            return lines
         if any(other != first for other in others):
             return [f"{name}: {', '.join(what)}" for name, what in zip(names, found, strict=True)]
         return [f"{joined(names)}: {', '.join(first)}"]
@@ -248,6 +254,14 @@ class ComparisonReport(Report):
         elif len(seen) < len(every):
             parts.append(f"{len(every) - len(seen)} more metrics: --metrics all")
         notes = ["; ".join(parts)]
+        scenarios = [result.scenario for result in self.results.values()]
+        notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
+        limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
+        if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
+            notes.append(
+                "The scenarios have different limits (stop.limit_ms). Each is compared with the "
+                "reference up to the shorter limit of the two."
+            )
         if compared.looks > 1:
             notes.append(
                 f"Tested after {compared.look} of at most {compared.looks} rounds of trials: p and "
@@ -300,6 +314,8 @@ def _price_conditions(stalls: Stalls | str | None) -> str:
 def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
     """Which sides no other one beats, the fastest first."""
     best = sorted((x for x in prices if not x.beaten_by), key=lambda x: x.expectation.failover_ms)
+    if best[0].expectation.leaderless == 1:
+        return "None of these scenarios replaces a crashed leader."
     names = [label(price.name) for price in best]
     if len(names) == 1:
         return f"{names[0]} is the fastest, and has as few needless elections as any."
@@ -313,6 +329,9 @@ def _price_section(
     rows = []
     for price in sorted(prices, key=lambda price: price.expectation.failover_ms):
         what = price.expectation
+        if what.leaderless == 1:
+            rows.append([label(price.name), "never", "", "", "", "beaten" * bool(price.beaten_by)])
+            continue
         rows.append(
             [
                 label(price.name),
@@ -328,4 +347,10 @@ def _price_section(
         Strong(_price_finding(prices, label)),
         f"If {_price_conditions(stalls)}:",
         Table(header, rows, (0, -1)),
+        *(
+            f"With {label(price.name)}, {100 * share:.3g} % of crashes leave no leader for 100 "
+            "election timeouts. They count with that time."
+            for price in prices
+            if 0 < (share := price.expectation.leaderless) < 1
+        ),
     ]

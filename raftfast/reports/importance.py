@@ -71,8 +71,8 @@ def sections(found: Importance, width: int | None, *, largest: bool) -> list[Seq
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
     if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > WIDTH:
         # The best and the worst value matter more, and the first sentence has the largest effect.
-        for row in (header, widths, *rows):
-            del row[-3]
+        header, *rows = (row[:-3] + row[-2:] for row in (header, *rows))
+        del widths[-3]
     numbers = len(header) - 2
     if width:
         # Long values share what the numbers leave.

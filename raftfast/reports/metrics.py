@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ..comparisons.compared import PairwiseResult, by_metric
 from ..comparisons.comparison import Comparison
-from ..comparisons.metrics import AGAINST, is_rate
+from ..comparisons.metrics import AGAINST, is_rate, plain
 from .document import Aside, Code, Item, Strong, Table
 from .words import decimals, numbers
 
@@ -165,7 +165,11 @@ def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
 
 
 class SideTable:
-    """A row per scenario, a column per metric; BEST marks the best, MAYBE what may be as good."""
+    """A row per scenario, a column per metric; BEST marks the best, MAYBE what may be as good.
+
+    is_ranking: sort the rows by the first column. A cell is empty if its scenario has no such
+    value, such as the mean of elections that did not all end.
+    """
 
     def __init__(
         self,
@@ -173,22 +177,35 @@ class SideTable:
         pairs: Sequence[PairwiseResult],
         shown: Callable[[PairwiseResult], Sequence[Comparison]],
         label: Callable[[str], str] = str,
+        *,
+        is_ranking: bool = False,
     ) -> None:
-        rows = by_metric(map(shown, pairs))
-        self.metrics = [metric for metric in rows if metric not in AGAINST]
+        rows = by_metric(pair.rows for pair in pairs)
+        self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
+        # If only some scenarios have censored trials, their restricted means come last.
+        self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()
         self.best: dict[str, list[str]] = {}
         self.unclear: list[str] = []
+        self.order = [*range(len(self.names))]
+        electing = [pairs[0].have_leaders[0], *(pair.have_leaders[1] for pair in pairs)]
         for metric in self.metrics:
             column = rows[metric]
-            # A row is left out where both scenarios are equal: its value is the reference's.
             known = next(row for row in column if row is not None)
-            values = [known.reference, *(row.value if row else known.reference for row in column)]
-            marks = _marks(metric, values, column)
+            values = [known.reference, *(row.value if row else None for row in column)]
+            # A mean and a restricted mean are equal without censored trials, so they compete.
+            rivals = [x or y for x, y in zip(column, rows.get(_twin(metric), column), strict=True)]
+            rated = [known.reference, *(row.value if row else None for row in rivals)]
+            rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
+            marks = _marks(metric, rated, rivals)
+            if is_ranking and not self.columns:
+                self.order.sort(key=[math.inf if x is None else x for x in rated].__getitem__)
+            is_unclear = MAYBE in marks
+            marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
             self.marked.update(marks)
-            if MAYBE in marks:
+            if is_unclear:
                 self.unclear.append(metric)
             elif BEST in marks:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
@@ -209,11 +226,16 @@ class SideTable:
         if width is not None:
             heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
         rows = [*zip(self.names, *self.columns, strict=True)]
-        items: list[Item] = [Table(["", *map(Code, heads)], rows)]
+        items: list[Item] = [Table(["", *map(Code, heads)], [rows[i] for i in self.order])]
         if BEST in self.marked:
             maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
             items.append(Aside(f"{BEST} best{maybe}"))
         return items
+
+
+def _twin(metric: str) -> str:
+    """The restricted mean for a mean, the mean for a restricted mean, and else the metric."""
+    return metric.replace(".mean", ".restricted_mean") if plain(metric) == metric else plain(metric)
 
 
 def _marks(
@@ -223,8 +245,10 @@ def _marks(
     sign = -1.0 if metric == "rate.availability" else 1.0
     ranked = [i for i, number in enumerate(values) if number is not None]
     best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
-    ties = [i == best or _may_tie(i, best, rows, sign) for i in range(len(values))]
-    if all(ties):
+    ties = [
+        i in ranked and (i == best or _may_tie(i, best, rows, sign)) for i in range(len(values))
+    ]
+    if all(ties) or not ranked:
         return [""] * len(values)
     return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]
 

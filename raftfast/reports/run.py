@@ -62,7 +62,7 @@ class RunReport(Report):
         self.has_pre_votes = bool(self.metrics["pre_campaigns"]["max"])
 
     def document(self, width: int | None = None) -> Document:
-        result, note = self.result, self.result.scenario.note
+        result, scenario = self.result, self.result.scenario
         about, began = self._facts(), time.perf_counter()
         leases, histogram = self._leases(), self._histogram()
         elapsed_s = self.summary["elapsed_s"] + time.perf_counter() - began
@@ -73,7 +73,7 @@ class RunReport(Report):
         )
         sections: list[list[Item]] = [
             [Strong(self._partly() + self._headline())],
-            [note] if note else [],
+            [*filter(None, [scenario.strategy_note, scenario.note])],
             [*self._worst(), *leases],
             self._quantiles(width),
             [self._shares()],

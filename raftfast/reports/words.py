@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..printable import joined
+
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
 
@@ -121,4 +123,8 @@ def describe(scenario: Scenario) -> list[str]:
     if faults:
         facts.append(f"faults: {', '.join(dict.fromkeys(faults))}")
     ends = dict.fromkeys(f"{end:g}" for end in scenario.timeouts.election_ms)
-    return [*facts, f"election timeout {' to '.join(ends)} ms"]
+    facts.append(f"election timeout {' to '.join(ends)} ms")
+    if scenario.strategy is not None:
+        values = [f"{name} = {value:g}" for name, value in scenario.parameters.items()]
+        facts.append(f"strategy {scenario.strategy}{f' with {joined(values)}' if values else ''}")
+    return facts

@@ -1,4 +1,4 @@
-"""Runs trials on several workers: threads for the compiled engine, processes for Python."""
+"""Runs trials on several workers: threads for compiled code, processes for Python."""
 
 from __future__ import annotations
 
@@ -64,16 +64,20 @@ def run_batch(
     workers = max(1, min(cores.workers(jobs), left))
     report = progress or (lambda done, total: None)
     start = time.perf_counter()
-    if engine == engines.COMPILED:
+    needs_interpreter = (
+        engine == engines.PYTHON or config.strategy.kind == constants.STRATEGY_PYTHON
+    )
+    if needs_interpreter and (left < _PROCESS_MIN_TRIALS or not _suits_processes(config)):
+        workers = 1
+    if engine == engines.COMPILED and (workers == 1 or not needs_interpreter):
         events = _run_threads(config, seed, trials, workers, report, columns)
     else:
-        if workers == 1 or left < _PROCESS_MIN_TRIALS:
-            worker = Worker(config, engines.PYTHON)
-            chunks = _run_chunks(Chunks(trials, columns.trials), worker, seed)
+        if workers == 1:
+            chunks = _run_chunks(Chunks(trials, columns.trials), Worker(config, engine), seed)
         else:
-            from .processes import run_processes  # imports what the compiled backend does not need
+            from .processes import run_processes  # imports what most runs do not need
 
-            chunks = run_processes(config, seed, range(columns.trials, trials), workers)
+            chunks = run_processes(config, engine, seed, range(columns.trials, trials), workers)
         events = done = 0
         with closing(chunks):
             for first, values, more in chunks:
@@ -82,6 +86,11 @@ def run_batch(
                 done += values.shape[1]
                 report(done, left)
     return Batch(columns, time.perf_counter() - start, events, jobs)
+
+
+def _suits_processes(config: EngineConfig) -> bool:
+    """Only forked processes have a C function at the same address."""
+    return config.strategy.kind != constants.STRATEGY_C or cores.start_method() == "fork"
 
 
 class Chunks:

@@ -66,6 +66,7 @@ class _Halves(dict[tuple[Any, ...], tuple[dict[str, Any], object]]):
         fields = self._convert(*inputs)
         # An ensemble reads the links only once, and a detector reads the heartbeat interval once.
         is_unique = fields.get("link_latencies") is not None or fields.get("detector")
+        is_unique = is_unique or ("strategy" in fields and fields["strategy"].function)
         half = self[inputs] = fields, object() if is_unique else encode(_fixed(fields))
         return half
 

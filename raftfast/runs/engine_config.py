@@ -42,6 +42,7 @@ from ..scenarios.schema import (
 )
 from ..scenarios.timer_policies import policy, ranges
 from .distribution_table import DistributionTable, share_above
+from .strategies import strategy_config
 
 T = TypeVar("T")
 
@@ -73,7 +74,7 @@ _DECAYS = {
 
 
 def engine_config(scenario: Simulated) -> EngineConfig:
-    """The configuration of a scenario. Raises nothing: the scenario is valid."""
+    """The configuration of a scenario. Raises InputError if its strategy was not loaded."""
     return EngineConfig(
         **server_fields(*server_inputs(scenario)),
         **environment_fields(*environment_inputs(scenario)),
@@ -186,6 +187,7 @@ def server_fields(
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
+    leader = None if start.kind == "cold-start" else cluster.leader
     return {
         "nodes": nodes,
         "up": [int(i not in down) for i in range(nodes)],
@@ -207,6 +209,9 @@ def server_fields(
         "crash": int(start.kind == "leader-crash"),
         "steady": int(start.kind == "steady"),
         "synchronised": int(start.crash_phase == "synchronised"),
+        "leader": constants.NONE if leader is None else leader,
+        "terms": list(cluster.terms or ()),
+        "strategy": strategy_config(timeouts),
         "lease": _lease(clients, timeouts),
         "every_event": int(engine.simulates_every_event()),
     }

@@ -1,4 +1,4 @@
-"""Runs trials of the interpreted backend on several cores: its threads would share one."""
+"""Runs trials that need the interpreter on several cores: its threads would share one."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import engine as engines
 from ..core.config import EngineConfig
 from ..cores import process_pool
 from ..interrupts import end_with_parent
@@ -17,13 +16,13 @@ from .worker import Results, Worker
 _worker: Worker | None = None
 
 
-def _open_process(config: EngineConfig) -> None:
+def _open_process(settings: tuple[EngineConfig, str]) -> None:
     """Initialise a worker process.
 
     Ctrl-C must not kill it: the parent would wait for the rest of a half-written result.
     """
     global _worker  # noqa: PLW0603 - one engine per process
-    _worker = Worker(config, engines.PYTHON)
+    _worker = Worker(*settings)
     end_with_parent(_worker.stop)
 
 
@@ -33,11 +32,13 @@ def _run_in_process(seed: int, first: int, count: int) -> tuple[int, NDArray[np.
     return first, values, events
 
 
-def run_processes(config: EngineConfig, seed: int, trials: range, jobs: int) -> Results:
+def run_processes(
+    config: EngineConfig, engine: str, seed: int, trials: range, jobs: int
+) -> Results:
     """Run trials on several processes, which end when the generator is closed."""
     size = max(1, min(1000, len(trials) // (4 * jobs)))
     starts = iter(trials[::size])
-    with process_pool(jobs, _open_process, config) as pool:
+    with process_pool(jobs, _open_process, (config, engine)) as pool:
         pending: set[Future[tuple[int, NDArray[np.int64], int]]] = set()
         while True:
             for first in itertools.islice(starts, 2 * jobs - len(pending)):

@@ -10,9 +10,8 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import msgspec
+from msgspec.structs import replace
 
-from .. import callbacks
 from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
@@ -64,11 +63,10 @@ def run(
     jobs: the number of workers, by default one per core. The results do not depend on it.
     progress: `progress(done, trials)` is called now and then.
     engine: "compiled" or "python", by default `raftfast.backend`.
-    strategy: draws the timeouts instead of the scenario, whose ranges, timer policy and backoff
-        still apply. Either an object with a method `timeout_ms(draw)` (see
-        `raftfast.callbacks.Draw`), which needs the interpreted backend, or a compiled function with
-        the signature `raftfast.callbacks.SIGNATURE` (numba cfunc, ctypes, Cython or
-        scipy.LowLevelCallable), which runs at full speed.
+    strategy: draws the timeouts instead of the scenario. It is a name such as "slots", a formula,
+        a class with a method `timeout_ms(draw)` (see `Draw`), an instance of one, "FILE.py:Class",
+        or a compiled function with the signature `raftfast.callbacks.SIGNATURE` (numba cfunc,
+        ctypes, Cython or scipy.LowLevelCallable).
 
     The outcome of trial k depends only on the scenario, the seed and k; it is stable within a minor
     version. Raises InputError for an invalid scenario or argument, or for more trials than fit into
@@ -82,10 +80,10 @@ def run(
     if jobs is not None and jobs < 1:
         raise InputError(f"{jobs}: must be at least 1", key="jobs")
     check_memory(scenario.trials, trial_bytes=_TRIAL_BYTES)
-    engine = engine or (engines.PYTHON if callbacks.is_python(strategy) else engines.name())
-    config = engine_config(scenario)
     if strategy is not None:
-        config = _add_strategy(config, strategy, engine)
+        scenario = scenario.with_strategy(strategy)
+    engine = engine or engines.name()
+    config = engine_config(scenario)
     columns, began = Columns(), time.perf_counter()
     try:
         batch = run_batch(
@@ -141,16 +139,6 @@ def _memory_bytes() -> float:
     return pages * page_bytes if pages > 0 else math.inf
 
 
-def _add_strategy(config: EngineConfig, strategy: object, engine: str) -> EngineConfig:
-    if config.tick_ns > 0:
-        raise InputError("timeouts.tick_ms must be 0 with a custom strategy", key="strategy")
-    if engine != engines.PYTHON and callbacks.is_python(strategy):
-        raise InputError('a Python strategy needs engine="python", not "compiled"', key="strategy")
-    convert = callbacks.in_python if engine == engines.PYTHON else callbacks.address
-    name = callbacks.name_of(strategy)
-    return msgspec.structs.replace(config, strategy=convert(strategy), strategy_name=name)
-
-
 class Result(Displayed):
     """The outcome of `run`.
 
@@ -174,6 +162,7 @@ class Result(Displayed):
         """One line with the number of trials, the seed and the main metric."""
         name = f" of {self.scenario.name!r}" if self.scenario.name else ""
         parts = [f"{self.trials} trials", f"seed {self.seed}", self._main_metric()]
+        name += f" with {self.strategy}" if self.strategy else ""
         if self.violations:
             parts.append(f"{self.violations} violations")
         return f"<Result{name}: {', '.join(parts)}>"
@@ -189,10 +178,7 @@ class Result(Displayed):
 
     def configure(self, scenario: Scenario) -> EngineConfig:
         """Return what to simulate of another scenario with the strategy of this run."""
-        strategy, name = self._config.strategy, self._config.strategy_name
-        return msgspec.structs.replace(
-            engine_config(scenario), strategy=strategy, strategy_name=name
-        )
+        return replace(engine_config(scenario), strategy=self._config.strategy)
 
     def extended(
         self, trials: int, jobs: int | None = None, progress: Progress | None = None
@@ -224,6 +210,11 @@ class Result(Displayed):
     def seed(self) -> int:
         """The random seed."""
         return self.scenario.seed
+
+    @property
+    def strategy(self) -> str | None:
+        """The name of the timeout strategy, or its formula; None without either."""
+        return self.scenario.strategy
 
     @property
     def trials(self) -> int:
@@ -319,6 +310,8 @@ class Result(Displayed):
         return {
             "raftfast": {"version": VERSION, "backend": self.backend},
             "scenario": self.scenario.to_dict(),
+            "strategy": self.strategy,
+            "strategy_note": self.scenario.strategy_note,
             "seed": self.seed,
             "trials": self.trials,
             "censored": self.censored,

@@ -292,11 +292,10 @@ class ServerState:
 def server_states(transcript: Transcript) -> Iterator[tuple[Event, list[ServerState]]]:
     """Yield each event with the states of all servers after it."""
     cluster = transcript.scenario.cluster
-    # A leader from before the trial was elected in term 1.
+    # By default, a leader from before the trial was elected in term 1.
     term = int(any(event.broadcast_ms is not None for event in transcript.events[:1]))
-    states = [
-        ServerState("down" if i in cluster.down else "follower", term) for i in range(cluster.nodes)
-    ]
+    terms = enumerate(cluster.terms or [term] * cluster.nodes)
+    states = [ServerState("down" if i in cluster.down else "follower", own) for i, own in terms]
     timers = iter(sorted(transcript.timers, key=lambda timer: timer.at_ms))
     timer = next(timers, None)
     for event in transcript.events:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from .. import engine as engines
 from ..errors import InputError
+from ..interrupts import interruptible
 from ..limits import NS_PER_MS
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS, TIMES
@@ -51,6 +53,7 @@ class Transcript:
     def heading(self) -> str:
         """Which trial this is."""
         name = f"{self.scenario.name!r}, " if self.scenario.name else ""
+        name += f"strategy {self.scenario.strategy}, " if self.scenario.strategy else ""
         rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
         return f"{name}trial {self.trial} of seed {self.seed}{rank}"
 
@@ -124,7 +127,7 @@ def trace(
     engine = engine or engines.name()
     config = engine_config(scenario)
     worker = Worker(config, engine, trace_capacity=_TRACE_ROWS)
-    values, _ = worker.run(scenario.seed, trial, 1)
+    values, _ = interruptible(partial(worker.run, scenario.seed, trial, 1), worker.stop)
     buffer = worker.ensemble.trace_buffer
     rows = list(buffer.rows[: 8 * buffer.size])
     events = tuple(events_of(rows, config.nodes, config.groups))

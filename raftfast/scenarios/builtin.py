@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 Tables = Mapping[str, Any]
 DECIDING_KEYS = (
-    *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners")),
+    *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")),
     "timeouts.election_ms",
 )
 """All that `tables` reads of a scenario."""
@@ -57,10 +57,9 @@ def _steady(duration_ms: float, *events: Tables) -> Tables:
     }
 
 
-def _leaders(cluster: Cluster) -> tuple[int, int]:
-    """The first and the last server that can lead; a cluster without one is refused later."""
-    able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
-    return min(able, default=0), max(able, default=0)
+def _leader(cluster: Cluster, choose: Callable[..., int]) -> int:
+    """The given leader, or a chosen one; a cluster that can have none is refused later."""
+    return choose(cluster.possible_leaders, default=0) if cluster.leader is None else cluster.leader
 
 
 def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
@@ -85,10 +84,6 @@ def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables
         for turn, i in enumerate(order, 1)
     )
     return _steady((len(order) + 1) * spacing_ms, *others, *restarts)
-
-
-def _transfer(to: int, at_ms: float) -> Tables:
-    return {"do": "transfer", "who": "leader", "to": to, "at_ms": at_ms}
 
 
 def _partition_heal(cluster: Cluster, timeout_ms: float) -> Tables:
@@ -142,21 +137,21 @@ def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
 def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
     """Like rolling-restart, but the leader is last, and hands over its leadership before."""
     spacing_ms = _spacing_ms(cluster, timeout_ms)
-    first, last = _leaders(cluster)
-    return _in_turn(
-        sorted(range(cluster.nodes), key=lambda i: i == last),
-        spacing_ms,
-        _transfer(last, 0.5 * spacing_ms),
-        _transfer(first, (cluster.nodes - 0.1) * spacing_ms),
-    )
+    leader = _leader(cluster, max)
+    able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
+    successor = min(able - {leader}, default=leader)
+    at_ms = (cluster.nodes - 0.1) * spacing_ms
+    transfer = {"do": "transfer", "who": "leader", "to": successor, "at_ms": at_ms}
+    order = sorted(range(cluster.nodes), key=lambda i: i == leader)
+    return {**_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
 
 
 def _site_loss(cluster: Cluster, timeout_ms: float) -> Tables:
     """The largest minority, which has the leader, crashes for ten timeouts."""
-    leader, _ = _leaders(cluster)
+    leader = _leader(cluster, min)
     site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
     loss = {"do": "crash", "who": site, "at_ms": 10 * timeout_ms, "for_ms": 10 * timeout_ms}
-    return _steady(40 * timeout_ms, _transfer(leader, 5 * timeout_ms), loss)
+    return {**_steady(40 * timeout_ms, loss), "cluster": {"leader": leader}}
 
 
 def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:

@@ -16,7 +16,8 @@ from .clients import LEASES, Clients
 from .fault_events import check_events
 from .layers import Given
 from .messages import show
-from .schema import LINKS, SERVERS, Cluster, Node, Stop, Timeouts
+from .named_strategies import is_code
+from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
 from .timer_policies import POLICIES
 from .values import NANOSECOND_MS, short_ids
 
@@ -24,6 +25,7 @@ _POLLS_MAX = 100_000  # during one timeout
 _FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)
 
 NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
+    "cluster.leader": ("scenario.kind", ("leader-crash", "steady")),
     "stop.duration_ms": ("stop.on", ("duration",)),
     "stop.stable_ms": ("stop.on", ("stable",)),
     "protocol.check_quorum_ms": ("protocol.check_quorum", (True, "periodic")),
@@ -105,6 +107,57 @@ def _check_lengths(given: Given, structs: Mapping[str, Any]) -> None:
     ):
         problem = f'with priority "escape", priorities must be from 1 to cluster.nodes ({nodes})'
         raise given.error(problem, "protocol.priorities", "cluster.nodes", "protocol.priority")
+
+
+def _check_start(given: Given, structs: Mapping[str, Any]) -> None:
+    """The leader and the terms at the start must be a state that Raft can reach."""
+    cluster: Cluster = structs["cluster"]
+    leader, terms, nodes = cluster.leader, cluster.terms, cluster.nodes
+    if terms is not None and len(terms) != nodes:
+        problem = f"terms must have one term per server, {nodes} in all, not {len(terms)}"
+        raise given.error(problem, "cluster.terms", "cluster.nodes")
+    if leader is not None and leader >= nodes:
+        problem = f"leader must be an id below cluster.nodes ({nodes}), not {leader}"
+        raise given.error(problem, "cluster.leader", "cluster.nodes")
+    if leader is not None and leader not in cluster.possible_leaders:
+        lists = [x for x in ("down", "witnesses", "learners") if leader in getattr(cluster, x)]
+        why = f"it is in cluster.{lists[0]}" if lists else "another server has a longer log"
+        keys = "cluster.leader", f"cluster.{lists[0] if lists else 'log'}"
+        raise given.error(f"server {leader} cannot lead at the start, because {why}", *keys)
+    if terms is None or structs["scenario"].kind == "cold-start":
+        return
+    if leader is None and len({*terms}) > 1:
+        problem = "terms that differ need cluster.leader, if a trial begins with a leader"
+        raise given.error(problem, "cluster.terms", "scenario.kind")
+    term = terms[leader or 0]
+    if term < 1 or sum(terms[i] >= term for i in cluster.voters) < cluster.votes_needed:
+        needed = "a term of 1 or more, which a quorum has reached"
+        problem = f"no leader can have been elected in term {term}; it needs {needed}"
+        raise given.error(problem, "cluster.terms", "cluster.leader", "scenario.kind")
+
+
+def _check_formula(given: Given, structs: Mapping[str, Any]) -> None:
+    timeouts: Timeouts = structs["timeouts"]
+    if timeouts.formula is None:
+        return
+    from .formulas import program
+
+    try:
+        program(timeouts.formula, dict(timeouts.parameters or ()))
+    except InputError as error:
+        raise given.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
+
+
+def uses_parameter(timeouts: Timeouts, name: str) -> bool:
+    """Return whether the formula or the class of a strategy has a parameter of this name.
+
+    Code that was not loaded may have any.
+    """
+    from .formulas import names_in
+
+    if is_code(timeouts.strategy):
+        return timeouts.code is None or timeouts.code.takes(name)
+    return timeouts.formula is not None and name in names_in(timeouts.formula)
 
 
 def _check_matrix(given: Given, structs: Mapping[str, Any]) -> None:
@@ -275,6 +328,11 @@ def without_effect(given: Given, structs: Mapping[str, Any]) -> Iterator[InputEr
             needed = " or ".join(show(needed) for needed in values)
             problem = f"has no effect with {other} = {show(value)}; it needs {needed}"
             yield given.error(problem, key)
+    timeouts: Timeouts = structs["timeouts"]
+    for name, _ in timeouts.parameters or ():
+        key = f"{PARAMETERS}.{name}"
+        if not uses_parameter(timeouts, name) and given.rank[key] >= given.rank.get(FORMULA, 0):
+            yield given.error(f"has no effect, because no formula or class uses {name}", key)
 
 
 def _check_persistence(given: Given, structs: Mapping[str, Any]) -> None:
@@ -317,6 +375,8 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
     _check_leaders: ("cluster",),
     _check_quorum: ("cluster",),
     _check_lengths: ("cluster", "protocol.priority", "protocol.priorities"),
+    _check_start: ("cluster", "scenario.kind"),
+    _check_formula: ("timeouts",),
     _check_matrix: (
         "cluster.nodes", "network.matrix_ms", "network.matrix_rtt_ms", "network.places",
     ),

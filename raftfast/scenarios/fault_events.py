@@ -148,4 +148,5 @@ def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
 
 
 def _pairs(event: Event) -> list[tuple[int, int]]:
-    return directed(_ids(event.from_), _ids(event.to), event.one_way)
+    to = (constants.RANDOM_PEER,) if event.from_ == event.to == "random" else _ids(event.to)
+    return directed(_ids(event.from_), to, event.one_way)

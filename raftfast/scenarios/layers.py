@@ -6,7 +6,7 @@ import numbers
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache, reduce
 from pathlib import Path, PurePath
 from typing import Any
@@ -14,11 +14,11 @@ from typing import Any
 from ..errors import InputError
 from ..files import read_text
 from ..units import ambiguous
-from . import range_parts, settings
+from . import named_strategies, range_parts, settings
 from .messages import Origin, show, suggestion, unknown_key
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
-from .schema import DEFAULT_SPECS, KEYS, TABLES, dotted
+from .schema import DEFAULT_SPECS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
 from .settings import SETTINGS
 
 OVERRIDE = "-p"
@@ -77,11 +77,13 @@ class Given:
 
     `rank` has the index of that layer in `layers`. Layer 0 has the defaults that are distributions;
     the others are in the structs. Of keys that exclude each other, only the highest is left.
+    `replaced` has the values that a strategy or a detector had to replace.
     """
 
     layers: tuple[Layer, ...]
     values: Mapping[str, object]
     rank: Mapping[str, int]
+    replaced: Mapping[str, object] = field(default_factory=dict)
 
     def __contains__(self, key: str) -> bool:
         """Return whether a file, a preset or an option gives the key."""
@@ -124,8 +126,8 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
 
 
 def with_derived_keys(given: Given) -> Given:
-    """Return the values with those that follow from settings and from the parts of ranges."""
-    return range_parts.apply(settings.apply(given))
+    """Return the values with those that follow from settings, parts of ranges and strategies."""
+    return named_strategies.apply(range_parts.apply(settings.apply(given)))
 
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
@@ -178,13 +180,14 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
 
 def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Iterator[Pair]:
     for name, value in tables.items():
-        key = dotted(table, str(name))
+        key = STRATEGY if name == "strategy" and not table else dotted(table, str(name))
         if key == SETTINGS:
             yield from _walk_settings(value, source)
         elif name and key in TABLES:
             yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
         elif _has_parts(key, value):
-            for part, number in Origin(key, source).table(value, "a range", PARTS).items():
+            kind = ("such as { factor = 1.5 }", ()) if key == PARAMETERS else ("a range", PARTS)
+            for part, number in Origin(key, source).table(value, *kind).items():
                 yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
         elif key in KEYS:
             yield key, in_numbers(key, plain(value))
@@ -197,7 +200,12 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
 
 
 def _has_parts(key: str, value: object) -> bool:
-    """Return whether a range is given by its parts, such as { low = 150, ratio = 2 }."""
+    """Return whether a range is given by its parts, such as { low = 150, ratio = 2 }.
+
+    Parameters always are, so that a layer can replace one of them.
+    """
+    if key == PARAMETERS:
+        return True
     return key in RANGES and isinstance(value, Mapping) and not value.keys().isdisjoint(PARTS)
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from ..errors import InputError
 from ..units import COUNTS, SHARES, TIMES_MS, parse
 from .distributions import FILES
+from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
 from .schema import KEYS, checked
 
@@ -28,8 +29,9 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     """
     if type(value) in (int, bool):
         return value
-    if key in PART_KEYS:
-        return value if key.endswith(".ratio") else _converted("_ms", value)
+    if key in PART_KEYS or is_parameter(key):
+        name = "_ms" if key in PART_KEYS else key
+        return value if key.endswith("_ms.ratio") else _converted(name, value)
     if key not in KEYS:  # A setting is a whole number.
         return whole(_converted("_ms" if is_time else "", value))
     if isinstance(value, float):

@@ -5,9 +5,11 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
 
 from ..units import MS_MAX
 from . import schema
@@ -16,11 +18,12 @@ from .distributions import FILES, Distribution, parse
 from .layers import Given, Layer, merge_layers, nested, with_derived_keys
 from .messages import Origin, show, suggestion
 from .notation import whole
-from .schema import DISTRIBUTIONS, KEYS, LINKS, RECORD_KEYS, RECORDS, TABLES, checked
+from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
 from .values import UNSETTABLE, Key, convert, short_ids
 
 if TYPE_CHECKING:
     from .readers import Latencies
+    from .strategy_code import Code
 
 ParsedFiles = dict[tuple[str, str], Any]
 """Distributions and matrices read from files, by (the value as written, the layer's folder)."""
@@ -44,23 +47,26 @@ DEPENDENT = {"node.persist": "node", "scenario": "stop", "cluster": "network"}
 @dataclass(frozen=True)
 class Resolved:
     """A valid scenario: the values given, each of them as its struct has it, and the struct of
-    every table. Of a file with latencies, `parsed` has the whole table."""
+    every table. Of a file with latencies, `parsed` has the whole table. `codes` are the
+    strategies in Python or C that were loaded for it, by their references."""
 
     given: Given
     parsed: Mapping[str, Any]
     structs: Mapping[str, Any]
+    codes: Mapping[str, Code] = field(default_factory=dict)
 
 
 def resolve(
     layers: Iterable[Layer],
     parsed_files: ParsedFiles | None = None,
     like: Resolved | None = None,
+    codes: Mapping[str, Code] | None = None,
 ) -> Resolved:
     """Lay layers over the defaults, each over the ones before it, and validate the result.
 
     Files whose contents are in `parsed_files` are not read. What is the same in the scenario `like`
-    is not parsed, built and checked again. Raises InputError, naming the layer and the key, for an
-    invalid value or combination of values.
+    is not parsed, built and checked again, and its `codes` are the default. Raises InputError,
+    naming the layer and the key, for an invalid value or combination of values.
     """
     given = with_derived_keys(merge_layers(layers))
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
@@ -80,10 +86,13 @@ def resolve(
     for table in _BUILD_ORDER:
         if like is None or table in stale:
             structs[table] = _struct(table, given, parsed, structs)
+    codes = before.codes if codes is None else codes
+    if (code := codes.get(structs["timeouts"].strategy)) is not structs["timeouts"].code:
+        structs["timeouts"] = replace(structs["timeouts"], code=code)
     for check, names in CHECKS.items():
         if like is None or not stale.isdisjoint(names):
             check(given, structs)
-    return Resolved(given, parsed, structs)
+    return Resolved(given, parsed, structs, codes)
 
 
 def _changes(given: Given, before: Given) -> set[str]:
@@ -287,6 +296,8 @@ def written_value(resolved: Resolved, key: str) -> Any:
     value = getattr(resolved.structs[table], name, None)
     if not value and (value is None or key in RECORDS):
         return None
+    if key == PARAMETERS:
+        return dict(value)
     given, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
     if key not in RECORDS:
         return _as_written(KEYS[key], value, given, folder)

@@ -8,19 +8,23 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .. import toml
 from ..errors import InputError
-from . import builtin, consistency, rules, schema, settings
+from . import builtin, consistency, named_strategies, rules, schema, settings
 from .clients import Clients
 from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .messages import Origin
 from .preset import describe, earlier_values, is_file
 from .preset import load as load_preset
 from .range_parts import PART_KEYS, part_of, range_of
-from .schema import RECORDS, TABLES, dotted
+from .schema import PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
 from .settings import SETTINGS, Setting
+from .timer_policies import POLICIES
+
+if TYPE_CHECKING:
+    from .strategy_code import Code
 
 _REPLACED = "replace"
 _PRESET = "preset "
@@ -112,14 +116,16 @@ class Scenario(Simulated):
         layers: Iterable[Layer],
         parsed_files: rules.ParsedFiles | None = None,
         like: Scenario | None = None,
+        codes: Mapping[str, Code] | None = None,
     ) -> Scenario:
         """Return the scenario of layers over the defaults, each laid over the ones before it.
 
         Files whose contents are in `parsed_files` are not read, nor those that the scenario `like`
-        has. The more it has in common with the new one, the less time this takes. Raises
-        InputError.
+        has. The more it has in common with the new one, the less time this takes. `codes` are
+        the loaded strategies by their references, by default those of `like`. Raises InputError.
         """
-        resolved = rules.resolve(layers, parsed_files, None if like is None else like._resolved)
+        before = None if like is None else like._resolved
+        resolved = rules.resolve(layers, parsed_files, before, codes)
         top = resolved.structs[""]
         tables = {name: resolved.structs[name] for name in TOP_TABLES}
         return cls(name=top.name, seed=top.seed, trials=top.trials, **tables, _resolved=resolved)
@@ -170,6 +176,52 @@ class Scenario(Simulated):
         that file names are relative to. The files of this scenario are not read again."""
         layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
         return self._over((layer,))
+
+    def with_strategy(self, strategy: object) -> Scenario:
+        """Return the same scenario with another timeout strategy.
+
+        strategy: a name such as "slots", a formula, a class with a method `timeout_ms(draw)`, an
+        instance of one, "FILE.py:Class", or a compiled function (`raftfast.callbacks.SIGNATURE`).
+        Raises InputError for anything else.
+        """
+        from .strategy_code import loaded
+
+        text, codes = loaded(strategy)
+        try:
+            return self.layered({STRATEGY: text}, source=None, folder=".").with_code(codes)
+        except InputError as error:
+            if error.key != STRATEGY:
+                raise
+            raise InputError(error.problem, key="strategy") from None
+
+    def with_code(self, codes: Mapping[str, Code]) -> Scenario:
+        """Return the same scenario with the code that its strategy refers to, if `codes` has it."""
+        layers = self._resolved.given.layers[1:]
+        return self.from_layers(layers, like=self, codes=codes) if codes else self
+
+    @property
+    def strategy(self) -> str | None:
+        """The name of the timeout strategy, or its formula; None without either."""
+        return named_strategies.name_of(self.timeouts)
+
+    @property
+    def parameters(self) -> dict[str, float]:
+        """The values of those timeouts.parameters that the strategy uses."""
+        given = self.timeouts.parameters or ()
+        return {name: x for name, x in given if consistency.uses_parameter(self.timeouts, name)}
+
+    @property
+    def strategy_note(self) -> str | None:
+        """A sentence on how the strategy or the detector affects the timer; None if it does not."""
+        timer = self.timeouts.timer
+        is_own = self.strategy and self.timeouts.strategy not in named_strategies.named()
+        if is_own and POLICIES[timer].free_running:
+            return (
+                f'With timeouts.timer = "{timer}", heartbeats do not restart the timer, so the '
+                "strategy only decides how often a follower checks its last contact. To let it "
+                "decide when followers time out, set timeouts.timer=redraw."
+            )
+        return named_strategies.changes(self._resolved.given)
 
     def with_earlier_presets(self) -> Iterator[Scenario]:
         """Yield the same scenario with each earlier version of its preset, the latest first."""
@@ -237,6 +289,9 @@ class Scenario(Simulated):
 
         File names are as they were given. Without tables, a key for a list of tables gives [].
         """
+        key = settings.whole_key(key)
+        if named_strategies.is_parameter(key):
+            return dict(self.timeouts.parameters or ()).get(key.removeprefix(f"{PARAMETERS}."))
         if settings.is_setting(key):
             return self.settings.get(key.partition(".")[2])
         if key in PART_KEYS:
@@ -259,7 +314,8 @@ class Scenario(Simulated):
         base, *others = self._resolved.given.layers[1:]
         name = (base.source or "").removeprefix(_PRESET)
         keys_given = {key for layer in others for key in layer.values}
-        if not is_preset(base.source) or not keys_given.isdisjoint((SETTINGS, *PART_KEYS)):
+        depends_on_layers = not keys_given.isdisjoint((SETTINGS, STRATEGY, *PART_KEYS))
+        if not is_preset(base.source) or depends_on_layers:
             return self.to_toml()
         given = merge_layers(others)
         own: dict[str, Any] = {}

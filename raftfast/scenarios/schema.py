@@ -74,6 +74,9 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
     quorum: Votes needed to win: `"majority"`, a number, or `"gist"` (half of the other voters and
         one's own vote: wrong for an even number of voters). The safety check reports what fewer
         than a majority break.
+    leader: The server that leads at the start. Unset: a random one of those with the longest log.
+    terms: The term of each server at the start, such as `[3, 6, 3]`. A server in another term than
+        the leader's does not know the leader. Unset: 0, or 1 if the trial starts with a leader.
     """
 
     nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 5
@@ -93,6 +96,14 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
             "cluster.nodes, less the learners"
         ),
     ] = "majority"
+    leader: Annotated[NodeId, Meta(description="an id from 0, such as 0")] | None = None
+    terms: (
+        Annotated[
+            tuple[Annotated[int, Meta(ge=0, le=100_000)], ...],
+            Meta(description="a list of terms from 0 to 100000, one a server, such as [3, 6, 3]"),
+        ]
+        | None
+    ) = None
 
     @property
     def running(self) -> tuple[int, ...]:
@@ -105,6 +116,14 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
         """The ids of the servers that vote, ascending; at least one of them is running."""
         learners = set(self.learners)
         return tuple(server for server in range(self.nodes) if server not in learners)
+
+    @property
+    def possible_leaders(self) -> tuple[int, ...]:
+        """The ids of the running servers that can lead and have the longest log among these."""
+        able = [i for i in self.running if i not in (*self.witnesses, *self.learners)]
+        logs = dict(enumerate(self.log)) if isinstance(self.log, tuple) else {}
+        longest = max((logs.get(i, 0) for i in able), default=0)
+        return tuple(i for i in able if logs.get(i, 0) == longest)
 
     @property
     def votes_needed(self) -> int:
@@ -135,8 +154,14 @@ class Server(Struct, frozen=True, kw_only=True):
 class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[timeouts]. Timeouts are drawn from [low, high) in ms; equal ends give a fixed timeout.
 
+    `code` is the `strategy_code.Code` that `strategy` refers to, if it was loaded.
+
     election_ms: Range of the election timeout.
     candidate_ms: Range for candidates. Unset: the same as `election_ms`.
+    strategy: A [named strategy](strategies.md) or a formula. `strategy` before the first table, or
+        in an option, is the same key.
+    formula: A [formula](strategies.md#formulas) that gives each timeout in milliseconds.
+    parameters: Numbers for the formula or the class of a strategy, by name.
     heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, it must
         be below the lowest election timeout.
     timer: When a timeout is drawn again: `"redraw"` at every contact with the leader, `"keep"`
@@ -151,7 +176,8 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     rank_ms: Added to a server's timeouts for each server that has a longer log and could lead.
     detector: Learns the lowest timeout from the heartbeats received: `"ewma"`, `"phi"`, `"aten"`,
         or `"dynatune"`, which follows round trips and losses and tunes the heartbeat interval, too.
-        `"none"`: it is that of `election_ms`.
+        `"none"`: it is that of `election_ms`. A detector replaces a preset's timer and ticks by
+        `timer = "redraw"` and `tick_ms = 0`.
     backoff: Longer timeouts after lost elections.
     backoff_factor: Factor for each loss.
     backoff_ms: Time added for each loss; with `"kafka-2024"`, the unit of the delay.
@@ -177,6 +203,16 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     tick_phase: Literal["random", "aligned"] = "random"
     poll_ms: RangeOrZero = (0.0, 0.0)
     server: tuple[Server, ...] = ()
+    strategy: Annotated[str, Meta(description='a name or a formula, such as "slots"')] | None = None
+    formula: Annotated[str, Meta(description='a formula, such as "low_ms + 50*u"')] | None = None
+    parameters: (
+        Annotated[
+            tuple[tuple[str, int | float], ...],
+            Meta(description="a table of numbers, such as { factor = 1.5 }"),
+        ]
+        | None
+    ) = None
+    code: Any = None
 
     @property
     def candidate_range_ms(self) -> tuple[float, float]:
@@ -379,7 +415,8 @@ class Event(Struct, frozen=True, kw_only=True):
     who: `"leader"`, `"random"`, a server, or a list of servers. A random one is running; to restart
         or resume, it is down or paused.
     from: Servers at one end of the links, `"leader"`, or `"random"` for one server.
-    to: Servers at the other end, `"leader"` or `"random"`; of a transfer, the new leader.
+    to: Servers at the other end, `"leader"` or `"random"`; of a transfer, the new leader. If both
+        ends are random, they are two different servers.
     one_way: Only in this direction, not back.
     groups: Sides of a partition, such as `[[0, 1], [2, 3, 4]]`. Servers that are not listed form
         one more side. One of them can be `"leader"` or `"random"`.
@@ -487,6 +524,9 @@ TABLES: Mapping[str, type[Struct]] = {
 LINKS = "network.link"
 EVENTS = "scenario.event"
 SERVERS = "timeouts.server"
+STRATEGY = "timeouts.strategy"
+FORMULA = "timeouts.formula"
+PARAMETERS = "timeouts.parameters"
 
 
 def keys_of(table: type[Struct]) -> dict[str, Key]:
@@ -514,7 +554,7 @@ KEYS: Mapping[str, Key] = {
     dotted(name, key): shape
     for name, table in TABLES.items()
     for key, shape in keys_of(table).items()
-    if dotted(name, key) not in ("network.matrix", "node.persist")
+    if dotted(name, key) not in ("network.matrix", "node.persist", "timeouts.code")
 }
 """Every key of a file by its dotted name, in the order of the tables above."""
 

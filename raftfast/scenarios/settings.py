@@ -23,7 +23,7 @@ from ..printable import joined
 from . import notation, preset
 from .messages import Origin, unknown_key
 from .range_parts import PART_KEYS
-from .schema import KEYS, TABLES, checked
+from .schema import KEYS, STRATEGY, TABLES, checked
 
 if TYPE_CHECKING:
     from .layers import Given, Layer
@@ -122,7 +122,10 @@ def _declarations() -> Iterator[tuple[str, str, str]]:
 
 
 def whole_key(key: str) -> str:
-    """Return settings.NAME for a name of a setting, and any other key unchanged."""
+    """Return settings.NAME for a name of a setting, timeouts.strategy for "strategy", and any
+    other key unchanged."""
+    if key == "strategy":
+        return STRATEGY
     if key in _KEYS or key.partition(".")[0] in _TABLES:
         return key
     name = key if key in known() else _own_names().get(key.lower(), key)
@@ -161,7 +164,7 @@ def apply(given: Given) -> Given:
     the value that the preset implies. A key from a higher layer than the setting's stays. Raises
     InputError for what the system refuses, and for a layer with a setting and a key behind it.
     """
-    used = given.values.keys() - _KEYS
+    used = [*filter(is_setting, given.values.keys() - _KEYS)]
     if not used:
         return given
     declared = given.declared

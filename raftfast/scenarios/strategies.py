@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from ..toml import file_text, inline, pairs
 from .messages import Origin, hint
+from .named_strategies import NamedStrategy, named
 
 _FILE = resources.files(__package__) / "strategies.toml"
 _COSTS = resources.files(__package__) / "strategy_prices.toml"
@@ -92,8 +93,22 @@ def find(name: str) -> tuple[Strategy, ...]:
     if found := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
         return found
     keys = ", ".join(dict.fromkeys(entry.key for entry in known))
-    meant = hint(name, (word for entry in known for word in entry.words), f"keys: {keys}")
+    words = (*named(), *(word for entry in known for word in entry.words))
+    meant = hint(name, words, f"names: {', '.join(named())}; keys: {keys}")
     raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
+
+
+def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Strategy, ...]]:
+    """Return the named strategy and the entries with a name, or all of both for None.
+
+    Raises InputError if there is neither.
+    """
+    if name is None:
+        return named(), entries()
+    wanted = _plain(name)
+    if wanted not in named():
+        return {}, find(name)
+    return {wanted: named()[wanted]}, tuple(x for x in entries() if wanted in map(_plain, x.words))
 
 
 def _plain(text: str) -> str:

@@ -13,7 +13,7 @@ from ..limits import NODES_MAX, SEED_MAX
 from ..printable import joined
 from ..units import MS_MAX
 from .distributions import Distribution
-from .messages import Origin
+from .messages import Origin, show
 
 DURATION_MS_MAX = 3.2e11
 """The longest trial, and the longest time between two events (ten years)."""
@@ -74,6 +74,10 @@ Places = Annotated[
 File = Annotated[str, Meta(min_length=1, description="the name of a file, a string")]
 
 UNSETTABLE = (
+    "cluster.leader",
+    "cluster.terms",
+    "timeouts.strategy",
+    "timeouts.formula",
     "timeouts.candidate_ms",
     "timeouts.first_ms",
     "protocol.recheck_ms",
@@ -161,7 +165,7 @@ def convert(shape: Key, value: object, at: Origin) -> Any:
         raise at.wrong(value, f"must be 0 (continuous) or a number {_TIME}")
     if shape.is_range and converted[0] > converted[1]:
         raise at.wrong(value, "must be [low, high] with low <= high")
-    if at.key == "name" and _UNPRINTABLE.search(converted):
+    if at.key in ("name", "timeouts.strategy") and _UNPRINTABLE.search(converted):
         raise at.wrong(value, "must be a string of one line without control characters")
     return converted
 
@@ -174,6 +178,8 @@ def _prepared(key: str, shape: Key, value: object) -> object:
         return (value, value)
     if isinstance(value, int) and (shape.is_ids or key.endswith(".who")):
         return (value,)
+    if isinstance(value, int | float) and key in ("timeouts.strategy", "timeouts.formula"):
+        return show(value)  # A number is a formula, too.
     if key == "trials" and isinstance(value, float) and value.is_integer():
         return int(value)
     return value

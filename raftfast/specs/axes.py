@@ -18,10 +18,11 @@ from ..errors import InputError, Notice
 from ..scenarios import settings
 from ..scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ..scenarios.messages import Origin
+from ..scenarios.named_strategies import is_parameter
 from ..scenarios.notation import takes_whole_numbers
 from ..scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ..scenarios.rules import with_absolute_paths
-from ..scenarios.schema import DISTRIBUTIONS, KEYS, TABLES, dotted
+from ..scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -83,8 +84,9 @@ def scenario_key(key: str) -> str:
 
 
 def layer_key(key: str) -> str:
-    """Return the key under which a layer has the value: `scenario_key`, or a part of a range."""
-    return key if key in PART_KEYS else scenario_key(key)
+    """Return the key under which a layer has the value: `scenario_key`, a part of a range, or a
+    parameter."""
+    return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
 
 
 def parts_of(key: str) -> list[str]:
@@ -128,7 +130,8 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
 def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
     for name, value in table.items():
         key = dotted(prefix, str(name))
-        if key and (key in TABLES or key == settings.SETTINGS) and isinstance(value, Mapping):
+        is_table = key in TABLES or key in (settings.SETTINGS, PARAMETERS)
+        if key and is_table and isinstance(value, Mapping):
             yield from _walk(value, key)
         else:
             yield key, value
@@ -138,7 +141,9 @@ def check_key(key: str, at: Origin) -> None:
     """Raise InputError for a key that points cannot have; `at` is where it was given."""
     if key in _ONCE:
         raise at.error(ONLY_AT_TOP)
-    if key in BASE_KEYS or key in KEYS or key in PART_KEYS:
+    if key == PARAMETERS:
+        raise at.error(f"is a table; name one parameter, such as {PARAMETERS}.factor")
+    if key in (*BASE_KEYS, "strategy") or key in KEYS or key in PART_KEYS or is_parameter(key):
         return
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
@@ -374,7 +379,7 @@ def _split(text: str) -> list[str]:
         elif character in "\"'":
             quote = character
         else:
-            depth += (character in "[{") - (character in "]}")
+            depth += (character in "([{") - (character in ")]}")
         if character == "," and not quote and depth <= 0:
             parts.append("")
         else:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import asdict
 
@@ -14,6 +14,7 @@ from ..errors import InputError
 from ..printable import joined
 from ..scenarios.layers import Layer, from_overrides
 from ..scenarios.messages import Origin, show, unknown_key
+from ..scenarios.named_strategies import is_parameter
 from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.rules import ParsedFiles
 from ..scenarios.schema import KEYS, TABLES, Top, checked
@@ -36,6 +37,9 @@ from .base import Base
 from .grid import read_excludes
 from .sampling import read_sample
 
+if TYPE_CHECKING:
+    from ..scenarios.strategy_code import Code
+
 _NUMBERS = ("seed", "trials")
 _ONLY_SPEC = (
     "common_random_numbers", "adaptive", "base", "sweep", "zip", "exclude", "point", "sample",
@@ -51,7 +55,7 @@ class SpecParts:
     """The checked parts of a spec.
 
     The last of the `axes` varies fastest; `points` are those of [[point]]; `known` has the contents
-    of all files that a value names.
+    of all files that a value names. `codes` are the loaded strategies, which are never stored.
     """
 
     name: str
@@ -65,12 +69,13 @@ class SpecParts:
     points: tuple[Explicit, ...]
     sampling: Mapping[str, Any] | None
     known: ParsedFiles
+    codes: Mapping[str, Code] = field(default_factory=dict)
 
 
 def is_scenario(tables: Mapping[str, Any]) -> bool:
     """Return whether tables are those of a scenario file, which has keys that a spec has not."""
     return not any(name in _ONLY_SPEC for name in tables) and any(
-        name in TABLES or name in ("preset", SETTINGS) or is_setting(whole_key(name))
+        name in TABLES or name in ("preset", "strategy", SETTINGS) or is_setting(whole_key(name))
         for name in tables
     )
 
@@ -84,7 +89,7 @@ class SpecParser:
         for name in () if self.is_scenario else tables:
             if name not in _KEYS:
                 problem = unknown_key(name, _KEYS, "a spec")
-                if name in KEYS or name in TABLES or name in BASE_KEYS:
+                if name in KEYS or name in TABLES or name in (*BASE_KEYS, "strategy"):
                     problem = "unknown key; keys of a scenario belong in [base]"
                 raise InputError(problem, key=str(name), source=source)
         self.source = source
@@ -203,6 +208,8 @@ class SpecParser:
             for key, value in layer.values.items():
                 if key in vary:
                     raise varying_key_error(key, value, layer.source, self.source)
+                if is_parameter(key):
+                    continue
                 whole = scenario_key(key)
                 setting = [one for one in (whole, behind.get(whole, "")) if one in vary]
                 parts = sorted(one for one in vary if one != whole == scenario_key(one))

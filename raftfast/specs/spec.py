@@ -14,17 +14,18 @@ from functools import cached_property
 from importlib import resources
 from operator import itemgetter
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..deprecation import warn_renamed
 from ..errors import InputError
 from ..scenarios import builtin
-from ..scenarios.consistency import CHECKS
+from ..scenarios.consistency import CHECKS, uses_parameter
 from ..scenarios.layers import Layer, read_toml
 from ..scenarios.messages import show
+from ..scenarios.named_strategies import is_parameter
 from ..scenarios.rules import DEPENDENT
 from ..scenarios.scenario import Scenario, Simulated, is_preset
-from ..scenarios.schema import checked
+from ..scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts, checked
 from ..scenarios.settings import is_setting
 from . import identity
 from .adaptive import Adaptive
@@ -41,6 +42,9 @@ from .axes import (
 from .contents import comparable_value, digest
 from .grid import Grid
 from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
+
+if TYPE_CHECKING:
+    from ..scenarios.strategy_code import Code
 
 __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "template"]
 
@@ -178,6 +182,24 @@ class Spec:
             self.adaptive.check_trials(changes.get("trials", self.trials))
         return Spec(replace(self.parts, **changes))
 
+    def with_strategy(self, strategy: object) -> Spec:
+        """Return the same spec with one strategy for all points: see `Scenario.with_strategy`.
+
+        Raises InputError for an invalid strategy, and if the strategy varies in the spec.
+        """
+        from ..scenarios.strategy_code import loaded
+
+        text, codes = loaded(strategy)
+        if STRATEGY in map(scenario_key, self.keys):
+            raise varying_key_error("strategy", text, None, self.source)
+        *below, last = self._base.over or (Layer(None, self._base.folder, {}),)
+        over = (*below, replace(last, values={**last.values, STRATEGY: text}))
+        return Spec(replace(self.parts, base=replace(self._base, over=over), codes=codes))
+
+    def with_code(self, codes: Mapping[str, Code]) -> Spec:
+        """Return the same spec with the code that its strategies refer to, by these references."""
+        return Spec(replace(self.parts, codes=codes)) if codes else self
+
     def with_presets_of(self, other: Spec) -> Spec:
         """Return the same spec with its presets as they were when `other` was made."""
         layers = {layer.source: layer for layer in other.parts.base.all_layers()}
@@ -280,6 +302,21 @@ class Spec:
         """Return some points, in order, among which a table has all of its values."""
         return self._first_points([self._axes_of([table])])
 
+    def strategy_points(self) -> list[int]:
+        """Return some points, in order, among which all strategies and detectors occur."""
+        return self._first_points([self._axes_of([STRATEGY, FORMULA, "timeouts.detector"])])
+
+    def _check_parameters(self) -> None:
+        """Raise InputError for a parameter that varies, or is set by -p, and that no point uses."""
+        given = (*self.keys, *(key for layer in self._base.over for key in layer.values))
+        for key in filter(is_parameter, given):
+            name = key.removeprefix(f"{PARAMETERS}.")
+            tables: list[Timeouts] = [self.table("timeouts", i) for i in self.strategy_points()]
+            if not any(uses_parameter(timeouts, name) for timeouts in tables):
+                known = {other for x in tables for other, _ in x.parameters or ()} - {name}
+                others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
+                raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
+
     def _with_tables_kept(self, index: int) -> Scenario:
         """Return the scenario of a point, and keep its tables for the points that share them."""
         scenario = self.scenario(index)
@@ -319,7 +356,7 @@ class Spec:
         *below, own = self._base.layers(values)
         top = {**own.values, "seed": self._seed(values), "trials": self.trials}
         layers = (*below, Layer(own.source, own.folder, top))
-        self._last = Scenario.from_layers(layers, self.parts.known, like=self._last)
+        self._last = Scenario.from_layers(layers, self.parts.known, self._last, self.parts.codes)
         if self.adaptive is not None:
             self.adaptive.check_stop(self._last.stop.on)
         return self._last
@@ -331,6 +368,8 @@ class Spec:
         """
         for index in self._reporting(() if self._is_valid else self._to_check(), progress):
             self._with_tables_kept(index)
+        if not self._is_valid:
+            self._check_parameters()
         self._is_valid = True
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
@@ -355,6 +394,7 @@ class Spec:
                 # The options gave the values, not the file that the error names.
                 reasons.append(f"{_shown(point)}: {InputError(error.problem, key=error.key)}")
         spec = Spec(replace(self.parts, excludes=(*self.parts.excludes, *excludes)))
+        spec._check_parameters()
         spec._is_valid = True
         return spec, reasons
 
@@ -388,14 +428,15 @@ class Spec:
     def _named_in_checks(self, key: str) -> set[str]:
         """Return the names by which `CHECKS` refers to a key, and "under" if all rules concern it.
 
-        A setting sets times in two tables.
+        A setting sets times in two tables, and so does a strategy.
         """
         whole = scenario_key(key)
         names = {whole, whole.rpartition(".")[0]}
-        if is_setting(whole):
-            names = {"timeouts", "protocol"}
+        sets_others = is_setting(whole) or whole in (STRATEGY, FORMULA)
+        if sets_others:
+            names |= {"timeouts", "protocol", "protocol.priority"}
         # The events of a built-in scenario depend on these.
-        decides = is_setting(whole) or whole in builtin.DECIDING_KEYS
+        decides = sets_others or whole in builtin.DECIDING_KEYS
         has_builtin = self._base.sources.under is not None or "under" in self.keys
         return names | {"under"} if has_builtin and decides else names
 

@@ -15,6 +15,7 @@ from msgspec import Struct
 from ..errors import InputError
 from ..scenarios.layers import Layer
 from ..scenarios.messages import Origin
+from ..scenarios.named_strategies import is_parameter
 from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, checked
@@ -126,7 +127,8 @@ def _written(layer: Layer) -> _Layer:
 def _read(layer: _Layer) -> Layer:
     values = dict(layer.values)
     for key in values:
-        if key not in KEYS and key not in PART_KEYS and key != SETTINGS and not is_setting(key):
+        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key)
+        if key not in KEYS and key != SETTINGS and not is_part:
             raise InputError("unknown key", key=key)
     if SETTINGS in values:
         values[SETTINGS] = read(values[SETTINGS], layer.source)

@@ -15,6 +15,7 @@ from typing import Any
 
 from ..errors import InputError, Notice, RunError
 from ..histograms.block import HistogramBlock
+from ..runs.strategies import check_loaded
 from ..specs.spec import Spec
 from ..statistics.summary import Floats
 from ..version import VERSION
@@ -74,6 +75,7 @@ def sweep(
     samples: bool = False,
     fail_fast: bool = False,
     progress: Report | None = None,
+    strategy: object = None,
 ) -> SweepResult:
     """Run the points of a sweep and return its `SweepResult`.
 
@@ -84,6 +86,9 @@ def sweep(
     `shard` (k, n) runs every n-th point, beginning with the k-th (k from 1), for `merge`. `samples`
     keeps every trial's columns. The error of a point that fails is stored, and the others run on,
     unless `fail_fast`.
+
+    `strategy` is that of all points, as for `raftfast.run`. The results file records a hash of its
+    source, and the sweep can only be resumed with the same source.
 
     Raises InputError for an invalid spec, or a results file that has another spec or cannot be
     opened; RunError if another sweep is writing to the file, the file cannot be written, or is
@@ -97,7 +102,10 @@ def sweep(
     """
     if not isinstance(spec, Spec):
         spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)
+    if strategy is not None:
+        spec = spec.with_strategy(strategy)
     spec.validate()
+    check_code(spec, path)
     points = shard_of(spec.size, shard)
     with open_locked(spec, path) as (store, spec, in_child):
         workers = make(
@@ -109,6 +117,16 @@ def sweep(
             workers.close()
     # The lock is released: another sweep may add trials while these results are open.
     return SweepResult(store)
+
+
+def check_code(spec: Spec, path: str | os.PathLike[str] | None = None) -> None:
+    """Raise InputError if the code of a strategy is missing, or may differ from that in a file."""
+    for point in spec.strategy_points():
+        check_loaded(spec.table("timeouts", point))
+    for code in spec.parts.codes.values():
+        if not code.has_source and path is not None and os.path.exists(path):
+            problem = f"cannot be resumed, because the source of {code.name} is not known"
+            raise InputError(f"{problem}; give another file", source=os.fspath(path))
 
 
 def shard_of(size: int, shard: tuple[int, int] | None) -> range:

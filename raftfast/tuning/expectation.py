@@ -13,17 +13,14 @@ from functools import cached_property
 
 import numpy as np
 
-from .. import engine as engines
 from ..core.config import EngineConfig
-from ..runs.batch import run_batch
+from ..runs.batch import Progress, run_batch
 from ..runs.engine_config import engine_config
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import Columns
 from ..units import DAY_MS
 from .decision import MONTH_DAYS
 from .stall_rates import StallRate
-
-Configure = Callable[[Scenario], EngineConfig]
 
 TRIAL_MS = MONTH_DAYS * DAY_MS
 """How long a cluster is simulated before it starts anew, with new random timeouts. etcd keeps those
@@ -65,35 +62,40 @@ class Expectation:
     """How often stalls and crashes cost a client its lease; None if no client has one."""
     leaseless_ms_per_month: float | None = None
     """For how long its service is away after that."""
+    leaderless: float = 0.0
+    """The share of crashes after which no leader is elected within 100 election timeouts. They
+    count with that time."""
 
 
 class Stalling:
     """A running cluster whose leaders stall, simulated for as long as an answer needs.
 
-    configure: what is simulated of a scenario, for example with timeouts from a function.
     lease_ms: to count lost leases instead of elections, a time after which one has surely expired.
+    progress: is called now and then with the estimated share of the simulation that is done.
     """
 
     def __init__(
         self,
         scenario: Scenario,
         stalls: Sequence[StallRate],
-        configure: Configure = engine_config,
         lease_ms: float = 0.0,
+        jobs: int | None = 1,
+        progress: Callable[[float], None] = lambda share: None,
     ) -> None:
-        self.stalls = stalls
+        self.stalls, self.jobs, self.progress = stalls, jobs, progress
         high_ms = max(scenario.timeouts.election_ms[1], lease_ms)
+        self._seed, self._share = scenario.seed, 0.0
         self._counted = "lost_leases" if lease_ms else "leader_changes"
         self._short_ms = per_day = 0.0
         events = []
         for stall in stalls:
-            harmless_ms, unavailable = _harmless(scenario, stall.do, self._counted, configure)
+            harmless_ms, unavailable = _harmless(scenario, stall.do, self._counted, self.run)
             self._short_ms += unavailable * MONTH_DAYS * stall.total_below(harmless_ms)
             if stall.per_day(harmless_ms):
                 events.append(stall.event(harmless_ms, _LONGEST * high_ms))
                 per_day += stall.per_day(harmless_ms)
         self._columns, self._changes = Columns(), 0
-        self._seed, self._config = scenario.seed, None
+        self._config = None
         self._trials = self._most = 0
         if events:
             trial_ms = min(TRIAL_MS, _STALLS_MIN * DAY_MS / per_day)
@@ -103,7 +105,7 @@ class Stalling:
             self._months = trial_ms / DAY_MS / MONTH_DAYS
             self._trials = max(_TRIALS_MIN, round(_STALLS_MIN / in_trial))
             self._most = max(self._trials, min(_TRIALS_MAX, round(_STALLS_MAX / in_trial)))
-            self._config = configure(steady(scenario, events, trial_ms / faster))
+            self._config = engine_config(steady(scenario, events, trial_ms / faster))
 
     @cached_property
     def needless_per_month(self) -> float:
@@ -122,9 +124,29 @@ class Stalling:
             done = self._columns.trials
             needed = round(1.2 * done * elections / self._changes) if self._changes else most
             trials = max(self._trials, min(4 * done, needed, most))
-            self._columns = _run(self._config, self._seed, trials, self._columns)
+            self._columns = self._extended(self._config, trials)
             self._changes = self._columns.total(self._counted)
         return self._changes / self._columns.trials / self._months if self._changes else 0.0
+
+    def run(self, scenario: Scenario, trials: int) -> Columns:
+        """Run some other trials on the same workers. `runs.result.run` would take longer."""
+        report: Progress = lambda done, total: self.progress(self._share)  # noqa: E731
+        config = engine_config(scenario)
+        return run_batch(config, scenario.seed, trials, jobs=self.jobs, progress=report).columns
+
+    def _extended(self, config: EngineConfig, trials: int) -> Columns:
+        """Return the columns after adding trials, up to this number."""
+        before = self._columns.trials
+        needed = before * EXACT / self._changes if self._changes else self._most
+
+        def report(done: int, _: int) -> None:
+            exact = before + getattr(done, "exact", done)
+            self._share = max(self._share, exact / max(trials, min(needed, self._most)))
+            self.progress(self._share)
+
+        return run_batch(
+            config, self._seed, trials, jobs=self.jobs, progress=report, onto=self._columns
+        ).columns
 
     def is_at_most(self, needless_per_month: float) -> bool:
         """Return whether the leader changes at most so often, without more effort than needed.
@@ -148,12 +170,7 @@ class Stalling:
         return float(self._columns[column].mean()) / self._months
 
 
-def expect(
-    scenario: Scenario,
-    stalling: Stalling,
-    crashes_per_month: float,
-    configure: Configure = engine_config,
-) -> Expectation:
+def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> Expectation:
     """Simulate crashes of the leader, too. Other events of the scenario are left out."""
     crash = {
         "scenario.kind": "leader-crash",
@@ -161,35 +178,31 @@ def expect(
         "stop.on": "leader",
         "stop.limit_ms": _LIMIT * scenario.timeouts.election_ms[1],
     }
-    config = configure(scenario.replace(**crash))
-    crashes = _run(config, scenario.seed, _CRASHES)
-    times = crashes["election_ms"]
+    crashing = scenario.replace(**crash)
+    crashes = stalling.run(crashing, _CRASHES)
+    times = np.nan_to_num(crashes["election_ms"], nan=crashing.stop.limit_ms)
+    leaderless = crashes.total("censored") / _CRASHES
     needless = stalling.needless_per_month  # First: it simulates the months that outages are of.
     lost = away_ms = None
     if lease_ms := sum(scenario.clients.times_ms):
         # Stalls matter to a lease that are too short for an election, or much longer than one; and
         # one crash in thousands.
-        leases = Stalling(scenario, stalling.stalls, configure, lease_ms)
-        crashes = _run(config, scenario.seed, _LEASE_CRASHES)
+        leases = Stalling(scenario, stalling.stalls, lease_ms, stalling.jobs, stalling.progress)
+        crashes = stalling.run(crashing, _LEASE_CRASHES)
         lost, away_ms = (
             leases.per_month(name) + crashes_per_month * float(crashes[name].mean())
             for name in ("lost_leases", "leaseless_ms")
         )
-    failover_ms = float(np.nanmean(times))
+    failover_ms = float(times.mean())
     return Expectation(
         failover_ms=failover_ms,
-        failover_p99_ms=float(np.nanquantile(times, 0.99)),
+        failover_p99_ms=float(np.quantile(times, 0.99)),
         needless_per_month=needless,
         outage_ms_per_month=stalling.outage_ms_per_month + crashes_per_month * failover_ms,
         lost_leases_per_month=lost,
         leaseless_ms_per_month=away_ms,
+        leaderless=leaderless,
     )
-
-
-def _run(config: EngineConfig, seed: int, trials: int, onto: Columns | None = None) -> Columns:
-    """Run trials; `onto` has the first ones. `runs.result.run` takes longer than the simulation."""
-    engine = engines.PYTHON if callable(config.strategy) else None
-    return run_batch(config, seed, trials, jobs=1, engine=engine, onto=onto).columns
 
 
 def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: float) -> Scenario:
@@ -209,7 +222,7 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
 
 
 def _harmless(
-    scenario: Scenario, do: str, counted: str, configure: Configure
+    scenario: Scenario, do: str, counted: str, run: Callable[[Scenario, int], Columns]
 ) -> tuple[float, float]:
     """Return a length of stalls that nobody notices, in ms, or 0 if there is none; and for what
     share of such a stall the cluster has no working leader."""
@@ -228,7 +241,7 @@ def _harmless(
             for i in range(_TRIED_EACH)
         ]
         tried = steady(scenario, events, _TRIED_EACH * spacing_ms + heartbeat_ms)
-        found = _run(configure(tried), scenario.seed, _TRIED // _TRIED_EACH)
+        found = run(tried, _TRIED // _TRIED_EACH)
         if not any(map(found.total, ("leader_changes", "needless_campaigns", counted))):
             return length_ms, float(found["unavailable_ms"].sum()) / _TRIED / length_ms
     return 0.0, 0.0

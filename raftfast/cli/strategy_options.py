@@ -1,0 +1,74 @@
+"""--strategy, and the key `strategy` in -p and -L: the only places where a command loads code."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from ..errors import InputError
+from ..scenarios.layers import OVERRIDE, parse_value, split_override
+from ..scenarios.named_strategies import CODE_FILE
+from ..scenarios.schema import STRATEGY
+from ..scenarios.settings import whole_key
+from ..toml import inline
+
+if TYPE_CHECKING:
+    from ..scenarios.strategy_code import Code
+    from ..specs.axes import Axis
+
+OPTION = "--strategy"
+
+
+@dataclass
+class Loader:
+    """Replaces FILE.py:Class in options by the reference of the code, which `codes` collects.
+
+    strategy: the value of --strategy, if it was given.
+    """
+
+    strategy: str | None
+    codes: dict[str, Code] = field(default_factory=dict)
+
+    def reference(self, value: object) -> object:
+        """Return a value of the key `strategy`, after loading the file that it may name."""
+        if not isinstance(value, str) or not CODE_FILE.fullmatch(value):
+            return value
+        from ..scenarios.strategy_code import loaded
+
+        text, codes = loaded(value)
+        self.codes |= codes
+        return text
+
+    def overrides(self, texts: Sequence[str]) -> list[str]:
+        """Return the -p options, with --strategy as one of them."""
+        overrides = [*texts]
+        for i, (key, value) in enumerate(map(split_override, texts)):
+            if whole_key(key) == STRATEGY:
+                if self.strategy is not None:
+                    raise InputError(f"cannot be combined with -p {key}", key=OPTION)
+                overrides[i] = self._override(parse_value(value, key, OVERRIDE))
+        return overrides if self.strategy is None else [*overrides, self._override(self.strategy)]
+
+    def axes(self, axes: Sequence[Axis]) -> list[Axis]:
+        """Return the axes of -P and -L."""
+        return [
+            replace(axis, columns=([*map(self.reference, axis.columns[0])],))
+            if whole_key(axis.keys[0]) == STRATEGY
+            else axis
+            for axis in axes
+        ]
+
+    def _override(self, value: object) -> str:
+        return f"strategy={inline(self.reference(value))}"
+
+    @contextmanager
+    def blaming_option(self) -> Iterator[None]:
+        """Let errors about the value of --strategy name that option instead of -p."""
+        try:
+            yield
+        except InputError as error:
+            if self.strategy is None or error.key != STRATEGY:
+                raise
+            raise InputError(error.problem, key=OPTION) from None

@@ -1,0 +1,240 @@
+"""Formulas of timeouts: Python expressions that are translated into programs for the engine.
+
+A formula is data. It is parsed with `ast` and is never run by Python.
+"""
+
+from __future__ import annotations
+
+import ast
+import math
+import re
+import warnings
+from collections.abc import Mapping
+from functools import lru_cache, reduce
+from itertools import pairwise
+
+from ..core import constants
+from ..core.config import FormulaConfig
+from ..errors import InputError
+from ..printable import joined
+from .messages import show, suggestion
+
+INPUTS = tuple(
+    name.removeprefix("INPUT_").lower() for name in vars(constants) if name.startswith("INPUT_")
+)
+"""The names that every formula can use: the fields of `Draw`, in their order."""
+
+HISTORY = frozenset(("now_ms", "term", "previous_ms", "campaign_ms", "gap_ms"))
+"""The inputs that the engine provides only if a formula uses one of them."""
+
+FUNCTIONS = ("min", "max", "abs", "sqrt", "log", "exp")
+CHARACTERS_MAX = 1000
+PARTS_MAX = 200
+"""The most numbers, names and operations in a formula."""
+
+_VARYING = {*HISTORY, "u", "uniform_ms"}
+_ARITHMETIC = {
+    ast.Div: constants.OPERATION_DIVIDE,
+    ast.Mod: constants.OPERATION_MODULO,
+    ast.Pow: constants.OPERATION_POWER,
+}
+_MONOTONIC = {
+    constants.OPERATION_MULTIPLY_ADD: ("v--", "-v-", "--v"),
+    constants.OPERATION_DIVIDE: ("v--",),
+    constants.OPERATION_MINIMUM: ("v--", "-v-"),
+    constants.OPERATION_MAXIMUM: ("v--", "-v-"),
+    constants.OPERATION_SELECT: ("-v-", "--v", "-vv"),
+}
+"""The operands that may vary ("v"), if an operation is to keep or reverse the order of values."""
+_FORBIDDEN = re.compile(r"[^\w .,+\-*/%()<>=!]", re.ASCII)
+_ADVICE = {"^": "write ** for a power", "?": "write a if condition else b"}
+_ALLOWED = f"a formula has arithmetic, comparisons, a if c else b, {joined(FUNCTIONS)}"
+
+
+@lru_cache(maxsize=256)  # The points of a sweep mostly have the same formula.
+def parse(text: str) -> ast.expr:
+    """Return the syntax tree of a formula. Raises InputError, with the position of a mistake."""
+    if len(text) > CHARACTERS_MAX:
+        raise InputError(f"has {len(text):,} characters; at most {CHARACTERS_MAX:,} are allowed")
+    line = re.sub(r"[\t\r\n]", " ", text)
+    if found := _FORBIDDEN.search(line):
+        advice = _ADVICE.get(found[0], _ALLOWED)
+        raise _error(found.start(), f"{show(found[0])} is not allowed; {advice}")
+    indent = len(line) - len(line.lstrip())
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(line.strip(), mode="eval").body
+    except SyntaxError as error:
+        column = indent + error.offset - 1 if error.offset else len(line.rstrip())
+        raise _error(column, error.msg.partition(". ")[0].partition(";")[0]) from None
+    except (RecursionError, MemoryError):
+        raise InputError("is nested too deeply") from None
+    parts = [node for node in ast.walk(tree) if isinstance(node, ast.expr)]
+    if len(parts) > PARTS_MAX:
+        problem = f"has {len(parts)} numbers, names and operations; at most {PARTS_MAX} are allowed"
+        raise InputError(problem)
+    for node in parts:
+        node.col_offset += indent
+    return tree
+
+
+def names_in(text: str) -> set[str]:
+    """Return the names that a valid formula uses, including those of functions."""
+    return {node.id for node in ast.walk(parse(text)) if isinstance(node, ast.Name)}
+
+
+def program(text: str, parameters: Mapping[str, float]) -> FormulaConfig:
+    """Return the program of a formula. Raises InputError, with the position of a mistake."""
+    translator = _Translator(parameters)
+    result = translator.register_of(parse(text))
+    steady, varying = translator.instructions
+    if varying[-4:-3] != [result]:
+        # The last instruction must give the result for every timeout.
+        translator.varying.add(result)
+        translator.product(result, translator.constant(1))
+    registers, is_monotonic = tuple(translator.registers), int(result not in translator.irregular)
+    return FormulaConfig((*steady, *varying), registers, len(steady), is_monotonic)
+
+
+def _error(column: int, problem: str) -> InputError:
+    return InputError(f"at character {column + 1}: {problem}")
+
+
+class _Translator:
+    """Gives each part of a formula a register, and collects the instructions that compute them.
+
+    `instructions` are those that the engine need not repeat for every timeout, and the others. All
+    sums and products become x * y + z, which is rounded twice and so gives what Python would.
+    `varying` are the registers that differ from draw to draw, and `irregular` those of them that
+    are not known to be monotonic in the random number.
+    """
+
+    def __init__(self, parameters: Mapping[str, float]) -> None:
+        self.parameters = parameters
+        self.registers = [0.0] * len(INPUTS)
+        self.varying = {INPUTS.index(name) for name in _VARYING}
+        self.irregular = {INPUTS.index(name) for name in HISTORY}
+        self.instructions: tuple[list[int], list[int]] = ([], [])
+
+    def register_of(self, node: ast.expr) -> int:  # noqa: PLR0911, PLR0912
+        """Return the register that will have the value of an expression."""
+        part = self.register_of
+        match node:
+            case ast.Constant(value=int() | float() as number):
+                if not abs(number) < 1e300:
+                    raise _error(node.col_offset, "the number is too large")
+                return self.constant(number)
+            case ast.Name():
+                return self.name(node)
+            case (
+                ast.BinOp(left=ast.BinOp(left=x, op=ast.Mult(), right=y), op=ast.Add(), right=z)
+                | ast.BinOp(left=z, op=ast.Add(), right=ast.BinOp(left=x, op=ast.Mult(), right=y))
+            ):
+                return self.emit(constants.OPERATION_MULTIPLY_ADD, part(x), part(y), part(z))
+            case ast.BinOp(left=left, op=ast.Add() | ast.Sub() as op, right=right):
+                return self.sum(part(left), 1 if isinstance(op, ast.Add) else -1, part(right))
+            case ast.BinOp(left=left, op=ast.Mult(), right=right):
+                return self.product(part(left), part(right))
+            case ast.BinOp(left=left, op=ast.FloorDiv(), right=right):
+                return self.floor_division(part(left), part(right))
+            case ast.BinOp(left=left, op=op, right=right) if type(op) in _ARITHMETIC:
+                return self.emit(_ARITHMETIC[type(op)], part(left), part(right))
+            case ast.UnaryOp(op=ast.Not(), operand=operand):
+                return self.negation(part(operand))
+            case ast.UnaryOp(op=op, operand=operand):
+                return self.minus(part(operand)) if isinstance(op, ast.USub) else part(operand)
+            case ast.IfExp(test=test, body=body, orelse=orelse):
+                return self.emit(constants.OPERATION_SELECT, part(test), part(body), part(orelse))
+            case ast.BoolOp(op=op, values=values):
+                combine = self.both if isinstance(op, ast.And) else self.either
+                return reduce(combine, map(part, values))
+            case ast.Compare(left=left, ops=ops, comparators=others):
+                pairs = zip(ops, pairwise(map(part, (left, *others))), strict=True)
+                return reduce(self.both, [self.comparison(node, op, *pair) for op, pair in pairs])
+            case ast.Call(func=ast.Name(id=name), args=arguments, keywords=[]):
+                return self.call(node, name, arguments)
+        raise _error(node.col_offset, f"{show(ast.unparse(node), 30)} is not allowed; {_ALLOWED}")
+
+    def name(self, node: ast.Name) -> int:
+        if node.id in INPUTS:
+            return INPUTS.index(node.id)
+        if node.id in self.parameters:
+            return self.constant(self.parameters[node.id])
+        near = suggestion(node.id, (*INPUTS, *self.parameters))
+        meant = f"did you mean {near}? Otherwise" if near else f"use {joined(INPUTS, 'or')}, or"
+        remedy = f"{meant} set timeouts.parameters.{node.id}"
+        raise _error(node.col_offset, f"unknown name {node.id}; {remedy}")
+
+    def call(self, node: ast.expr, name: str, arguments: list[ast.expr]) -> int:
+        if name not in FUNCTIONS:
+            meant = "u is the random number" if "rand" in name else f"use {joined(FUNCTIONS, 'or')}"
+            raise _error(node.col_offset, f"unknown function {name}; {meant}")
+        takes_many = name in ("min", "max")
+        if len(arguments) < 2 if takes_many else len(arguments) != 1:
+            expected = "two or more arguments" if takes_many else "one argument"
+            raise _error(node.col_offset, f"{name} takes {expected}")
+        first, *others = map(self.register_of, arguments)
+        if name == "abs":
+            return self.emit(constants.OPERATION_MAXIMUM, first, self.minus(first))
+        operation = getattr(constants, f"OPERATION_{name.upper()}{'IMUM' * takes_many}")
+        if takes_many:
+            return reduce(lambda x, y: self.emit(operation, x, y), others, first)
+        return self.emit(operation, first, first)
+
+    def comparison(self, node: ast.expr, op: ast.cmpop, x: int, y: int) -> int:
+        if isinstance(op, ast.Gt | ast.GtE):
+            x, y = y, x
+        match op:
+            case ast.Lt() | ast.Gt():
+                return self.emit(constants.OPERATION_LESS, x, y)
+            case ast.LtE() | ast.GtE():
+                return self.emit(constants.OPERATION_AT_MOST, x, y)
+            case ast.Eq():
+                return self.emit(constants.OPERATION_EQUAL, x, y)
+            case ast.NotEq():
+                return self.negation(self.emit(constants.OPERATION_EQUAL, x, y))
+        raise _error(node.col_offset, "compare numbers with <, <=, ==, !=, >= or >")
+
+    def floor_division(self, x: int, y: int) -> int:
+        """Compute x // y as Python does: (x - x % y) / y, rounded to a whole number."""
+        rest = self.emit(constants.OPERATION_MODULO, x, y)
+        multiple = self.sum(x, -1, rest)
+        quotient = self.emit(constants.OPERATION_DIVIDE, multiple, y)
+        rounder = self.constant(constants.ROUNDER)
+        return self.sum(self.sum(quotient, 1, rounder), -1, rounder)
+
+    def sum(self, x: int, sign: int, y: int) -> int:
+        return self.emit(constants.OPERATION_MULTIPLY_ADD, y, self.constant(sign), x)
+
+    def product(self, x: int, y: int) -> int:
+        return self.emit(constants.OPERATION_MULTIPLY_ADD, x, y, self.constant(-0.0))
+
+    def both(self, x: int, y: int) -> int:
+        return self.emit(constants.OPERATION_SELECT, x, y, x)
+
+    def either(self, x: int, y: int) -> int:
+        return self.emit(constants.OPERATION_SELECT, x, x, y)
+
+    def negation(self, x: int) -> int:
+        return self.emit(constants.OPERATION_EQUAL, x, self.constant(0))
+
+    def minus(self, x: int) -> int:
+        return self.product(x, self.constant(-1))
+
+    def constant(self, number: float) -> int:
+        self.registers.append(float(number))
+        return len(self.registers) - 1
+
+    def emit(self, operation: int, x: int, y: int, otherwise: int = 0) -> int:
+        """Add an instruction, and return the register of its result."""
+        result = self.constant(math.nan)
+        operands = (x, y, otherwise)
+        pattern = "".join("v" if operand in self.varying else "-" for operand in operands)
+        if varies := "v" in pattern:
+            self.varying.add(result)
+            if pattern not in _MONOTONIC.get(operation, ()) or self.irregular.intersection(
+                operands
+            ):
+                self.irregular.add(result)
+        self.instructions[varies].extend((operation, result, x, y, otherwise))
+        return result

@@ -1,0 +1,217 @@
+"""The key `strategy`: the named strategies, and the other keys that a strategy sets.
+
+Its value is a name from `named_strategies.toml`, a formula, or the reference of Python or C code
+that the command line or a Python argument has loaded (`strategy_code`).
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import cache
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from msgspec import Struct
+
+from ..printable import joined
+from ..units import MS_MAX
+from .messages import Origin, hint, show
+from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
+
+if TYPE_CHECKING:
+    from .layers import Given
+
+CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
+"""FILE.py:Class, as the command line names a strategy in Python."""
+
+_NAME = re.compile(r"[A-Za-z][\w-]*")
+_TIMER, _TICK, _DETECTOR = "timeouts.timer", "timeouts.tick_ms", "timeouts.detector"
+_ELECTION = "timeouts.election_ms"
+_DEFAULTS = {"timeouts": Timeouts(), "protocol": Protocol()}
+_RIVAL_RULES = ("timeouts.backoff", _DETECTOR, "timeouts.rank_ms", "timeouts.first_ms")
+"""A named strategy turns off these rules of a preset, because they also choose timeouts."""
+
+
+class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
+    """A strategy in `named_strategies.toml`.
+
+    what, source: its description, and where the idea is from.
+    timers: the values of timeouts.timer that it works with. The first one replaces any other.
+    formula, parameters: the values of these keys of [timeouts].
+    keys: other keys that it sets.
+    widths: times that it sets, as multiples of the width of timeouts.election_ms.
+    """
+
+    what: str
+    source: str
+    timers: list[str]
+    formula: str | None = None
+    parameters: dict[str, float] = {}
+    keys: dict[str, str] = {}
+    widths: dict[str, float] = {}
+
+
+@cache
+def named() -> Mapping[str, NamedStrategy]:
+    """Return all named strategies by their names, `uniform` first."""
+    import tomllib
+    from importlib import resources
+
+    text = (resources.files(__package__) / "named_strategies.toml").read_text(encoding="utf-8")
+    return msgspec.convert(tomllib.loads(text), dict[str, NamedStrategy])
+
+
+def is_parameter(key: str) -> bool:
+    """Return whether a dotted key is one parameter, such as timeouts.parameters.factor."""
+    return key.startswith(f"{PARAMETERS}.")
+
+
+def is_code(strategy: str | None) -> bool:
+    """Return whether a value of `strategy` is the reference of code: its name, "@" and a hash."""
+    return strategy is not None and "@" in strategy
+
+
+def name_of(timeouts: Timeouts) -> str | None:
+    """Return the name of a scenario's strategy, or its formula; None if it has neither."""
+    text = timeouts.strategy or timeouts.formula
+    return text and " ".join((text.rpartition("@")[0] or text).split())
+
+
+def apply(given: Given) -> Given:
+    """Return the values with the keys that the strategy and the detector set, and with all
+    parameters in one value. Raises InputError for an invalid strategy or parameter."""
+    if given.values.get(STRATEGY) is not None:
+        given = _with_strategy(given)
+    if given.values.get(_DETECTOR, "none") != "none":
+        given = _with_keys(given, {_TIMER: "redraw", _TICK: 0}, given.rank[_DETECTOR])
+    keys = sorted(filter(is_parameter, given.values))
+    if not keys:
+        return given
+    pairs = [_parameter(key, given) for key in keys]
+    values = {key: value for key, value in given.values.items() if key not in keys}
+    rank = {**given.rank, PARAMETERS: max(map(given.rank.__getitem__, keys))}
+    return replace(given, values={**values, PARAMETERS: pairs}, rank=rank)
+
+
+def changes(given: Given) -> str | None:
+    """Return a sentence about the keys that the strategy or the detector had to change, or None."""
+    if not given.replaced:
+        return None
+    cause = STRATEGY if given.values.get(STRATEGY) is not None else _DETECTOR
+    parts = [
+        f"{key} = {_shown(given.values[key])} instead of {_shown(before)}"
+        for key, before in given.replaced.items()
+    ]
+    return f"The {cause.partition('.')[2]} {given.values[cause]} runs with {joined(parts)}."
+
+
+def _shown(value: object) -> str:
+    return "unset" if value is None else show(value)
+
+
+def _with_strategy(given: Given) -> Given:
+    rank = given.rank[STRATEGY]
+    if given.rank.get(FORMULA, 0) > rank:
+        return replace(given, values={**given.values, STRATEGY: None})
+    at = Origin(STRATEGY, given.layer(STRATEGY).source)
+    text = checked(STRATEGY, given.values[STRATEGY], at.source)
+    strategy = named().get(text)
+    formula = strategy.formula if strategy else None if is_code(text) else _formula(text, at)
+    if given.rank.get(FORMULA) == rank and given.values[FORMULA] not in (formula, None):
+        raise at.wrong(text, f"cannot be combined with {FORMULA}; give one of the two")
+    values, ranks = {**given.values, FORMULA: formula}, {**given.rank, FORMULA: rank}
+    given = replace(given, values=values, rank=ranks)
+    return _with_named(given, strategy, rank) if strategy else given
+
+
+def _formula(text: str, at: Origin) -> str:
+    """Return the value of `strategy` if it is meant as a formula. Raises InputError otherwise."""
+    from .formulas import INPUTS
+
+    if CODE_FILE.fullmatch(text):
+        remedy = f"give it on the command line, as --strategy {text}"
+        raise at.wrong(text, f"a scenario never loads code; {remedy}")
+    if text.endswith(".toml"):
+        raise at.wrong(text, "is a scenario file; give it as an argument, without --strategy")
+    if _NAME.fullmatch(text) and {*text.split("-")}.isdisjoint(INPUTS):
+        ways = "a formula, or FILE.py:Class for a class with the method timeout_ms(draw)"
+        meant = hint(text, named(), f"use {', '.join(named())}, {ways}")
+        raise at.wrong(text, f"unknown strategy; {meant}")
+    return text
+
+
+def _with_named(given: Given, strategy: NamedStrategy, rank: int) -> Given:
+    """Return the values with those of a named strategy, which the layer `rank` gives."""
+    low, high = checked(_ELECTION, _value(given, _ELECTION), given.layer(_ELECTION).source)
+    tick_ms = checked(_TICK, _value(given, _TICK), given.layer(_TICK).source)
+    keys: dict[str, Any] = {}
+    if _value(given, _TIMER) not in strategy.timers:
+        keys[_TIMER] = strategy.timers[0]
+    if low == high and strategy.timers != ["fixed"]:
+        # A single timeout T leaves no choice. Raft's usual range is from T to 2 T.
+        high = min(2 * low, MS_MAX)
+        keys[_ELECTION] = [_tidy(low), _tidy(high)]
+    keys |= {key: _default(key) for key in _RIVAL_RULES} | strategy.keys
+    for key, widths in strategy.widths.items():
+        keys[key] = _tidy(min(max(widths * (high - low), tick_ms), MS_MAX))
+    given = _with_keys(given, keys, rank)
+
+    # Parameters of a formula or a strategy in a lower layer have another meaning.
+    layers = enumerate(given.layers[:rank])
+    below = max((i for i, x in layers if not x.values.keys().isdisjoint((STRATEGY, FORMULA))),
+                default=0)  # fmt: skip
+    values = {f"{PARAMETERS}.{name}": value for name, value in strategy.parameters.items()}
+    ranks = dict.fromkeys(values, rank)
+    kept = [key for key in given.values if not is_parameter(key) or given.rank[key] > below]
+    return replace(
+        given,
+        values=values | {key: given.values[key] for key in kept},
+        rank=ranks | {key: given.rank[key] for key in kept},
+    )
+
+
+def _with_keys(given: Given, keys: Mapping[str, object], rank: int) -> Given:
+    """Return the values with some others, unless the layer `rank` or a higher one names the key."""
+    values, ranks, replaced = dict(given.values), dict(given.rank), dict(given.replaced)
+    for key, value in keys.items():
+        before = _value(given, key)
+        if before == value or (given.rank.get(key, 0) >= rank and key in given.layer(key).values):
+            continue
+        values[key], ranks[key] = value, rank
+        if key == _TIMER or before != _default(key):
+            replaced[key] = before
+    return replace(given, values=values, rank=ranks, replaced=replaced)
+
+
+def _value(given: Given, key: str) -> Any:
+    return given.values.get(key, _default(key))
+
+
+def _default(key: str) -> Any:
+    table, _, name = key.partition(".")
+    return getattr(_DEFAULTS[table], name)
+
+
+def _tidy(time_ms: float) -> float:
+    rounded = round(time_ms, 6)
+    return int(rounded) if rounded == int(rounded) else rounded
+
+
+def _parameter(key: str, given: Given) -> tuple[str, float]:
+    """Return the name and the value of a parameter. Raises InputError for an invalid one."""
+    from .formulas import FUNCTIONS, INPUTS
+
+    name, value = key.removeprefix(f"{PARAMETERS}."), given.values[key]
+    at = Origin(key, given.layer(key).source)
+    if not (name.isidentifier() and name.isascii()):
+        raise at.error("must have a name of letters, digits and _, such as step_ms")
+    if name in INPUTS or name in FUNCTIONS:
+        raise at.error(f"{name} already has a meaning in formulas; choose another name")
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise at.mismatch(value, "a number")
+    if not abs(value) < 1e300 or math.isnan(value):
+        raise at.mismatch(value, "a finite number")
+    return name, value

@@ -1,0 +1,166 @@
+"""Strategies in Python or C: loading them, and telling one version of their code from another.
+
+Only the command line and Python arguments call this module. A scenario has only the `reference` of
+its code, so that opening a scenario, a results file or a baseline never runs anything.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import inspect
+import os
+import sys
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from types import ModuleType
+from typing import Any
+
+from .. import callbacks
+from ..errors import InputError
+from ..files import read_text
+from ..printable import joined
+from .named_strategies import CODE_FILE
+
+_UNVERSIONED = "compiled"
+_HASH_DIGITS = 12
+_MIB_MAX = 2
+
+
+@dataclass(frozen=True, eq=False)
+class Code:
+    """A class, an instance or a compiled function that draws timeouts.
+
+    version: a hash of its source. origin: the arguments of `_from_source`, if a file was loaded.
+    """
+
+    name: str
+    version: str
+    implementation: object
+    origin: tuple[str, str, str] | None = None
+
+    @property
+    def reference(self) -> str:
+        """The value of the key `strategy` in scenarios that use this code."""
+        return f"{self.name}@{self.version}"
+
+    @property
+    def has_source(self) -> bool:
+        """Whether the version changes with the code. That of a compiled function does not."""
+        return self.version != _UNVERSIONED
+
+    @property
+    def is_python(self) -> bool:
+        """Whether it is a Python class or an instance of one."""
+        return callbacks.is_python(self.implementation)
+
+    def takes(self, parameter: str) -> bool:
+        """Return whether it is a class whose constructor has a parameter of this name."""
+        if not isinstance(self.implementation, type):
+            return False
+        try:
+            inspect.signature(self.implementation).bind_partial(**{parameter: 0})
+        except (TypeError, ValueError):
+            return False
+        return True
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # A worker cannot import the file, which may also have changed since it was read.
+        if self.origin is not None:
+            return _from_source, self.origin
+        return Code, (self.name, self.version, self.implementation)
+
+
+def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
+    """Return the value of the key `strategy` for an argument, and any code by its reference.
+
+    strategy: a name, a formula, "FILE.py:Class", a class, an instance or a compiled function.
+    Raises InputError for anything else, and if the file cannot be read or run.
+    """
+    if not isinstance(strategy, str):
+        code = _of_object(strategy)
+    elif found := CODE_FILE.fullmatch(strategy):
+        source = read_text(found["path"], "a Python file", most_mib=_MIB_MAX)
+        code = _from_source(found["path"], source, found["name"] or "")
+    else:
+        return strategy, {}
+    return code.reference, {code.reference: code}
+
+
+def _of_object(strategy: object) -> Code:
+    name = callbacks.name_of(strategy)
+    if not callbacks.is_python(strategy):
+        callbacks.address(strategy)
+        return Code(name, _UNVERSIONED, strategy)
+    return Code(name, _hash("\n".join(_description(strategy, set()))), strategy)
+
+
+@lru_cache(maxsize=16)
+def _from_source(path: str, source: str, name: str) -> Code:
+    """Run the source of a file, and return the strategy that it defines under a name."""
+    version = _hash(source.replace("\r\n", "\n"))
+    module = ModuleType(f"raftfast_strategy_{version}")
+    module.__file__ = path
+    sys.modules[module.__name__] = module  # Dataclasses look up their module.
+    folder = os.path.dirname(os.path.abspath(path))
+    sys.path.insert(0, folder)
+    try:
+        exec(compile(source, path, "exec", dont_inherit=True), vars(module))
+    except (Exception, SystemExit) as error:
+        raise callbacks.failure(error, path, "while the file was loaded") from error
+    finally:
+        sys.path.remove(folder)
+    if name not in vars(module):
+        classes = [
+            f"{path}:{key}"
+            for key, value in vars(module).items()
+            if isinstance(value, type) and callbacks.is_python(value) and key != "Strategy"
+        ]
+        problem = f"does not define {name}" if name else "needs the name of a class"
+        remedy = f"use {joined(classes, 'or')}" if classes else "no class has a method timeout_ms"
+        raise InputError(f"{problem}; {remedy}", source=path)
+    strategy = vars(module)[name]
+    if not callbacks.is_python(strategy):
+        callbacks.address(strategy)
+    return Code(f"{os.path.basename(path)}:{name}", version, strategy, (path, source, name))
+
+
+def _hash(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:_HASH_DIGITS]
+
+
+def _description(value: object, seen: set[int]) -> Iterator[str]:
+    """Yield what determines the behaviour of a class or an instance, without the rest of its file.
+
+    That is the source of its methods and the values of its attributes, and the same for the global
+    names that the methods use. Modules are not included.
+    """
+    if inspect.ismodule(value) or id(value) in seen:
+        return
+    members: Mapping[str, object] = {}
+    value = getattr(value, "__func__", None) or getattr(value, "fget", None) or value
+    if inspect.isfunction(value):
+        seen.add(id(value))
+        try:
+            yield inspect.getsource(value)
+        except OSError:  # It was typed into an interpreter.
+            yield repr((value.__code__.co_code, value.__code__.co_consts, value.__code__.co_names))
+        used = inspect.getclosurevars(value)
+        members = {**used.globals, **used.nonlocals, "defaults": value.__defaults__}
+    elif isinstance(value, type):
+        seen.add(id(value))
+        own = (base for base in reversed(value.__mro__) if base.__module__ != "builtins")
+        members = {
+            name: member
+            for base in own
+            for name, member in vars(base).items()
+            if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_"))
+        }
+    elif callbacks.is_python(value):
+        seen.add(id(value))
+        members = {"class": type(value), "state": value.__getstate__()}
+    else:
+        yield repr(value)
+    for name in sorted(members):
+        yield name
+        yield from _description(members[name], seen)

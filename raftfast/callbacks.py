@@ -112,6 +112,7 @@ class Callback:
         self._parameters = parameters
         self._trial = 0
         self._methods: dict[int, Callable[[Draw], float]] = {}
+        self._is_checked = not isinstance(strategy, type)
 
     def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
         """Return the timeout in ms for the first and the later fields of a `Draw`."""
@@ -123,7 +124,7 @@ class Callback:
             self._trial = trial
             self._methods.clear()
         try:
-            wait_ms = (self._methods.get(server) or self._start(server))(draw)
+            wait_ms = (self._methods.get(server) or self._start(draw))(draw)
         except BaseException as error:
             self.error = self._explained(error, draw)
             return math.nan
@@ -133,11 +134,22 @@ class Callback:
             self.error = refusal(self._name, wait_ms)
             return math.nan
 
-    def _start(self, server: int) -> Callable[[Draw], float]:
+    def _start(self, draw: Draw) -> Callable[[Draw], float]:
+        if not self._is_checked:
+            self._is_checked = True
+            first_ms, second_ms = (self._new_method()(draw) for _ in range(2))
+            if repr(first_ms) != repr(second_ms):
+                raise ValueError(
+                    f"two new instances returned {first_ms} and {second_ms} for the same draw, so "
+                    "results could not be repeated; take random numbers from draw.u"
+                )
+        self._methods[draw.server] = self._new_method()
+        return self._methods[draw.server]
+
+    def _new_method(self) -> Callable[[Draw], float]:
         strategy = self._strategy
         instance = strategy(**self._parameters) if isinstance(strategy, type) else strategy
-        self._methods[server] = instance.timeout_ms
-        return self._methods[server]
+        return instance.timeout_ms  # type: ignore[no-any-return]
 
     def _explained(self, error: BaseException, draw: Draw) -> BaseException:
         """Return one line for the exception of a class. That of an instance stays as it is."""

@@ -6,6 +6,7 @@ import ctypes
 import json
 import math
 import pickle
+import random
 import re
 import shutil
 import subprocess
@@ -193,7 +194,7 @@ def test_the_fields_of_a_draw_are_those_at_the_start_of_the_timer(engine) -> Non
     assert {(x.nodes, x.gap_ms) for x in draws if x.now_ms < 700} == {(3, 50)}
     seen = [
         (x.now_ms, x.campaigning, x.term, x.previous_ms, x.campaign_ms)
-        for x in draws
+        for x in dict.fromkeys(draws)  # The first call is repeated.
         if not x.server
     ]
     assert seen[:3] == [(0, False, 0, 0, 0), (100, True, 1, 100, 0), (700, False, 2, 100, 10)]
@@ -326,3 +327,19 @@ def test_a_loaded_file_reaches_workers_that_cannot_read_it(tmp_path) -> None:
     path.unlink()
     copy = pickle.loads(pickle.dumps(scenario))
     assert raftfast.run(copy, 5).digest == raftfast.run(CLOSE, 5, strategy="150+30*server").digest
+
+
+def test_a_class_with_random_numbers_of_its_own_is_refused():
+    class Seeded:
+        def timeout_ms(self, draw):
+            return random.Random(draw.u).uniform(draw.low_ms, draw.high_ms)
+
+    class Unseeded:
+        def timeout_ms(self, draw):
+            return random.uniform(draw.low_ms, draw.high_ms)
+
+    assert raftfast.run(CLOSE, trials=5, strategy=Seeded).trials == 5
+    with pytest.raises(
+        InputError, match=r"could not be repeated; take random numbers from draw\.u"
+    ):
+        raftfast.run(CLOSE, trials=5, strategy=Unseeded)

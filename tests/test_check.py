@@ -214,7 +214,7 @@ def test_throughput_is_advice_unless_a_threshold_says_otherwise(here: Folder) ->
     here.save()
     document = json.loads((here.path / "b.json").read_text(encoding="utf-8"))
     speed = document["scenarios"]["lan"]["throughput"]
-    speed.update({key: 10 * speed[key] for key in ("value", "low", "high")})
+    speed.update(dict.fromkeys(("value", "low", "high"), 1e6 * speed["value"]))
     here.write(json.dumps(document), "b.json")
     done = here.check("--against", "b.json")
     assert (done.code, done.err) == (0, "")

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from raftfast import InputError, Scenario
-from raftfast.scenarios import preset, strategies
+from raftfast.scenarios import named_strategies, preset, strategies
 
 from .command import raftfast
 
@@ -112,7 +112,9 @@ def test_strategies_are_listed_by_key_in_one_or_two_lines_each() -> None:
     found, _, costs = raftfast("strategies").stdout.partition("Fast failover or few needless")
     assert " ".join(costs.split()).endswith("raftfast strategies NAME")
     assert max(map(len, costs.splitlines())) <= 80
-    lines = found.splitlines()
+    named, first, rest = found.partition("timeouts.timer\n")
+    assert all(f"\n  {name} " in named for name in named_strategies.named())
+    lines = (first + rest).splitlines()
     keys = list(dict.fromkeys(entry.key for entry in ENTRIES))
     assert [line for line in lines if not line.startswith(" ")] == keys
     entries = [line for line in lines if line.startswith("  ") and line[2] != " "]
@@ -138,11 +140,15 @@ def test_strategies_as_json_and_csv() -> None:
     assert shown == [entry for entry in listed if entry["key"] == "timeouts.timer"]
     labels = [entry.label for entry in ENTRIES]
     rows = [{**entry, "value": label} for entry, label in zip(listed, labels, strict=True)]
-    assert _csv("strategies") == rows
+    printed = _csv("strategies")
+    assert printed[: len(rows)] == rows
+    assert [row["value"] for row in printed[len(rows) :]] == [*named_strategies.named()]
 
 
 def test_strategies_as_markdown() -> None:
     lines = raftfast("strategies", "--format", "md").stdout.splitlines()
+    assert lines.index("") == 2 + len(named_strategies.named())
+    lines = lines[lines.index("") + 1 :]
     end = lines.index("")
     assert end == 2 + len(ENTRIES)
     assert all(line.startswith("| ") and line.count(" | ") == 3 for line in lines[:end])

@@ -194,9 +194,12 @@ VARIANTS = [
 ]  # fmt: skip
 
 
-def of_run(summary, metric):
+def of_run(result, summary, metric):
     """The value that `run` gives; without censored trials, a restricted mean is the mean."""
     name, _, statistic = metric.partition(".")
+    if statistic == "restricted_mean" and not name.endswith("_ms"):
+        # This is the count up to the limit. The summary has a Kaplan-Meier estimate beyond it.
+        return result.samples[name].mean()
     if name == "rate":
         return summary["rates"][statistic]["value"]
     entry = summary["metrics"][name]
@@ -217,13 +220,13 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
         f"v{i}": raftfast.run({"stop.limit_ms": 900, **common, **keys}, 40)
         for i, keys in enumerate(variants)
     }
-    summaries = {name: result.summary() for name, result in results.items()}
+    summaries = {name: (result, result.summary()) for name, result in results.items()}
     report = ComparisonReport(raftfast.compare(*results.values(), names=[*results], metrics=asked))
     header, lines = report.csv()
     for row in (*report.json()["comparisons"], *(dict(zip(header, x, strict=True)) for x in lines)):
         for name, cell in (("v0", row["reference"]), (row["name"], row["value"])):
             if cell is not None and row["metric"] not in metrics.AGAINST:
-                expected = of_run(summaries[name], row["metric"])
+                expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
     # Terminals, Markdown and HTML all show this table.
     items = (item for section in report.document(80).sections for item in section)
@@ -231,5 +234,5 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
     for name, *cells in table.rows:
         for metric, cell in zip(report._sides(report.compared.pairs).metrics, cells, strict=True):
             if cell != "-":
-                assert cell.lstrip("*~") == metrics.value(metric, of_run(summaries[name], metric))
+                assert cell.lstrip("*~") == metrics.value(metric, of_run(*summaries[name], metric))
             assert cell[0] not in "*~" or results[name].censored < 40

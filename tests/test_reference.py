@@ -13,7 +13,7 @@ from .key_reference import entries
 SHAPES = {
     table: schema.keys_of(struct) for table, struct in (schema.TABLES | schema.RECORDS).items()
 }
-NOT_IN_FILES = {"matrix", "persist"}
+NOT_IN_FILES = {"matrix", "persist", "code"}
 
 
 @pytest.mark.parametrize("table", SHAPES)

@@ -11,7 +11,7 @@ import json
 import tomllib
 from collections.abc import Collection
 
-from raftfast import Scenario, run
+from raftfast import Scenario
 from raftfast.comparisons.prices import prices_of
 from raftfast.scenarios import strategies
 
@@ -37,10 +37,10 @@ def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, fl
         timeouts = {} if entry.key == "timeouts.detector" else TIMEOUTS
         scenario = Scenario.from_dict(tomllib.loads(entry.toml))
         sides[entry.name] = scenario.replace(**COMMON, **timeouts, **situation)
-    runs = [(name, run(side, trials=1)) for name, side in sides.items() if name in (names or sides)]
+    chosen = {name: side for name, side in sides.items() if name in (names or sides)}
     return {
         one.name: (one.expectation.failover_ms, one.expectation.needless_per_month)
-        for one in prices_of(runs, STALLS)
+        for one in prices_of(chosen, STALLS)
     }
 
 

@@ -8,7 +8,6 @@ from itertools import chain, groupby
 from typing import TYPE_CHECKING
 
 import click
-from msgspec.structs import asdict
 
 from .. import formats
 from ..printable import joined
@@ -62,6 +61,8 @@ def command(name: str | None) -> None:
     hurt. For these, NAME is a key such as timeouts.timer, a value such as poll, or both:
     timeouts.timer=poll.
     """
+    from msgspec.structs import asdict
+
     from ..scenarios import strategies
 
     named, found = strategies.find_all(name)

@@ -59,7 +59,8 @@ class Ranking:
     no other point of their group beats in both. without_election: the number of points that were
     left out for that reason. keys: the other swept keys, and `ranges` those whose parts are swept.
     ends: the columns with the interval of `by`. more: more columns, the most important ones first;
-    all are `needed` if the user has named them.
+    all are `needed` if the user has named them. edges: the timeouts of which a best point has the
+    "smallest" or the "largest" value of the sweep.
     """
 
     by: str
@@ -74,6 +75,7 @@ class Ranking:
     ends: Sequence[str]
     more: Sequence[str]
     needed: bool = False
+    edges: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def rows(self) -> list[Row]:
@@ -166,7 +168,20 @@ def rank(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None,
+        edges={} if frontier else _edges(result, groups, [x for x in keys if x not in per]),
     )  # fmt: skip
+
+
+def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
+    edges = {}
+    for key in keys:
+        best = [group.rows[0][key] for group in groups if group.rows]
+        if key.startswith("timeouts.") and all(type(x) in (int, float) for x in best):
+            values = result[key]
+            tried = np.unique(values[~np.isnan(values)]) if values.dtype.kind in "if" else ()
+            if len(tried) > 2 and (tried[0] in best or tried[-1] in best):
+                edges[key] = "smallest" if tried[0] in best else "largest"
+    return edges
 
 
 def _swept(result: SweepResult, key: str) -> str:

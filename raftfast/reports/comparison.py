@@ -256,6 +256,11 @@ class ComparisonReport(Report):
         notes = ["; ".join(parts)]
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
+        if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
+            notes.append(
+                "The scenarios differ in their network as well as in their strategy. For a verdict "
+                "on the strategies alone, compare them on one network at a time, with -p."
+            )
         limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
         if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
             notes.append(

@@ -122,6 +122,11 @@ def _notes(ranking: Ranking) -> list[str]:
             f'"{_RIVALS}" counts the other points whose interval overlaps this interval. Use -n to '
             "see them, or run more trials to tell them apart."
         )
+    if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
+        notes.append(
+            f"{'A' if ranking.per else 'The'} best point has {joined(edges)} of the sweep, so a "
+            "better point may lie outside it."
+        )
     if ranking.frontier:
         notes.append("Points are compared by their estimates, so close points may swap by chance.")
     if "_ms." in ranking.by and any(row[ranking.by] is None for row in ranking.rows):

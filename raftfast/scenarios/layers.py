@@ -274,7 +274,10 @@ def _unknown(table: str, name: str, value: object) -> str:
     known = others | siblings
     if near := suggestion(name, known):
         return f"unknown key; did you mean {known[near]}?"
-    return unknown_key(name, siblings, f"[{table}]" if table else "a scenario")
+    problem = unknown_key(name, siblings, f"[{table}]" if table else "a scenario")
+    if not table and type(value) in (int, float) and name.isidentifier():
+        problem += f"; a parameter of a strategy is written {PARAMETERS}.{name}"
+    return problem
 
 
 def nested(values: Mapping[str, object]) -> dict[str, Any]:

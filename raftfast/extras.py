@@ -7,7 +7,12 @@ from typing import Any
 
 from .errors import InputError
 
-_EXTRAS = {"matplotlib": "plot", "pyarrow": "parquet", "dask": "dask"}
+_EXTRAS = {
+    "matplotlib": "plot",
+    "pyarrow": "parquet",
+    "dask": "dask",
+    "python_calamine": "workbooks",
+}
 
 
 def load(module: str, key: str | None = None) -> Any:

@@ -9,9 +9,16 @@ from collections.abc import Sequence
 # text.
 _CONTROL = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
 
-_MARKUP = re.compile(r"([\\`*_{}\[\]<|#]|^>|&(?=#?\w+;))")
+_MARKUP = re.compile(r"([\\`*_{}\[\]<|#~$]|^>|&(?=#?\w+;))")
 
 _LOGIN = re.compile(r"://[^/\s?#]*@")
+
+_WORKFLOW_COMMAND = re.compile(r"^[^\S\n]*:(?=:)|#(?=#\[)", re.MULTILINE)
+
+
+def without_commands(text: str) -> str:
+    """The text with a backslash inside whatever a workflow of GitHub would take for a command."""
+    return _WORKFLOW_COMMAND.sub(r"\g<0>\\", text) if "::" in text or "##[" in text else text
 
 
 def printable(text: str) -> str:

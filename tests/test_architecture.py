@@ -14,6 +14,7 @@ import raftfast
 ROOT = Path(raftfast.__file__).parent
 LAYERS = (
     "core",
+    "readers",
     "scenarios",
     "clusters",
     "statistics",

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from raftfast.errors import InputError
-from raftfast.scenarios.messages import Origin
+from raftfast.messages import Origin
 from raftfast.specs.axes import POINTS_MAX, canonical, expand, parse_list, parse_range, read_axes
 
 

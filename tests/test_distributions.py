@@ -11,9 +11,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftfast.errors import InputError
+from raftfast.messages import Origin
 from raftfast.runs.distribution_table import share_above
 from raftfast.scenarios.distributions import Distribution, parse
-from raftfast.scenarios.messages import Origin
 
 KEY = "network.latency_ms"
 
@@ -322,7 +322,10 @@ def test_samples_are_read_exactly(
         ("1 2\n", 'data line 1: value "1 2": must be a number'),
         ("12,5\n", "data line 1: has 2 columns; must have one, or a heading"),
         ("delay\n", "data: has a heading but no samples"),
-        ("a,b\n1,2\n", "data line 1: has no column one_way_ms or latency_ms, only a, b"),
+        (
+            "a,b\n1,2\n",
+            "data line 1: has no column one_way_ms or latency_ms; choose another one with",
+        ),
         ("one_way_ms,latency_ms\n1,2\n", "data line 1: must have one column"),
         ("a,latency_ms\n1,2\n1\n", "data line 3: must have 2 column(s), not 1"),
         ("a,latency_ms\n1,\n", "data line 2: the latency is missing"),

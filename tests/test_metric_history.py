@@ -8,7 +8,8 @@ from dataclasses import replace
 import pytest
 
 from raftfast.clusters.etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page
-from raftfast.clusters.metric_history import MetricHistory, _by_member, _slow_pings, history_of
+from raftfast.clusters.member_series import by_member
+from raftfast.clusters.metric_history import MetricHistory, _slow_pings, history_of
 from raftfast.clusters.stall_lengths import Counts, lengths_ms
 
 HOURS = range(0, 241)
@@ -192,6 +193,6 @@ def test_slow_pings_are_counted_once_in_a_step() -> None:
         ("a", limit): [(t, 100.0 * h - sum(h >= s for s in hours)) for h, t in enumerate(times)]
         for limit, hours in slow.items()
     }
-    histories = _by_member([page("a", LATE_HOURS, {*HOURS}, [0]), follower])
+    histories = by_member([page("a", LATE_HOURS, {*HOURS}, [0]), follower])
     assert _slow_pings(histories, late=10) == {51.2: 2, 102.4: 1}
     assert not _slow_pings(histories, late=1000)  # The average has not forgotten the one before.

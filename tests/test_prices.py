@@ -10,7 +10,7 @@ import raftfast
 from raftfast import InputError
 from raftfast.scenarios import strategies
 from raftfast.tuning import expectation
-from raftfast.tuning.decision import MONTH_DAYS
+from raftfast.units import MONTH_DAYS
 
 from .command import raftfast as run_command
 from .conftest import HAS_COMPILED

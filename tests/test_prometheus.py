@@ -10,6 +10,7 @@ import http.server
 import json
 import shutil
 import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -202,6 +203,7 @@ def reply(status: int, body: str, **headers: str) -> Answer:
 EMPTY = json.dumps({"status": "success", "data": {"resultType": "vector", "result": []}})
 BAD: dict[str, tuple[Answer, str]] = {
     "a login": (reply(401, ""), "wants a login (401)"),
+    "a tenant": (reply(401, "no org id"), "wants a tenant; add ?X-Scope-OrgID=NAME"),
     "a redirect": (
         reply(302, "", Location="http://u:p@127.0.0.1:1/graph"),
         "sends to another address; if it is right, give http://127.0.0.1:1/graph",
@@ -222,7 +224,7 @@ BAD: dict[str, tuple[Answer, str]] = {
 
 
 @contextmanager
-def server(answer: Answer) -> Iterator[str]:
+def server(answer: Answer, tls: ssl.SSLContext | None = None) -> Iterator[str]:
     """The address of a server on loopback that answers every request in the same way."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -235,6 +237,8 @@ def server(answer: Answer) -> Iterator[str]:
             pass
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as started:
+        if tls is not None:
+            started.socket = tls.wrap_socket(started.socket, server_side=True)
         threading.Thread(target=started.serve_forever, args=(0.01,), daemon=True).start()
         yield f"127.0.0.1:{started.server_port}"
         started.shutdown()
@@ -250,14 +254,53 @@ def test_bad_answers(name: str) -> None:
     assert str(caught.value).startswith(f"http://{address}: ")
 
 
-def test_several_answers_by_one_connection() -> None:
+def whole_answer(**more: object) -> Answer:
     result = [
         {"metric": {"__name__": name, **labels}, "values": values}
         for name, labels, values in series()
     ]
-    answer = json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
-    with server(reply(200, answer)) as address:
-        assert_history(read_cluster(prometheus=f"http://{address}"))
+    data = {"resultType": "matrix", "result": result}
+    return reply(200, json.dumps({"status": "success", "data": data, **more}))
+
+
+@pytest.mark.parametrize("page", ["", "/", "/graph", "/api/v1/query_range"])
+def test_a_tenant_behind_a_service_proxy_with_warnings(page: str) -> None:
+    proxy = "/api/v1/namespaces/monitoring/services/query:9090/proxy"
+    answer, requests = whole_answer(warnings=["a store is down"]), []
+
+    def recording(request: http.server.BaseHTTPRequestHandler) -> None:
+        requests.append((request.path, request.headers["X-Scope-OrgID"]))
+        answer(request)
+
+    with server(recording) as address:
+        data = read_cluster(prometheus=f"http://{address}{proxy}{page}?job=prod&X-Scope-OrgID=ops")
+    assert len(data.stalls) == STALLS
+    assert data.notes.count("Prometheus warns: a store is down.") == 1
+    for path, tenant in requests:
+        assert path.startswith(f"{proxy}/api/v1/query") and tenant == "ops"
+    assert ("prod" in requests[0][0]) == (len(page) < 2)
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+def test_a_private_ca_and_a_client_certificate(tmp_path, monkeypatch) -> None:
+    certificate, key = str(tmp_path / "cert.pem"), str(tmp_path / "key.pem")
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=test",
+         "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate, "-keyout", key],
+        check=True, capture_output=True,
+    )  # fmt: skip
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificate)
+    tls.load_cert_chain(certificate, key)
+    tls.verify_mode = ssl.CERT_REQUIRED
+    with server(whole_answer(), tls) as address:
+        for name, value in (("SSL_CERT_FILE", certificate), ("RAFTFAST_CLIENT_CERT", certificate)):
+            with pytest.raises(InputError, match=f"set {name}"):
+                read_cluster(prometheus=f"https://{address}")
+            monkeypatch.setenv(name, value)
+        with pytest.raises(InputError, match="RAFTFAST_CLIENT_KEY"):
+            read_cluster(prometheus=f"https://{address}")
+        monkeypatch.setenv("RAFTFAST_CLIENT_KEY", key)
+        assert_history(read_cluster(prometheus=f"https://{address}"))
 
 
 def test_a_slow_server(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,10 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftfast.errors import InputError
+from raftfast.messages import Origin
+from raftfast.readers.latencies import read_latencies
+from raftfast.readers.pings import is_ping
 from raftfast.scenarios.distributions import Distribution, parse
-from raftfast.scenarios.messages import Origin
-from raftfast.scenarios.pings import is_ping
-from raftfast.scenarios.readers import read_latencies
 
 KEY = "network.latency_ms"
 

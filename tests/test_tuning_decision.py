@@ -18,8 +18,9 @@ import pytest
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.reports.tuning_words import habit
 from raftfast.tuning.clusters import evidence_of
-from raftfast.tuning.decision import MONTH_DAYS, Evidence, decide
+from raftfast.tuning.decision import Evidence, decide
 from raftfast.tuning.stall_rates import of_cluster
+from raftfast.units import MONTH_DAYS
 
 HEARTBEAT_MS = 100
 TIMEOUTS_MS = range(500, 10_001, 100)

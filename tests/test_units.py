@@ -8,9 +8,12 @@ import click
 import pytest
 
 from raftfast import InputError, Scenario
-from raftfast.cli.options import whole
+from raftfast.checks import thresholds
+from raftfast.cli.options import seconds, whole
 from raftfast.cli.values import lengths_ms, rate
-from raftfast.specs.axes import parse_list
+from raftfast.errors import Notice
+from raftfast.specs.axes import parse_list, parse_range
+from raftfast.sweeps.conditions import parse_conditions
 
 from .command import raftfast as command
 
@@ -116,3 +119,43 @@ def test_curly_quotes(tmp_path: Path) -> None:
     (tmp_path / "a.toml").write_text("preset = \u201cetcd-3.5\u201d")
     with pytest.raises(InputError, match="line 1, column 10: has a curly quote"):
         Scenario.load(tmp_path / "a.toml")
+
+
+def _quantities(text):
+    """The milliseconds that each place with a time makes of a text."""
+    limit = "stop.limit_ms"
+    yield lambda: Scenario.from_dict({"stop": {"limit_ms": text}}).stop.limit_ms
+    yield lambda: parse_range(f"{limit}={text}..{text}:1s").columns[0][0]
+    yield lambda: thresholds.read_measured({"election_ms.p99": f"<= {text}"}, None)[0].high
+    yield lambda: parse_conditions(f"election_ms.p99<{text}", str, ())[0].operand
+    yield lambda: 1000 * seconds(text)
+    yield lambda: lengths_ms(text)[0]
+
+
+@pytest.mark.parametrize(
+    ("text", "time_ms"),
+    [("1m1.5s", 61_500), ("1.5 Seconds", 1500), ("1,5 s", 1500), ("1 h 30 min", 5.4e6),
+     ("0.25 month", 657_450_000), ("2500000µs", 2500), ("1 500 ms", 1500)],
+)  # fmt: skip
+def test_a_time_is_the_same_everywhere(text, time_ms):
+    assert [read() for read in _quantities(text)] == pytest.approx([time_ms] * 6)
+
+
+@pytest.mark.parametrize("text", ["1,500 ms", "1,500ms", "1,500 s"])
+def test_a_comma_before_three_digits_is_refused_everywhere(text):
+    for read in _quantities(text):
+        with pytest.raises((InputError, click.BadParameter), match=r"could be 1\.5.* or 1500"):
+            read()
+
+
+def test_a_capital_m_is_minutes_with_a_warning():
+    for read in _quantities("3M"):
+        with pytest.warns(Notice, match='months are written "3 months"'):
+            assert read() == 180_000
+
+
+def test_counts_with_a_fraction_and_a_unit_are_whole():
+    assert whole(1, 10**9)("16.1k") == Scenario.from_dict({"trials": "16.1k"}).trials == 16_100
+    assert (
+        Scenario.preset("etcd-3.5", ["election-timeout=1.1s"]).settings["election-timeout"] == 1100
+    )

@@ -36,8 +36,9 @@ import raftfast
 from raftfast import Scenario
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.clusters import evidence_of
-from raftfast.tuning.decision import MONTH_DAYS, decide
+from raftfast.tuning.decision import decide
 from raftfast.tuning.stall_rates import StallRate, of_cluster
+from raftfast.units import MONTH_DAYS
 
 HEARTBEAT_MS, THRESHOLD_MS = 100, 200
 DEFAULT_MS = 1000

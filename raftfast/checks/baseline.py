@@ -13,6 +13,7 @@ import json
 import math
 import os
 import platform
+import shlex
 import zlib
 from collections.abc import Sequence
 from pathlib import Path
@@ -27,8 +28,8 @@ from ..errors import BaselineError, InputError
 from ..files import read_text, whole_file
 from ..histograms.format_2 import to_format_3
 from ..histograms.histograms import Histograms
+from ..messages import show
 from ..scenarios.layers import flatten
-from ..scenarios.messages import show
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import STRATEGY, Stop
 from ..specs import contents
@@ -188,7 +189,7 @@ class Baseline(_File, frozen=True, kw_only=True):
         """
         source = os.fspath(path)
         if not os.path.exists(path):
-            problem = f"{source}: no such baseline; save one with --save {source}"
+            problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)
         data = read_text(path, "a baseline", most_mib=_MIB_MAX)
         return cls(**msgspec.structs.asdict(_read(data, source)), source=source)
@@ -233,7 +234,7 @@ class Baseline(_File, frozen=True, kw_only=True):
     @property
     def renew(self) -> str:
         """What to do about a baseline that is no longer that of the scenarios."""
-        return f"save a new baseline with --save {self.source}"
+        return f"save a new baseline with --save {shlex.quote(self.source)}"
 
 
 def identity(scenario: Scenario) -> Identity:

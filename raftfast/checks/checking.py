@@ -8,9 +8,9 @@ import msgspec
 
 from .. import engine as engines
 from ..errors import RunError
+from ..messages import show
 from ..runs.batch import Progress
 from ..runs.result import run
-from ..scenarios.messages import show
 from ..statistics.quantiles import Sample
 from . import evaluate
 from .baseline import Baseline, Record, Reference, save

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
+from ..messages import Origin, show, unknown_key
 from ..scenarios.layers import Layer, from_keys, read_toml
-from ..scenarios.messages import Origin, show, unknown_key
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
 from ..specs.axes import BASE_KEYS

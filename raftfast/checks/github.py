@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from ..readers.reading import readings
 from ..statistics.intervals import PERCENTILES
 from ..statistics.summary import RATES
 from .checking import CheckedElections, CheckedScenario, Report
@@ -24,7 +25,8 @@ def benchmarks(report: Report) -> list[dict[str, Any]]:
     rows = []
     for part in report.parts:
         if isinstance(part, CheckedElections):
-            values, extra = _of_elections(part), f"{part.sample.size} elections"
+            values = _of_elections(part)
+            extra = "\n".join([f"{part.sample.size} elections", *map(str, readings())])
         else:
             values, record = _of_scenario(part), part.record
             extra = f"{record.trials} trials, seed {record.seed}\ndigest {record.digest}"

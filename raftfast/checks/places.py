@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import InputError
 from ..files import read_text
-from ..scenarios.messages import show
+from ..messages import show
 from ..scenarios.schema import dotted
 from ..scenarios.settings import SETTINGS, whole_key
 

@@ -17,10 +17,12 @@ from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
 from ..errors import InputError
 from ..histograms.rows import RATES
-from ..scenarios.messages import Origin, hint
+from ..messages import Origin, hint
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.intervals import PERCENTILES, Z
+from ..units import COUNTS as COUNT_UNITS
+from ..units import SHARES, TIMES_MS, parse
 from .places import dotted_items
 
 THROUGHPUT, DIGEST, ALL = "throughput", "digest", "*"
@@ -40,11 +42,7 @@ MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), "rate
 leader."""
 
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
-_FORM = re.compile(
-    r"(?P<way><=|>=|\+-)\s*(?P<sign>[+-]?)\s*"
-    r"(?P<number>(?:\d[\d_]*)?\.?\d+(?:[eE][+-]?\d+)?)\s*(?P<percent>%?)",
-    re.ASCII,
-)
+_FORM = re.compile(r"(?P<way><=|>=|\+-)\s*(?P<sign>[+-]?)\s*(?P<quantity>[0-9.].*?(?P<percent>%?))")
 _FORMS = (
     '"<= +5%" (relative to the baseline), "<= +20" (more than it), "<= 800" (a value) or "+-1%"'
 )
@@ -146,16 +144,23 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
             return Threshold(metric, EQUAL, "digest")
         raise at.wrong(text, 'must be "equal" or "off"')
     match = _FORM.fullmatch(text.strip()) if isinstance(text, str) else None
-    if match is None:
-        raise at.mismatch(text, _FORMS)
+    with at.blamed():
+        number = None if match is None else parse(match["quantity"], _units_of(metric, match))
+    if match is None or number is None or not math.isfinite(number):
+        raise at.mismatch(text, _FORMS + ', also with a unit as in "<= 1.5s"' * ("_ms." in metric))
     if problem := _problem(metric, match):
         raise at.wrong(text, problem)
-    number = float(match["number"].replace("_", "")) / (100 if match["percent"] else 1)
     way, sign = match["way"], match["sign"]
     of = "value" if way != "+-" and not sign else "ratio" if match["percent"] else "change"
     bound = -number if sign == "-" else number
     low = {"+-": -number, ">=": bound}.get(way)
     return Threshold(metric, match[0], of, low, None if way == ">=" else bound)
+
+
+def _units_of(metric: str, match: re.Match[str]) -> Mapping[str, float]:
+    if match["percent"] or is_rate(metric):
+        return SHARES
+    return TIMES_MS if "_ms." in metric else COUNT_UNITS
 
 
 def _problem(metric: str, match: re.Match[str]) -> str:

@@ -14,7 +14,8 @@ from typing import Any
 import click
 
 from ..errors import InputError, Notice, RaftfastError
-from ..printable import in_line
+from ..printable import in_line, without_commands
+from ..readers.reading import collecting
 from ..version import VERSION
 from . import options
 
@@ -70,7 +71,9 @@ class _Group(click.Group):
 
     def invoke(self, ctx: click.Context) -> Any:
         with _exit_codes():
-            return super().invoke(ctx)
+            result = super().invoke(ctx)
+            options.advise_readings()
+            return result
 
 
 @click.group(
@@ -103,7 +106,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """
     _configure_streams()
     try:
-        with _shown_notices():
+        with _shown_notices(), collecting():
             code = raftfast.main(arguments, prog_name="raftfast", standalone_mode=False)
         with _exit_codes():
             if sys.stdout is not None:
@@ -141,6 +144,7 @@ def _shown_notices() -> Iterator[None]:
     """Write each `Notice` on stderr, in one line."""
     with warnings.catch_warnings():
         warnings.simplefilter("always", Notice)
+        shown: set[str] = set()
         show = warnings.showwarning
 
         def show_notice(
@@ -148,7 +152,8 @@ def _shown_notices() -> Iterator[None]:
         ) -> None:
             if not issubclass(category, Notice):
                 show(message, category, *where, **more)
-            else:
+            elif str(message) not in shown:
+                shown.add(str(message))
                 options.advise(str(message))
 
         warnings.showwarning = show_notice
@@ -180,7 +185,7 @@ def _exit_codes() -> Iterator[None]:
 
 def _fail(message: str, code: int) -> int:
     """Write an error on stderr and return the code."""
-    line = f"raftfast: {in_line(message)}"
+    line = f"raftfast: {without_commands(in_line(message))}"
     if code == _INTERRUPTED and sys.stderr is not None and sys.stderr.isatty():
         line = f"\n{line}"  # The terminal has just shown ^C.
     return _write_error(line, code)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -17,9 +18,11 @@ from .options import (
     advise,
     advise_once,
     asked,
+    column_options,
     examples,
     is_given,
     option,
+    refuse_column_options,
     run_options,
     strategy_option,
     tell,
@@ -56,7 +59,7 @@ _SHOWN = 3
     "--measured FILE.csv", "Also check elections that you measured. Repeatable, for the elections "
     "of several files together.", FILE, multiple=True,
 )  # fmt: skip
-@option("--column NAME", "The column of the measured times, or the name of a benchmark.")
+@column_options
 @option(
     "--allow-changed", "Also compare scenarios whose keys, seed or trials differ from the baseline."
 )
@@ -69,7 +72,6 @@ def command(
     save: str | None,
     against: str | None,
     measured: tuple[str, ...],
-    column: str | None,
     allow_changed: bool,
     strategy: str | None,
     github: bool,
@@ -111,12 +113,12 @@ def command(
     with _annotating(github, checklist):
         if allow_changed and against is None:
             raise InputError("needs --against", key="--allow-changed")
-        if column is not None and not measured:
-            raise InputError("needs --measured", key="--column")
+        if not measured:
+            refuse_column_options("needs --measured")
         _check_output("--save", save, {checklist: "the file of scenarios"})
         others = {checklist: "the file of scenarios", against: "the baseline"}
         _check_output("--junit", junit, {**others, save: "the file of --save"})
-        elections = _elections(measured, column) if measured else None
+        elections = _elections(measured) if measured else None
         wanted = _checklist(checklist, settings, is_measured=bool(measured))
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
@@ -183,13 +185,14 @@ def _annotate(commands: Iterable[str]) -> None:
         click.echo(line, err=asked("form") in ("json", "csv"))
 
 
-def _elections(paths: Sequence[str], column: str | None) -> Sample:
+def _elections(paths: Sequence[str]) -> Sample:
     """The elections in all files together. Raises InputError for one that cannot be read."""
     import numpy as np
 
-    from ..comparisons.measured import elections, read_files
+    from ..comparisons.measured import elections
+    from .measured import read
 
-    return elections(np.concatenate([*read_files(paths, "--measured", column).values()]))
+    return elections(np.concatenate([*read(paths, "--measured").values()]))
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
@@ -218,11 +221,15 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
     every = [one for entry in wanted.entries for one in entry.thresholds]
     every += wanted.measured if is_measured else ()
     if all(one.is_relative for one in every):
-        options = f"--against {path}" if beside else f"--save {_BASELINE}, later --against it"
+        options = (
+            f"--against {shlex.quote(path)}"
+            if beside
+            else f"--save {_BASELINE}, later --against it"
+        )
         problem = f"all thresholds are relative to a baseline; use {options}"
         raise InputError(problem, source=wanted.source)
     if beside:
-        advise(f"{path} is not used; to use it, add --against {path}")
+        advise(f"{path} is not used; to use it, add --against {shlex.quote(path)}")
 
 
 def _write_summary(shown: CheckReport) -> None:

@@ -18,12 +18,14 @@ from .options import (
     advise,
     asked,
     builtin_option,
+    column_options,
     complete_preset,
     examples,
     is_given,
     keys_option,
     option,
     preset_option,
+    refuse_column_options,
     run_options,
     strategy_option,
     where_option,
@@ -52,8 +54,8 @@ _SIMULATION = {
 }
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
-    "--measured": {"measured", "column", *_SIMULATION},
-    "files of measured times": {"measured", "column", "band", "plot", "report"},
+    "--measured": {"measured", "column", "unit", *_SIMULATION},
+    "files of measured times": {"measured", "column", "unit", "band", "plot", "report"},
 }
 """The parameters that can be combined with --by, with --measured and a scenario, and with files of
 measured times alone."""
@@ -119,7 +121,7 @@ def _complete_side(
     "--measured FILE.csv", "Measured elections: compare them with each other or with a scenario, "
     "or find the scenario that fits best. Repeatable.", FILE, multiple=True,
 )  # fmt: skip
-@option("--column NAME", "The column of the measured times, or the name of a benchmark.")
+@column_options
 @option("--metrics A,B,...", "Metrics such as election_ms.p99,messages,rate, or all.")
 @option(
     "--band PERCENT", "Treat differences below this share of the reference as equal.", _percent, "1"
@@ -149,7 +151,6 @@ def command(
     by: str | None,
     where: tuple[str, ...],
     measured: tuple[str, ...],
-    column: str | None,
     metrics: str | None,
     band: float,
     stalls: float | str | None,
@@ -185,12 +186,12 @@ def command(
         measured += files
         if alone and len(measured) > 1:
             _refuse_others("files of measured times")
-            compare_files(measured, column, band / 100)
+            compare_files(measured, band / 100)
             return
         if measured:
             _refuse_others("--measured")
-        elif column is not None:
-            raise InputError("needs files of measured times", key="--column")
+        else:
+            refuse_column_options("needs files of measured times")
     if isinstance(stalls, float) != (stall_ms is not None):
         raise click.UsageError("--stalls RATE and --stall-ms need each other")
     if most is not None and until is None:
@@ -200,7 +201,7 @@ def command(
 
     common, axes = with_strategies(strategy, words, common, _axes(ranges, lists))
     if measured:
-        compare_with_measured(words, common, axes, measured, column, settings)
+        compare_with_measured(words, common, axes, measured, settings)
     elif by is not None:
         _compare_points(
             words, by, {**options, "where": where, "jobs": cores.workers(settings.jobs)}

@@ -15,13 +15,12 @@ from ..comparisons.measured import (
     compare_samples,
     elections,
     read_files,
-    read_measured,
 )
 from ..errors import InputError
 from ..files import is_special
 from ..scenarios.preset import names
 from ..sweeps.database import is_database
-from .options import Settings, Source, advise
+from .options import Settings, Source, advise, asked
 from .output import show
 from .variants import sides_of, variants
 
@@ -53,15 +52,19 @@ def is_measured(word: str) -> bool:
     return False
 
 
-def compare_files(paths: Sequence[str], column: str | None, band: float) -> None:
+def read(paths: Sequence[str], key: str) -> dict[str, Floats]:
+    """The times of elections in each file, with --column and --unit. Raises InputError."""
+    return read_files(paths, key, asked("column"), asked("unit"))
+
+
+def compare_files(paths: Sequence[str], band: float) -> None:
     """Write how the elections in the other files differ from those in the first one.
 
-    column: the heading of the times; None if the file tells. Raises InputError for a file that
-    cannot be read.
+    Raises InputError for a file that cannot be read.
     """
     from ..reports.measured import FilesReport
 
-    samples = {path: elections(x) for path, x in read_files(paths, "compare", column).items()}
+    samples = {path: elections(x) for path, x in read(paths, "compare").items()}
     show(FilesReport(compare_samples(samples, paths[0], band)))
 
 
@@ -70,21 +73,19 @@ def compare_with_measured(
     common: Source,
     axes: Sequence[Axis],
     paths: Sequence[str],
-    column: str | None,
     settings: Settings,
 ) -> None:
     """Simulate scenarios, write which of them fits the times in each file best and how it differs,
     and end with exit code 1 if safety was violated.
 
-    words, common, axes: as for `variants.variants`, but one scenario is enough. column: the
-    heading of the times; None if the file tells. Raises InputError for a scenario without a
-    failover, and for a file that cannot be read.
+    words, common, axes: as for `variants.variants`, but one scenario is enough. Raises InputError
+    for a scenario without a failover, and for a file that cannot be read.
     """
     from ..reports.measured import Fit, FitReport
     from .run import report_violations
 
     sides = variants(words, common, axes) if axes else sides_of(words, common)
-    measured = {path: _with_time(path, column) for path in paths}
+    measured = {path: _with_time(path) for path in paths}
     results = [(side, _simulate(side, settings)) for side in sides]
     fits = []
     for path, times in measured.items():
@@ -104,9 +105,9 @@ def compare_with_measured(
         raise click.exceptions.Exit(1)
 
 
-def _with_time(path: str, column: str | None) -> Floats:
+def _with_time(path: str) -> Floats:
     """The times in a file without those whose cells are empty, and how many there are on stderr."""
-    times = read_measured(path, column=column)
+    times = read([path], "--measured")[path]
     empty = np.isnan(times)
     if empty.any():
         count = f"{empty.sum():,} of {times.size:,} elections"

@@ -10,13 +10,15 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from .. import units
 from ..errors import InputError
 from ..formats import FORMATS
 from ..limits import INT64_MAX, SEED_MAX
-from ..printable import in_line, joined, without_login
+from ..messages import suggestions
+from ..printable import in_line, joined, without_commands, without_login
+from ..readers.reading import readings
 from ..scenarios import builtin
-from ..scenarios.messages import suggestions
-from ..units import COUNTS, TIMES_MS, ambiguous, parse
+from .values import quantity, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -30,6 +32,7 @@ _WITHOUT_EFFECT = (
 )  # fmt: skip
 """Parameters that do not change a result, or that `repeat` always adds."""
 
+_READINGS_TOLD = "raftfast.readings_told"
 TYPED = "raftfast.typed"
 """Where the context of a command has its arguments as they were typed."""
 
@@ -47,10 +50,10 @@ def whole(low: int, high: int) -> Callable[[str], int]:
         from decimal import Decimal, InvalidOperation
 
         text = str(text)  # Defaults are numbers.
-        if problem := ambiguous(text):
+        if problem := units.ambiguous(text):
             raise click.BadParameter(f"{text!r} {problem}")
         try:
-            with_unit = parse(text, COUNTS, bare=None)
+            with_unit = units.whole(quantity(text, units.COUNTS, bare=None))
             number = Decimal(text) if with_unit is None else Decimal(with_unit)
             # The range is checked first: int() of 1e999999999 would exhaust the memory.
             if low <= number <= high and number == number.to_integral_value():
@@ -65,7 +68,7 @@ def whole(low: int, high: int) -> Callable[[str], int]:
 
 def seconds(text: str) -> float:
     """The type of an option for a duration in s: 500ms, 30s, 2m, 1h; a bare number is seconds."""
-    value = (parse(text, TIMES_MS, bare=1000.0) or 0.0) / 1000
+    value = (quantity(text, units.TIMES_MS, bare=1000.0) or 0.0) / 1000
     if not 0 < value <= _DURATION_S_MAX:
         wanted = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
         raise click.BadParameter(f"{text!r} must be {wanted}")
@@ -203,13 +206,25 @@ def is_given(name: str) -> bool:
 
 def tell(first: str, *others: str) -> None:
     """Write a message on stderr, with control characters escaped."""
-    click.echo("\n".join(map(in_line, (f"raftfast: {first}", *others))), err=True)
+    lines = map(in_line, (f"raftfast: {first}", *others))
+    click.echo(without_commands("\n".join(lines)), err=True)
 
 
 def advise(text: str) -> None:
     """Write advice on stderr, unless the command was given -q."""
     if not asked("quiet"):
         tell(text)
+
+
+def advise_readings() -> None:
+    """Say what has been read from each file, unless that was said before.
+
+    This waits for the work or its result, so that a file that is refused gets a single line.
+    """
+    if context := click.get_current_context(silent=True):
+        read = readings()
+        advise_once(map(str, read[context.meta.get(_READINGS_TOLD, 0) :]))
+        context.meta[_READINGS_TOLD] = len(read)
 
 
 def advise_once(texts: Iterable[str | None]) -> None:
@@ -403,3 +418,23 @@ clients_option = option(
     "--clients kubernetes|patroni|pd|cockroachdb",
     "Also count how often outages cost such a client of the cluster its lease.",
 )
+
+
+column_options = together(
+    option(
+        "--column NAME", "The column of the measured times, by its heading or its number from 1; "
+        "or a sheet or a benchmark.", kept=True,
+    ),
+    option(
+        "--unit UNIT", "The unit of measured times whose file names none: ns, us, ms or s.  "
+        "[default: ms]", unit_ms, kept=True,
+    ),
+)  # fmt: skip
+"""--column and --unit, for files of measured times."""
+
+
+def refuse_column_options(problem: str) -> None:
+    """Raise InputError if one of `column_options` was given."""
+    for name in ("column", "unit"):
+        if asked(name) is not None:
+            raise InputError(problem, key=f"--{name}")

@@ -10,7 +10,7 @@ import click
 from .. import extras, formats
 from ..errors import InputError, RunError
 from ..files import check_name
-from .options import asked, keep, option, repeat, together
+from .options import advise_readings, asked, keep, option, repeat, together
 
 if TYPE_CHECKING:
     from ..plots.heat_map import Layout
@@ -28,6 +28,7 @@ def show(
 
     trials, seed: those of `repeat`. page: what the files show, by default the report.
     """
+    advise_readings()
     page = page or report
     report.command = page.command = repeat(trials, seed)
     try:

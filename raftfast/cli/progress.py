@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ..reports.words import amount, duration
-from .options import asked
+from .options import advise_readings, asked
 
 if TYPE_CHECKING:
     from rich.progress import Progress
@@ -106,6 +106,7 @@ def reporting(
     Without a terminal that can move its cursor, lines replace the bar. With "auto", short runs show
     nothing.
     """
+    advise_readings()
     mode = mode or asked("mode") or "auto"
     if asked("quiet") or "none" in (mode, asked("mode")):
         yield None

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from ..scenarios.messages import hint
+from ..messages import hint
 
 _NAME = "raftfast"
 

@@ -127,6 +127,8 @@ class ClusterData:
     """What was missing or assumed, a sentence each."""
     stalls_from: Literal["logs", "metrics"] = "logs"
     """What tells of stalls and elections. Metrics count stalls, and their lengths are estimated."""
+    lack: str | None = None
+    """Which series the metrics lack, if that is why they tell of no stalls."""
 
     @property
     def interval_ms(self) -> float:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Literal
 
-from ..units import DAY_MS, TIMES_MS
+from ..units import DAY_MS, compound_ms
 from .cluster_data import HEARTBEAT_MS, Stall
 from .log_lines import Entry, entries
 from .log_times import Clock
@@ -69,7 +69,9 @@ _RAFT = re.compile(
     rb"|\b%(id)s \[term (\d{1,19})\] (?:received MsgTimeoutNow|starts to transfer)" % {b"id": _HEX}
 )
 # BigQuery writes names with underscores.
-_VALUE = rb"\W{1,8}([\d.]+[a-z\xc2\xb5][\w.\\\xc2\xb5]*)"
+# The micro sign is the only character of a duration that encodings and escapes change.
+_ESCAPED = rb"[\x80-\xff?]|\\+(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[0-7]{3})|&#?\w{1,6};|%[\dA-F]{2}"
+_VALUE = rb"\W{1,8}([\d.]+(?:(?:" + _ESCAPED + rb"){1,8}s|[a-z][\w.]*))"
 _EXCEEDED = re.compile(rb"exceeded[-_]duration" + _VALUE + rb"|(?:timeout|exceeded) for ([^,)]+)")
 _PEER = re.compile(rb'\bto"?[:=] ?"?' + _HEX + rb"\b|, to " + _HEX + rb"\)")
 _INTERVAL = re.compile(
@@ -98,7 +100,7 @@ _CUT_OFF = re.compile(rb"^[^<>\n]*\betcd[^<>\n]*>$", re.MULTILINE)
 
 _ETCD_2_S = datetime(2015, 1, 1, tzinfo=UTC).timestamp()
 """Earlier times are of a clock that was not set yet."""
-_DURATION_PART = re.compile(r"(\d+(?:\.\d+)?)(h|ms|m|s|[uµ]s|ns)")
+_MICRO = re.compile(rb"(?<=\d)(?:" + _ESCAPED + rb")+(?=s)")
 
 
 @dataclass(frozen=True)
@@ -342,11 +344,8 @@ def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
     over a day. Go writes it as "1m2.5s"."""
     if not (found := pattern.search(line)):
         return 0.0
-    text = (found[1] or found[2]).replace(b"\\u00b5", b"u").decode(errors="replace")
-    parts = _DURATION_PART.findall(text)
-    if "".join(map("".join, parts)) != text:
-        return 0.0
-    duration_ms = sum([float(number) * TIMES_MS[unit] for number, unit in parts], 0.0)
+    text = _MICRO.sub(b"u", found[1] or found[2]).decode(errors="replace")
+    duration_ms = compound_ms(text) or 0.0
     return duration_ms if duration_ms < DAY_MS else 0.0
 
 

@@ -19,8 +19,9 @@ _SERIES = re.compile(
     rb"^([a-z_]+)(?:\{(.*)\})? +([0-9.eE+-]+|\+Inf|NaN)(?: (\d+(?:\.\d+)?))?\s*(?:# .*)?$"
 )
 _LABEL = re.compile(r'(\w+)="([^"]*)"')
-_FSYNC = "etcd_disk_wal_fsync_duration_seconds"
+FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 _RTT = "etcd_network_peer_round_trip_time_seconds"
+MEMBER = "etcd_server_id"
 LATE = "etcd_server_heartbeat_send_failures_total"
 """Grows by one for each peer when the leader is late by over a heartbeat interval."""
 LEADERS = "etcd_server_leader_changes_seen_total"
@@ -39,11 +40,15 @@ _LIMIT_MAX_S = 1e5
 _PROBE_S = 15
 """Members measure each round trip this often, on average: twice in half a minute."""
 _PROBES_LEAST = 4
+_WARNINGS_MAX = 3
 _MS = 1e11
 """Unix times above this are in milliseconds."""
 _PREFIXES = (b"etcd_", b"process_start", b"go_memstats_last_gc", b"scrape_duration")
-# Labels that Prometheus adds tell members apart.
-_MEMBER_LABELS = ("cluster", "job", "namespace", "pod", "instance")
+_NAMES = (FSYNC, _RTT, MEMBER, "etcd_server_version", "go_memstats_last_gc", *_KEPT)
+_OWN_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
+"""Those that etcd gives these metrics. All others are added, and tell members and jobs apart."""
+
+_NAMING_LABELS = ("pod", "host", "hostname", "instance")
 
 Point = tuple[float, float]
 """A Unix time in seconds, and a value."""
@@ -106,10 +111,12 @@ class Page:
     """What one member answered, or what a Prometheus has kept of its answers."""
 
     member: str | None = None
+    has_id: bool = False
+    """Whether it names its member itself."""
     name: str | None = None
     """As Prometheus calls it."""
     labels: dict[str, str] = field(default_factory=dict)
-    """Those that Prometheus has added, and of one of its metrics."""
+    """Those that Prometheus has added."""
     version: str | None = None
     leads: bool = False
     started_s: float | None = None
@@ -126,6 +133,8 @@ class Page:
     """How many writes took up to a limit in seconds."""
     pings: dict[tuple[str, float], list[Point]] = field(default_factory=dict)
     """How often the average of pings to a member was up to a limit in seconds."""
+    values: int = 0
+    """How many values of metrics were used."""
 
     @property
     def ids(self) -> set[str]:
@@ -136,7 +145,8 @@ class Page:
         """Note the values of one metric."""
         name, labels, points = series
         at_s, value = points[-1]
-        if name.startswith(_FSYNC):
+        self.values += len(points)
+        if name.startswith(FSYNC):
             limit_s = _add_part(self.fsyncs, name, labels, value)
             if limit_s and limit_s > _SLOW_S:
                 self.slow[limit_s] = points
@@ -145,8 +155,8 @@ class Page:
             limit_s = _add_part(round_trips, name, labels, value)
             if limit_s and limit_s > _SLOW_PING_S:
                 self.pings[labels["To"], limit_s] = points
-        elif name == "etcd_server_id":
-            self.member = labels.get("server_id")
+        elif name == MEMBER:
+            self.member, self.has_id = labels.get("server_id"), True
         elif name == "etcd_server_version" and _VERSION.match(labels.get("server_version", "")):
             self.version = labels["server_version"]
         elif name == "go_memstats_last_gc_time_seconds" and value > 0:
@@ -161,35 +171,41 @@ class Page:
             self.taken_s = max(at_s, self.taken_s or 0.0)
 
 
-def read_pages(blocks: Iterable[bytes]) -> list[Page]:
-    """The pages in a file: one or several of a member, or of all members as Prometheus joins them.
+class PageReader:
+    """Reads the pages in a file: one or several of a member, or of all as Prometheus joins them.
 
     Lines that are not of this format, or cut off, are skipped.
     """
-    pages: list[Page] = []
-    found: dict[bytes, Series] = {}
-    for series, key in _lines(blocks):
-        same = found.get(key)
-        if same is None:
-            found[key] = series
-        elif series.points[0][0] > 0:  # Each value has its time.
-            same.points.extend(series.points)
-        else:
-            pages += pages_of(found.values())
-            found = {key: series}
-    return [*pages, *pages_of(found.values())]
+
+    def __init__(self) -> None:
+        self._pages: list[Page] = []
+        self._series: dict[bytes, Series] = {}
+
+    def add(self, lines: Iterable[bytes]) -> None:
+        """Read some lines."""
+        for series, key in _parsed(lines):
+            same = self._series.get(key)
+            if same is None:
+                self._series[key] = series
+            elif series.points[0][0] > 0:  # Each value has its time.
+                same.points.extend(series.points)
+            else:
+                self._pages += pages_of(self._series.values())
+                self._series = {key: series}
+
+    def pages(self) -> list[Page]:
+        """Return the pages of all lines so far."""
+        return [*self._pages, *pages_of(self._series.values())]
 
 
-def _lines(blocks: Iterable[bytes]) -> Iterator[tuple[Series, bytes]]:
-    for block in blocks:
-        for line in block.splitlines():
-            found = _SERIES.match(line) if line.startswith(_PREFIXES) else None
-            if found:
-                with suppress(ValueError):  # Something like a number, but none.
-                    if points := _points([(found[4] or "nan", found[3])]):
-                        name, labels = found[1].decode(), dict(_labels(found[2] or b""))
-                        key = line[: found.end(2) if found[2] else found.end(1)]
-                        yield Series(name, labels, points), key
+def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[Series, bytes]]:
+    for line in lines:
+        if found := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
+            with suppress(ValueError):  # Something like a number, but none.
+                if points := _points([(found[4] or "nan", found[3])]):
+                    name, labels = found[1].decode(), dict(_labels(found[2] or b""))
+                    key = line[: found.end(2) if found[2] else found.end(1)]
+                    yield Series(name, labels, points), key
 
 
 @lru_cache(maxsize=10_000)
@@ -197,14 +213,17 @@ def _labels(text: bytes) -> list[tuple[str, str]]:
     return _LABEL.findall(text.decode(errors="replace"))
 
 
-def series_in(text: bytes) -> list[Series]:
+def series_in(text: bytes, notes: list[str]) -> list[Series]:
     """What is in an answer of the API of Prometheus to a query, also to one of a range.
 
+    The warnings of the answer, which mean that it may be incomplete, are added to `notes`.
     Raises ValueError for anything else, with the reason that Prometheus gives, or an empty text.
     """
     try:
         answer = json.loads(text)
         if answer["status"] == "success":
+            warnings = (f"Prometheus warns: {str(x)[:200]}." for x in answer.get("warnings") or ())
+            notes += [note for note in dict.fromkeys(warnings) if note not in notes][:_WARNINGS_MAX]
             return [*map(_series, answer["data"]["result"])]
         reason = str(answer["error"])
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
@@ -219,13 +238,14 @@ def _series(result: dict[str, Any]) -> Series:
 
 
 def pages_of(series: Iterable[Series]) -> list[Page]:
-    """A page for each member, as their labels tell them apart."""
-    pages: dict[tuple[str | None, ...], Page] = {}
-    for one in series:
-        if one.points:
-            member = tuple(one.labels.get(label) for label in _MEMBER_LABELS)
-            name = one.labels.get("pod") or one.labels.get("instance")
-            pages.setdefault(member, Page(name=name, labels=one.labels)).add(one)
+    """A page for each set of labels that Prometheus has added. A member can have several."""
+    pages: dict[frozenset[tuple[str, str]], Page] = {}
+    used = [one for one in series if one.points and one.name.startswith(_NAMES)]
+    # If a member was replaced at the same address, the latest id stands for both.
+    for one in sorted(used, key=lambda one: max(0.0, one.points[-1][0])):
+        labels = {key: value for key, value in one.labels.items() if key not in _OWN_LABELS}
+        name = next(filter(None, map(labels.get, _NAMING_LABELS)), None)
+        pages.setdefault(frozenset(labels.items()), Page(name=name, labels=labels)).add(one)
     for page in pages.values():
         probes = [one.total for one in page.round_trips.values()]
         if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_LEAST:

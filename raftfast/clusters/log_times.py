@@ -11,7 +11,10 @@ from ..units import DAY_S
 _CLOCK = rb"(\d\d:\d\d:\d\d(?:[.,]\d+)?)"
 _DATED = rb"(\d{4}[-/.]\d\d[-/.]\d\d)[ T]" + _CLOCK + rb" ?(Z|[+-]\d\d:?\d\d)?"
 # The time that etcd wrote itself: as JSON, or as text with a fraction.
-_TS = re.compile(rb'"?\bts"?[:=]\s?(?:"?(\d{4}-[^"\s]+)|"?(\d{9,10}(?:\.\d+)?))')
+_TS = re.compile(
+    rb'"?\bts"?[:=]\s?"?(?:(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?'
+    rb"(?:Z| ?[+-]\d\d(?::?\d\d)?)?)|(\d{9,10}(?:\.\d+)?))"
+)
 _OWN = re.compile(_DATED + rb" (?:\[[\w.:]+\] )?[A-Z] \| ")
 # In 3.4, lines of the raft library begin with "raft2021/09/11 14:44:50 INFO: ".
 _RAFT = re.compile(rb"\braft" + _DATED)
@@ -183,7 +186,7 @@ def _dated(found: re.Match[bytes]) -> Time | None:
 def _parsed(text: bytes) -> Time | None:
     """Return an ISO time; without a zone, it is UTC."""
     try:
-        time = datetime.fromisoformat(text.decode("ascii", "replace"))
+        time = datetime.fromisoformat(re.sub(r" (?=[+-])", "", text.decode("ascii", "replace")))
     except ValueError:
         return None
     at_s = (time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp()

@@ -5,7 +5,9 @@ from __future__ import annotations
 import base64
 import http.client
 import math
+import os
 import re
+import ssl
 import time
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
@@ -13,14 +15,22 @@ from ..errors import InputError
 from ..printable import without_login
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, Series, pages_of, series_in
 
-_SILENT_S = 10.0
+_CONNECT_S = 10.0
+_SILENT_S = 130.0
+"""Prometheus answers only after it has evaluated a query, for which it allows two minutes."""
 _ANSWER_S = 60.0
+_TENANT = "X-Scope-OrgID"
+_CERTIFICATE, _KEY = "RAFTFAST_CLIENT_CERT", "RAFTFAST_CLIENT_KEY"
 _MIB_MAX = 256
 _POINTS = 10_000
 """Prometheus gives at most 11,000 of a series."""
 _STEP_S = 15
 _OPTION = "--prometheus"
-_PAGE = re.compile(r"/(?:graph|query|targets|alerts|status|classic|api/v1|metrics|federate)\b.*")
+# Only the end of a path is a page. Proxies of Kubernetes have /api/v1 in its middle.
+_PAGE = re.compile(
+    r"/(?:graph|query|targets|alerts|status|classic(?:/\w+)?|metrics|federate"
+    r"|api/v1(?:/(?:query\w*|series|labels|targets|rules|alerts|metadata|status/\w+))?)/?$"
+)
 _ADDRESS = "must be the address of a Prometheus, such as http://localhost:9090"
 
 # What etcd measures now, and what is needed over time; LABELS stands for those that the user wants.
@@ -49,17 +59,19 @@ _READS = (
 )
 
 
-def ask(address: str, since_s: float) -> list[Page]:
+def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     """Return the metrics of all members of etcd in the latest `since_s` seconds.
 
     address: http or https, with user:password@ or bearer:TOKEN@ if needed. Its query selects
         a cluster:
         "http://localhost:9090/?job=etcd-prod" asks for what has the label `job="etcd-prod"`.
+        X-Scope-OrgID=NAME in the query selects a tenant of Mimir or Cortex.
+    notes: gets the warnings of the server.
 
     Only this address is contacted. Raises InputError, without the password, if it does not answer
     as a Prometheus does, or knows no etcd.
     """
-    server = _Server(address)
+    server = _Server(address, notes)
     end_s = time.time()
     series = server.ask("query", _NOW, time=end_s)
     # A cluster that is down has no present values, and would lack its round trips and disks.
@@ -108,7 +120,7 @@ def _step_s(since_s: float) -> float:
 def _of_several_clusters(pages: list[Page]) -> list[str]:
     """Return a query for each cluster, as far as its labels differ; none if there is only one."""
     clusters: list[tuple[set[str], list[Page]]] = []
-    for page in pages:
+    for page in filter(lambda page: page.ids, pages):
         ids, members = set(page.ids), [page]
         for other in [other for other in clusters if other[0] & ids]:
             clusters.remove(other)
@@ -132,7 +144,8 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
 class _Server:
     """A Prometheus. It is asked without a proxy, and redirects are not followed."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, notes: list[str] | None = None) -> None:
+        self._notes = [] if notes is None else notes
         try:
             parts = urlsplit(address)
             port = parts.port
@@ -143,15 +156,20 @@ class _Server:
         # The address of a page, as browsers show it, has a query of its own.
         self._path = _PAGE.sub("", parts.path).rstrip("/")
         is_page = self._path != parts.path.rstrip("/")
-        labels = [] if is_page else parse_qsl(parts.query, keep_blank_values=True)
+        query = parse_qsl(parts.query, keep_blank_values=True)
+        tenants = [value for name, value in query if name.lower() == _TENANT.lower()]
+        labels = [] if is_page else [pair for pair in query if pair[0].lower() != _TENANT.lower()]
         if any(not re.fullmatch(r"[a-zA-Z_]\w*", name, re.ASCII) for name, _ in labels):
             raise InputError("the query must have labels, such as ?job=etcd", key=_OPTION)
         self._labels = "".join(f",{name}={_quoted(value)}" for name, value in labels)
-        connect = (
-            http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
+        self._connection = (
+            http.client.HTTPSConnection(parts.hostname, port, timeout=_CONNECT_S, context=_tls())
+            if parts.scheme == "https"
+            else http.client.HTTPConnection(parts.hostname, port, timeout=_CONNECT_S)
         )
-        self._connection = connect(parts.hostname, port, timeout=_SILENT_S)
         self._headers = {"Accept": "application/json"}
+        if tenants:
+            self._headers[_TENANT] = "|".join(tenants)
         if parts.username is not None:
             user, password = unquote(parts.username), unquote(parts.password or "")
             login = base64.b64encode(f"{user}:{password}".encode()).decode()
@@ -173,28 +191,38 @@ class _Server:
         """Return the answer to a query. Raises InputError if there is none."""
         fields = {"query": query.replace("LABELS", self._labels), **times}
         path = f"{self._path}/api/v1/{endpoint}?{urlencode(fields)}"
+        waited = f"did not accept a connection within {_CONNECT_S:g} s"
         try:
             self._connection.request("GET", path, headers=self._headers)
+            waited = f"did not answer within {_SILENT_S:g} s; ask for less with --since"
+            self._connection.sock.settimeout(_SILENT_S)
             response = self._connection.getresponse()
             status, where = response.status, response.getheader("Location")
             text = self._read(response)
         except TimeoutError:
-            raise self.refused(f"did not answer within {_SILENT_S:g} s") from None
+            raise self.refused(waited) from None
+        except ssl.SSLCertVerificationError as error:
+            problem = f"has a certificate that is not trusted ({error.verify_message})"
+            raise self.refused(f"{problem}; set SSL_CERT_FILE to the file of your CA") from None
         except http.client.IncompleteRead:
             raise self.refused("gave only a part of its answer; try again") from None
         except (OSError, http.client.HTTPException, ValueError) as error:
             reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
+            if isinstance(self._connection, http.client.HTTPSConnection) and _is_rejection(error):
+                reason += f"; if it wants a client certificate, set {_CERTIFICATE} and {_KEY}"
             raise self.refused(f"cannot be asked: {reason}") from None
         if where and 300 <= status < 400:
             raise self.refused(
                 f"sends to another address; if it is right, give {without_login(where)}"
             )
+        if status in (400, 401) and b"no org id" in text:
+            raise self.refused(f"wants a tenant; add ?{_TENANT}=NAME to the address")
         if status in (401, 403):
             raise self.refused(
                 f"wants a login ({status}): //USER:PASSWORD@HOST or //bearer:TOKEN@HOST"
             )
         try:
-            return series_in(text)
+            return series_in(text, self._notes)
         except ValueError as error:
             reason = f"{status} {response.reason}" if status != 200 else "no answer of a Prometheus"
             raise self.refused(f"cannot be read: {error.args[0] or reason}") from None
@@ -215,6 +243,24 @@ class _Server:
             raise http.client.IncompleteRead(b"", response.length)
         response.close()  # Nor does it do that, and the next query would fail.
         return b"".join(parts)
+
+
+def _tls() -> ssl.SSLContext:
+    """Return the settings of TLS. Raises InputError for a client certificate that is unusable."""
+    context = ssl.create_default_context()
+    if certificate := os.environ.get(_CERTIFICATE):
+        try:
+            context.load_cert_chain(certificate, os.environ.get(_KEY) or None, password="")
+        except OSError as error:
+            problem = f"must be a certificate in PEM, with its unencrypted key there or in {_KEY}"
+            raise InputError(f"{problem} ({error.strerror})", key=_CERTIFICATE) from None
+    return context
+
+
+def _is_rejection(error: Exception) -> bool:
+    """Return whether a server has ended a TLS connection, as it does without a certificate."""
+    is_ended = isinstance(error, ssl.SSLEOFError | ConnectionResetError | BrokenPipeError)
+    return is_ended or "ALERT" in str(error)
 
 
 def _quoted(value: str) -> str:

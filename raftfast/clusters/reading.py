@@ -6,30 +6,31 @@ import csv
 import json
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from statistics import median
 
 from ..errors import InputError
-from ..printable import in_line
-from ..scenarios import pings
-from ..scenarios.messages import Origin
-from ..scenarios.tables import TextFile
+from ..messages import Origin
+from ..printable import counted, in_line
+from ..readers import pings
+from ..readers.reading import Reading, announce
+from ..readers.text_files import TextFile
 from ..units import DAY_S
 from .cluster_data import ClusterData
 from .etcd_log import EtcdLog
-from .etcd_metrics import Page, pages_of, read_pages, series_in
+from .etcd_metrics import FSYNC, Page, PageReader, pages_of, series_in
 from .log_lines import COLOURS
 from .log_times import Clock
+from .mixed_files import MixedFile
 from .sources import LINE_MAX, Source, read_sources
 from .summary import Summary
 
 _WANTED = "must be a log of etcd, the /metrics page of a member, or the output of ping"
 _EMPTY = "is empty, or no text"
-_METRICS = re.compile(rb"^(?:# (?:HELP|TYPE) \w+ |(?:etcd|process)_\w+[ {])", re.MULTILINE)
 _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
-_START = 2**16
+_COUNTED_MAX = 10**6
 _EXAMPLE = 120
 SINCE_DAYS = 90
 _SLASHES = re.compile(r"(?<!\d)\d{1,2}/\d{1,2}/\d{4},? \d{1,2}:\d\d:\d\d")
@@ -74,7 +75,8 @@ def read_cluster(
     if prometheus is not None:
         from .prometheus import ask
 
-        files.add_pages("Prometheus", ask(prometheus, since_days * DAY_S))
+        pages = ask(prometheus, since_days * DAY_S, files.notes)
+        announce(Reading("Prometheus", files.add_pages("Prometheus", pages)))
     files.check()
     files.notes += [f"{path} is empty." for path in files.empty]
     data = Summary(files.logs, files.pages, files.pings_ms, present or {}).data()
@@ -88,7 +90,7 @@ class _Files:
     logs: list[EtcdLog] = field(default_factory=list)
     pages: list[Page] = field(default_factory=list)
     pings_ms: list[float] = field(default_factory=list)
-    """The median round trip of each file."""
+    """The median round trip to each host of each file."""
     notes: list[str] = field(default_factory=list)
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
     """Files that know all members of their cluster, with the ids of these."""
@@ -97,60 +99,80 @@ class _Files:
 
     def read(self, path: str) -> None:
         """Add a file, or all in a folder or an archive."""
-        others = 0
-        is_used = False
+        others = []
+        used = 0
         for source in read_sources(path):
             try:
-                is_used |= self._read(source)
+                used += self._read(source)
             except _OtherFileError:
                 if source.is_named:
                     raise
-                others += 1
-        if not is_used and (others or os.path.isdir(path)):
-            problem = f"has no log or /metrics page of etcd in it, but {others} other file(s)"
+                others.append(os.path.relpath(source.name, path))
+        if not used and (others or os.path.isdir(path)):
+            problem = f"has no log or /metrics page of etcd in it, but {len(others)} other file(s)"
             raise InputError(problem, source=path)
+        if others:
+            announce(Reading(path, {"file": used}, left_out={"other file": others}))
 
     def _read(self, source: Source) -> bool:
         """Add the content of a file; return whether it has any."""
-        path, blocks = source.name, source.blocks
-        block = next(blocks, b"")
-        if not block.strip():  # logrotate leaves an empty file.
+        path, file = source.name, MixedFile(source.blocks)
+        if not file.start and not file.nuls:  # logrotate leaves an empty file.
             self.empty += [path] if source.is_named else []
             return False
-        start = block[:_START]
-        if (not source.is_named and b"\0" in start) or not start.strip(b"\0 \n"):
+        if not file.start or (file.is_binary and not source.is_named):
             raise _OtherFileError(f"{_EMPTY}; {_WANTED}", source=path)
-        blocks = chain([block], blocks)
-        if _ANSWER.search(start):
+        if _ANSWER.search(file.start):
             try:
-                self.add_pages(path, pages_of(series_in(b"".join(blocks))))
+                pages = pages_of(series_in(b"".join(file.blocks), self.notes))
             except ValueError:
                 problem = "is cut off or damaged; save the whole answer of Prometheus"
                 raise InputError(problem, source=path) from None
-        elif _METRICS.search(start):
-            self.add_pages(path, read_pages(blocks))
-        elif pings.is_ping(start.decode(errors="replace")):
-            lines = b"".join(blocks).decode(errors="replace").splitlines()
-            one_way_ms, _ = pings.read_ping(TextFile(path, Origin("", None), tuple(lines)))
-            self.pings_ms.append(2 * median(one_way_ms))
-        else:
-            self._add_log(source, start, blocks)
-        return True
+            announce(Reading(path, self.add_pages(path, pages)))
+            return True
 
-    def add_pages(self, source: str, pages: Iterable[Page]) -> None:
-        """Add metrics of members."""
-        pages = [page for page in pages if page.fsyncs.counts]
-        if not pages:
-            raise _OtherFileError(f"has metrics, but not those of etcd; {_WANTED}", source=source)
-        self.pages += pages
-        self._clusters += [(source, page.ids) for page in pages if page.ids]
-
-    def _add_log(self, source: Source, start: bytes, blocks: Iterator[bytes]) -> None:
-        path = source.name
-        log = EtcdLog(path, Clock(source.written_until_s))
-        for part in line_for_each(blocks, path):
+        metrics, log = PageReader(), EtcdLog(path, Clock(source.written_until_s))
+        for part in line_for_each(file.log_blocks(metrics.add), path):
             log.add(part)
         log.finish()
+        used: dict[str, int] = {}
+        notes: tuple[str, ...] = ()
+        left_out = {"run of NUL bytes": [""] * min(file.nuls, _COUNTED_MAX)}
+        if file.metric_lines and (not log.is_etcd or any(x.fsyncs.counts for x in metrics.pages())):
+            used |= self.add_pages(path, metrics.pages())
+        if file.ping_lines and (file.is_ping or log.is_etcd or used):
+            reading = self._add_pings(path, file.ping_lines)
+            used, notes = {**used, **reading.used}, reading.notes
+        if not used or (log.is_etcd and log.span):
+            self._add_log(log, file.start)
+            used = {"log line": file.log_lines, **used}
+            notes = (f"{log.read:,} of the lines tell of stalls or elections", *notes)
+            left_out["unreadable line"] = [""] * log.unread
+        else:
+            notes += (f"{counted(file.log_lines, 'other line')} left out",) * bool(file.log_lines)
+        announce(Reading(path, used, notes=notes, left_out=left_out))
+        return True
+
+    def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
+        """Add metrics of members; return how much they have, for a `Reading`."""
+        useful = [page for page in pages if page.fsyncs.counts]
+        if not useful and any(page.member or page.round_trips or page.leads for page in pages):
+            problem = f"has metrics of etcd, but not {FSYNC}_bucket; keep its classic histograms"
+            raise _OtherFileError(problem, source=source)
+        if not useful:
+            raise _OtherFileError(f"has metrics, but not those of etcd; {_WANTED}", source=source)
+        self.pages += useful
+        self._clusters += [(source, page.ids) for page in useful if page.ids]
+        members = {page.member or page.name for page in useful}
+        return {"metric value": sum(page.values for page in useful), "member": len(members)}
+
+    def _add_pings(self, path: str, lines: Sequence[str]) -> Reading:
+        links, reading = pings.read_links(TextFile(path, Origin("", None), tuple(lines)))
+        self.pings_ms += [2 * median(ms for _, ms in x.replies) for x in links if x.replies]
+        return reading
+
+    def _add_log(self, log: EtcdLog, start: bytes) -> None:
+        path = log.source
         if not log.is_etcd:
             raise _OtherFileError(_other(path, start), source=path)
         if log.unread > max(_FEW, _FEW_SHARE * log.read):
@@ -196,6 +218,15 @@ def _unread(log: EtcdLog) -> str:
         f"{log.unread} lines about stalls or elections {reason}, such as {shown!r}; give them as "
         "etcd wrote them, or with times: journalctl -u etcd -o short-iso > etcd.log"
     )
+
+
+def logging_system(path: str) -> str | None:
+    """Return "Consul", "Nomad" or "Vault" if a file is a log of that system."""
+    if not os.path.isfile(path):
+        return None
+    with open(path, "rb") as file:
+        found = _HASHICORP.search(file.read(2**16))
+    return found and (found.lastgroup or "").title()
 
 
 def _other(path: str, block: bytes) -> str:

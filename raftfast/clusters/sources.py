@@ -169,6 +169,8 @@ class _Raw(io.RawIOBase):
 
 _BLOCK = 2**22
 LINE_MAX = 2**26
+_HOLE = bytes(8)
+_HOLES = re.compile(rb"\0{8,}")
 _WITHOUT_MARK = re.compile(rb"(?:[\t\n\r -~]\0){8}")
 
 
@@ -187,6 +189,8 @@ def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
     size = 0
     only_cr = None
     while block := file.read(_BLOCK):
+        if _HOLE in block:  # What a crash or logrotate has left ends a line, however long it is.
+            block = _HOLES.sub(b"\0\n", block)
         if only_cr is None:
             only_cr = b"\n" not in block and b"\r" in block
         if only_cr:

@@ -9,10 +9,12 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any
 
+from ..printable import joined
 from ..units import DAY_S
 from .cluster_data import HEARTBEAT_MS, ClusterData, Histogram, Member
 from .etcd_log import EtcdLog, Pause
-from .etcd_metrics import Page
+from .etcd_metrics import LATE, MEMBER, STARTED, Page
+from .member_series import Spans, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
 from .timeline import Timeline
 
@@ -36,11 +38,14 @@ class Summary:
     ) -> None:
         self.present = present
         self.notes: list[str] = []
+        self.lack: str | None = None
         self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
         self.pings_ms = pings_ms
         mentioned = {id_ for page in pages for id_ in page.ids}
         for log in self.logs:
             mentioned |= log.own_ids | log.other_ids | log.all_voters
+        self.removed = removed_members(pages)
+        mentioned -= self.removed
         self.pages = self._last_pages(pages, mentioned)
         self.all_pages = pages
         voters = max(
@@ -78,7 +83,7 @@ class Summary:
             # A member that is well writes little. What it did not write until then is no gap.
             if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
                 times[page.member or ""].append((last_s, page.taken_s or 0.0))
-        return {member: _union(spans) for member, spans in times.items()}
+        return {member: Spans(spans).spans for member, spans in times.items()}
 
     def data(self) -> ClusterData:
         """Return the summary."""
@@ -97,7 +102,10 @@ class Summary:
         timeouts = timeouts or [(0.0, 10 * interval_ms)]
         elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
         leader_days = timeline.leader_seconds(self.covered) / DAY_S
-        leader, days = timeline.leader_at(math.inf), _days(_union([*chain(*self.covered.values())]))
+        leader, days = (
+            timeline.leader_at(math.inf),
+            _days(Spans(chain(*self.covered.values())).spans),
+        )
         if history := self._history(leader_days, interval_ms, election_ms or 10 * interval_ms):
             stalls, elections = history.stalls, history.elections
             leader, leader_days = history.leader or leader, history.days
@@ -120,6 +128,7 @@ class Summary:
             leader_days=leader_days or None,
             notes=tuple(self.notes),
             stalls_from="metrics" if history else "logs",
+            lack=self.lack,
         )
         return replace(data, notes=(*data.notes, *self._missing(data)))
 
@@ -130,19 +139,28 @@ class Summary:
         kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
         if logged_days and not kept:
             return None
-        history = history_of(self.all_pages, len(self.ids), heartbeat_ms, election_ms)
+        history = history_of(self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed)
+        if history is None and kept and not logged_days:
+            self._check_series()
         if history is None or history.days < LONGER * logged_days:
             return None
         self.notes.append("Metrics count stalls, but their lengths are estimated; logs tell these.")
         if history.missing:
             missing = f"Those of {history.missing} of {len(self.ids)} members are missing"
             self.notes.append(f"{missing}, with the stalls in which these led.")
-        # Clusters have an odd number of members. So if that is left, the others were replaced.
-        if history.silent and (len(self.ids) - len(history.silent)) % 2 == 0:
+        if history.silent:
             names = {page.member: page.name for page in self.pages}
             silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
             self.notes.append(f"Bring back {silent} first: its metrics have ended.")
         return history
+
+    def _check_series(self) -> None:
+        """Note if the metrics lack a series without which they tell of no stalls."""
+        known = {name for page in self.all_pages for name in page.kept}
+        known |= {MEMBER for page in self.all_pages if page.has_id}
+        if missing := [name for name in (MEMBER, LATE, STARTED) if name not in known]:
+            problem = f"the metrics lack {joined(missing)}, which tell how often leaders stall"
+            self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
 
     def _missing(self, data: ClusterData) -> Iterator[str]:
         """Yield notes about the files that would have told more."""
@@ -268,17 +286,6 @@ def _preset(version: str | None, pre_vote: bool | None) -> str:
 
 def _show(value: float | bool | str) -> str:
     return str(value).lower() if isinstance(value, bool | str) else f"{value:g}"
-
-
-def _union(spans: list[tuple[float, float]]) -> list[tuple[float, float]]:
-    """Merge the times that overlap."""
-    merged: list[tuple[float, float]] = []
-    for start_s, end_s in sorted(spans):
-        if merged and start_s <= merged[-1][1]:
-            merged[-1] = (merged[-1][0], max(merged[-1][1], end_s))
-        else:
-            merged.append((start_s, end_s))
-    return merged
 
 
 def _days(spans: list[tuple[float, float]]) -> float | None:

@@ -13,9 +13,9 @@ from numpy.typing import NDArray
 
 from ..errors import InputError
 from ..interrupts import interruptible
+from ..messages import hint
 from ..runs.batch import Progress
 from ..runs.result import Result, check_memory, run
-from ..scenarios.messages import hint
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..statistics.quantiles import Sample

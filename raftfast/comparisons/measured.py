@@ -11,8 +11,10 @@ from pathlib import Path
 import numpy as np
 
 from ..errors import InputError
+from ..messages import Origin
 from ..printable import number
-from ..scenarios.readers import read_samples
+from ..readers.columns import ELECTIONS, Wanted
+from ..readers.samples import read_samples
 from ..statistics.differences import Difference, Ends, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
@@ -21,9 +23,6 @@ from ..statistics.summary import Floats
 from .compared import Compared, PairwiseResult, Side
 from .comparison import BAND, Comparison, Differences, judge
 from .verdicts import SIGNIFICANT
-
-DURATIONS = ("failover_ms", "election_ms", "unavailable_ms")
-"""The headings that a column of measured times may have."""
 
 QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""
@@ -66,24 +65,30 @@ class MeasuredComparison:
 
 
 def read_measured(
-    path: str | Path, *, key: str = "--measured", column: str | None = None
+    path: str | Path,
+    *,
+    key: str = "--measured",
+    column: str | None = None,
+    unit_ms: float | None = None,
 ) -> Floats:
     """Read the times of elections in milliseconds, from a table or the output of a benchmark.
 
-    An election that elected nobody is inf, and one whose cell is empty is nan. column: the heading
-    of the column, by default one in DURATIONS or the only one with times. Raises InputError, which
-    names the line, for values other than numbers from 0 to 1e9 and for a heading with another unit.
+    An election that elected nobody is inf, and one whose cell is empty is nan. column, unit_ms: see
+    `Wanted`. Raises InputError, which names the line, for values other than numbers from 0 to 1e9,
+    and if the column or the unit is ambiguous.
     """
-    columns = DURATIONS if column is None else (column.strip().lower(),)
-    return np.array(read_samples(path, key=key, folder=Path(), source=None, columns=columns))
+    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms)
+    return np.array(read_samples(path, Origin(key), Path(), wanted))
 
 
-def read_files(paths: Sequence[str], key: str, column: str | None) -> dict[str, Floats]:
+def read_files(
+    paths: Sequence[str], key: str, column: str | None, unit_ms: float | None
+) -> dict[str, Floats]:
     """The times of `read_measured` by file. Raises InputError also for one that is given twice."""
     for path in paths:
         if paths.count(path) > 1:
             raise InputError(f"{path} is given twice", key=key)
-    return {path: read_measured(path, key=key, column=column) for path in paths}
+    return {path: read_measured(path, key=key, column=column, unit_ms=unit_ms) for path in paths}
 
 
 def elections(times_ms: Sequence[float] | Floats) -> Sample:

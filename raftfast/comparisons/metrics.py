@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 
 from ..errors import InputError
-from ..scenarios.messages import Origin, hint
+from ..messages import Origin, hint
 from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
 from ..statistics.summary import FLAGS, RATES
 

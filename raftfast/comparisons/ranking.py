@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from ..scenarios.messages import Origin, hint
+from ..messages import Origin, hint
 from ..scenarios.range_parts import PART_KEYS
 from ..specs.axes import comparable
 from ..sweeps.conditions import order
@@ -178,7 +178,7 @@ def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) ->
         best = [group.rows[0][key] for group in groups if group.rows]
         if key.startswith("timeouts.") and all(type(x) in (int, float) for x in best):
             values = result[key]
-            tried = np.unique(values[~np.isnan(values)]) if values.dtype.kind in "if" else ()
+            tried = [*np.unique(values[~np.isnan(values)])] if values.dtype.kind in "if" else []
             if len(tried) > 2 and (tried[0] in best or tried[-1] in best):
                 edges[key] = "smallest" if tried[0] in best else "largest"
     return edges

@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ..cores import map_in_processes
 from ..errors import InputError
 from ..histograms.histograms import Histograms
+from ..messages import Origin, hint
 from ..runs.batch import Progress
 from ..scenarios.layers import parse_value
-from ..scenarios.messages import Origin, hint
 from ..specs.axes import canonical
 from ..statistics.columns import COLUMNS, digest_of
 from ..statistics.differences import Difference, quotient

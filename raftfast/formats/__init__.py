@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from ..printable import without_commands
+
 if TYPE_CHECKING:
     from ..reports.document import Item, Report
 
@@ -22,7 +24,16 @@ _ALSO = {"text": "table"}
 
 def write(report: Report, form: str) -> None:
     """Write a result on stdout in one of FORMATS."""
-    click.echo(import_module(f".{_ALSO.get(form, form)}", __name__).text(report), nl=False)
+    text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
+    # Other formats are data, which must stay as it is unless a workflow would see it.
+    is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
+    click.echo(without_commands(text) if is_shown else text, nl=False)
+
+
+def _is_for_github() -> bool:
+    """Whether the command that runs was given --github."""
+    context = click.get_current_context(silent=True)
+    return context is not None and bool(context.params.get("github"))
 
 
 def say(items: Sequence[Item]) -> None:

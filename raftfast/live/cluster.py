@@ -20,8 +20,8 @@ from ..core.functions import make_packet, random_key
 from ..engine import load
 from ..errors import InputError
 from ..limits import NS_PER_MS, SEED_MAX
+from ..messages import show
 from ..runs.engine_config import engine_config
-from ..scenarios.messages import show
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Persist
 from ..scenarios.timer_policies import SIMPLE_POLICIES

@@ -19,8 +19,8 @@ from matplotlib.ticker import LogLocator
 from numpy.typing import NDArray
 
 from ..errors import InputError
+from ..messages import show, suggestion
 from ..printable import number
-from ..scenarios.messages import show, suggestion
 from ..scenarios.range_parts import short_name
 from ..specs.axes import Axis
 from .column import Column, Dimension

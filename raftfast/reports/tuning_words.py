@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from ..printable import joined
-from ..tuning.decision import MONTH_DAYS, VOUCHING_DAYS
-from ..units import DAY_MS, DAY_S
+from ..tuning.decision import VOUCHING_DAYS
+from ..units import DAY_MS, DAY_S, MONTH_DAYS
 from .document import Lines
 from .words import duration
 

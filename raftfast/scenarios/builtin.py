@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..messages import Origin, suggestions
 from ..printable import joined
 from ..units import DAY_MS, MS_MAX
-from .messages import Origin, suggestions
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.

@@ -12,10 +12,10 @@ from functools import lru_cache
 from typing import Any
 
 from ..errors import InputError
+from ..messages import show
 from .clients import LEASES, Clients
 from .fault_events import check_events
 from .layers import Given
-from .messages import show
 from .named_strategies import is_code
 from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
 from .timer_policies import POLICIES

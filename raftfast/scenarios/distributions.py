@@ -12,8 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ..errors import InputError
-from ..units import MS_MAX
-from .messages import Origin, mismatch, suggestions, unknown_key
+from ..messages import Origin, mismatch, suggestions, unknown_key
+from ..units import MS_MAX, TIMES_MS
 
 _PAIRS = {
     "uniform": ("low", "high"),
@@ -24,8 +24,11 @@ _PAIRS = {
 _SINGLES = ("constant", "exponential")
 FILES = ("samples", "ping")
 """The distributions that name a file."""
+_FILE_OPTIONS = {"column": "samples", "unit": "samples", "host": "ping"}
+FILE_KEYS = (*FILES, *_FILE_OPTIONS)
+"""The keys of a distribution whose texts are no quantities."""
 _NAMES = (*_SINGLES, *_PAIRS, "mixture", *FILES)
-_OPTIONS = ("plus", "below")
+_OPTIONS = ("plus", "below", *_FILE_OPTIONS)
 _PERCENTILE = re.compile(r"p\d+(\.\d+)?", re.ASCII)
 _EXPECTED = "a number of milliseconds or a table such as { uniform = [1, 5] }"
 _WEIGHT_TOLERANCE = 1e-9
@@ -74,7 +77,8 @@ def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distrib
 
     spec: a number (a constant), or a table with exactly one of constant, uniform, normal,
         exponential, lognormal, pareto, mixture, samples, ping, or with two percentiles, such as
-        p50 and p99.9, of a lognormal. `plus` can be added to each of them, `below` to normal only.
+        p50 and p99.9, of a lognormal. `plus` can be added to each of them, `below` to normal only,
+        `column` and `unit` to samples, and `host` to ping.
     at: where `spec` was given, for errors; nested parts extend its key ("...mixture[1].normal").
     folder: the folder that the paths of `samples` and `ping` are relative to; "~" is expanded.
     depth: in how many mixtures it is.
@@ -128,8 +132,13 @@ def is_valid(distribution: Distribution) -> bool:
 def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: int) -> Distribution:
     spec = _with_whole_percentiles(spec)
     kind = _kind_of(spec, at)
+    for name, needed in _FILE_OPTIONS.items():
+        if name in spec and kind != needed:
+            raise at.part(name).error(f"only a file of {needed} can have {name}, not {kind}")
     if _PERCENTILE.fullmatch(kind):
         parsed = _from_percentiles(spec, at)
+    elif kind in FILES:
+        parsed = (_of_ping if kind == "ping" else _of_samples)(spec, at, folder)
     else:
         parsed = _parse_kind(kind, spec[kind], at.part(kind), folder, depth)
     if "below" in spec:
@@ -169,20 +178,43 @@ def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
 def _parse_kind(kind: str, value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
     if kind == "mixture":
         return _mixture(value, at, folder, depth)
-    if kind == "samples":
-        from .readers import read_samples
-
-        values_ms = read_samples(value, key=at.key, folder=folder, source=at.source)
-        return Distribution("samples", (), values_ms=values_ms)
-    if kind == "ping":
-        from .pings import read_ping
-        from .tables import load
-
-        one_way_ms, share = read_ping(load(value, at, folder))
-        return Distribution("samples", (), values_ms=one_way_ms, answered=share)
     if kind in _SINGLES:
         return Distribution(kind, (_number(value, at),))
     return Distribution(kind, _pair(kind, value, at))
+
+
+def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
+    from ..readers.columns import LATENCIES, Wanted
+    from ..readers.samples import read_samples
+
+    column, unit = spec.get("column"), spec.get("unit")
+    if column is not None and type(column) not in (str, int):
+        raise at.part("column").mismatch(column, "a heading as a string, or a number from 1")
+    if unit is not None and str(unit).lower() not in TIMES_MS:
+        raise at.part("unit").mismatch(unit, '"ns", "us", "ms" or "s"')
+    wanted = Wanted(
+        LATENCIES, None if column is None else str(column), TIMES_MS.get(str(unit).lower())
+    )
+    values_ms = read_samples(spec["samples"], at.part("samples"), folder, wanted)
+    return Distribution("samples", (), values_ms=values_ms)
+
+
+def _of_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
+    from ..readers.pings import read_links
+    from ..readers.reading import announce
+    from ..readers.text_files import load, locate
+
+    host = spec.get("host")
+    if host is not None and not isinstance(host, str):
+        raise at.part("host").mismatch(host, "a name or an address, as a string")
+    links, reading = read_links(load(locate(spec["ping"], at.part("ping"), folder)), host)
+    if len(links) > 1:
+        mixed = 'every link draws from all hosts; to choose one, add host = "NAME"'
+        reading = reading._replace(notes=(*reading.notes, mixed))
+    announce(reading)
+    replies = sorted((x for link in links for x in link.replies), key=lambda reply: reply[0])
+    answered = sum(link.answered for link in links) / sum(link.sent for link in links)
+    return Distribution("samples", (), values_ms=tuple(ms for _, ms in replies), answered=answered)
 
 
 def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution:

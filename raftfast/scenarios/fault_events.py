@@ -7,9 +7,9 @@ from typing import Any
 
 from ..core import constants
 from ..limits import ns
+from ..messages import show
 from .distributions import Distribution
 from .layers import Given
-from .messages import show
 from .schema import EVENTS, Cluster, Event, directed
 
 _TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}

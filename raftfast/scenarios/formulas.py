@@ -16,8 +16,8 @@ from itertools import pairwise
 from ..core import constants
 from ..core.config import FormulaConfig
 from ..errors import InputError
+from ..messages import show, suggestion
 from ..printable import joined
-from .messages import show, suggestion
 
 INPUTS = tuple(
     name.removeprefix("INPUT_").lower() for name in vars(constants) if name.startswith("INPUT_")

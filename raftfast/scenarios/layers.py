@@ -13,9 +13,9 @@ from typing import Any
 
 from ..errors import InputError
 from ..files import read_text
+from ..messages import Origin, show, suggestion, unknown_key
 from ..units import ambiguous
 from . import named_strategies, range_parts, settings
-from .messages import Origin, show, suggestion, unknown_key
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
 from .schema import DEFAULT_SPECS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
@@ -166,8 +166,12 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
     "cluster.nodes" = 3 and cluster.nodes = 3 are the same. Raises InputError for an unknown key or
     table, and for a key given twice.
     """
+    try:
+        pairs = [*_walk(tables, "", source)]
+    except InputError as error:
+        raise InputError(error.problem, key=error.key, source=error.source or source) from None
     values: dict[str, object] = {}
-    for key, value in _walk(tables, "", source):
+    for key, value in pairs:
         before = values.get(key)
         if key not in values or key == SETTINGS:
             values[key] = value

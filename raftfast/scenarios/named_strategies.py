@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from msgspec import Struct
 
+from ..messages import Origin, hint, show
 from ..printable import joined
 from ..units import MS_MAX
-from .messages import Origin, hint, show
 from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
 
 if TYPE_CHECKING:

@@ -5,28 +5,32 @@ Numbers without a unit mean what they always mean: times are in milliseconds.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 from typing import Any
 
 from ..errors import InputError
-from ..units import COUNTS, SHARES, TIMES_MS, parse
-from .distributions import FILES
+from ..units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole
+from .distributions import FILE_KEYS
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
 from .schema import KEYS, checked
-
-_PER_S = re.compile(r"(.+?)\s*(?:/|\bper\b)\s*([a-z]+)", re.IGNORECASE)
 
 
 def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     """Return the value of a scenario key or a setting with numbers in place of texts with units.
 
     is_time: whether a setting, which has no key, is in milliseconds. Texts that are none of this,
-    and those that the key takes as they are, stay.
+    and those that the key takes as they are, stay. Raises InputError for an ambiguous number.
     """
+    try:
+        return _in_numbers(key, value, is_time)
+    except InputError as error:
+        raise InputError(error.problem, key=key or None) from None
+
+
+def _in_numbers(key: str, value: object, is_time: bool) -> object:
     if type(value) in (int, bool):
         return value
     if key in PART_KEYS or is_parameter(key):
@@ -35,10 +39,11 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     if key not in KEYS:  # A setting is a whole number.
         return whole(_converted("_ms" if is_time else "", value))
     if isinstance(value, float):
-        return whole(value) if takes_whole_numbers(key) else value
+        return integer(value) if takes_whole_numbers(key) else value
     if not _has_text(value) or (not KEYS[key].is_distribution and _takes(key, value)):
         return value
-    return _converted(key, value)
+    number = _converted(key, value)
+    return whole(number) if takes_whole_numbers(key) else number
 
 
 @cache
@@ -67,18 +72,20 @@ def _converted(name: str, value: object) -> object:
         return [_converted(name, part) for part in value]
     if isinstance(value, Mapping):  # The parts of a distribution, or of an event.
         return {
-            key: part if key in FILES else _converted(name if name.endswith("_ms") else key, part)
+            key: part
+            if key in FILE_KEYS
+            else _converted(name if name.endswith("_ms") else key, part)
             for key, part in value.items()
         }
     if not isinstance(value, str):
         return value
-    if name.endswith("_per_s") and (found := _PER_S.fullmatch(value)):
-        count, ms = parse(found[1], COUNTS), parse(f"1{found[2]}", TIMES_MS, bare=None)
-        return value if count is None or ms is None else whole(count * 1000 / ms)
+    if name.endswith("_per_s") and (rate := split_rate(value)):
+        count = parse(rate[0], COUNTS)
+        return value if count is None else integer(count * 1000 / rate[1])
     number = parse(value, TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}, bare=None)
-    return value if number is None else whole(number)
+    return value if number is None else integer(number)
 
 
-def whole(value: Any) -> Any:
+def integer(value: Any) -> Any:
     """Return 7 for 7.0, and any other value as it is."""
     return int(value) if isinstance(value, float) and value.is_integer() else value

@@ -10,8 +10,8 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import InputError
+from ..messages import Origin, suggestions
 from ..printable import joined
-from .messages import Origin, suggestions
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable

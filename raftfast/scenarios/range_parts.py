@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from ..messages import Origin
 from ..printable import joined
 from ..units import MS_MAX
-from .messages import Origin
 from .schema import KEYS, Timeouts, checked
 
 if TYPE_CHECKING:

@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from ..messages import Origin, show, suggestion
 from ..units import MS_MAX
 from . import schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
 from .layers import Given, Layer, merge_layers, nested, with_derived_keys
-from .messages import Origin, show, suggestion
-from .notation import whole
+from .notation import integer
 from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
 from .values import UNSETTABLE, Key, convert, short_ids
 
 if TYPE_CHECKING:
-    from .readers import Latencies
+    from ..readers.latencies import Latencies
     from .strategy_code import Code
 
 ParsedFiles = dict[tuple[str, str], Any]
@@ -153,7 +153,7 @@ def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles
 
 
 def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latencies:
-    from .readers import Latencies, read_latencies
+    from ..readers.latencies import Latencies, read_latencies
 
     name = f"{key} = {path!r}", str(layer.folder)
     read = files.get(name)
@@ -336,7 +336,7 @@ def _tidy(value: Any, folder: PurePath | None = None) -> Any:
         }
     if isinstance(value, list | tuple):
         return [_tidy(part, folder) for part in value]
-    return whole(value)
+    return integer(value)
 
 
 def with_absolute_paths(key: str, value: object, folder: PurePath) -> object:

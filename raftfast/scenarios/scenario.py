@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 from .. import toml
 from ..errors import InputError
+from ..messages import Origin
 from . import builtin, consistency, named_strategies, rules, schema, settings
 from .clients import Clients
 from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
-from .messages import Origin
 from .preset import describe, earlier_values, is_file
 from .preset import load as load_preset
 from .range_parts import PART_KEYS, part_of, range_of

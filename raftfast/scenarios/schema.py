@@ -14,9 +14,9 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ..limits import INT64_MAX, NODES_MAX
+from ..messages import Origin
 from .clients import Clients
 from .distributions import Distribution
-from .messages import Origin
 from .timer_policies import POLICIES
 from .values import (
     DurationMs,

@@ -19,9 +19,9 @@ import msgspec
 from msgspec import Struct
 
 from ..errors import InputError
+from ..messages import Origin, unknown_key
 from ..printable import joined
 from . import notation, preset
-from .messages import Origin, unknown_key
 from .range_parts import PART_KEYS
 from .schema import KEYS, STRATEGY, TABLES, checked
 
@@ -349,4 +349,4 @@ def _added(setting: Setting, key: str) -> tuple[float, ...]:
 
 def _tidy(value: float) -> float:
     """Return a whole number as an integer, and any other without errors of rounding."""
-    return value if type(value) is int else notation.whole(round(value, 6))
+    return value if type(value) is int else notation.integer(round(value, 6))

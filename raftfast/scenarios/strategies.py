@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from importlib import resources
 from typing import Any, NamedTuple
 
+from ..messages import Origin, hint
 from ..toml import file_text, inline, pairs
-from .messages import Origin, hint
 from .named_strategies import NamedStrategy, named
 
 _FILE = resources.files(__package__) / "strategies.toml"

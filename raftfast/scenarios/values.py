@@ -10,10 +10,10 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ..limits import NODES_MAX, SEED_MAX
+from ..messages import Origin, show
 from ..printable import joined
 from ..units import MS_MAX
 from .distributions import Distribution
-from .messages import Origin, show
 
 DURATION_MS_MAX = 3.2e11
 """The longest trial, and the longest time between two events (ten years)."""

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..scenarios.messages import Origin
+from ..messages import Origin
 from ..scenarios.schema import checked
 from ..statistics.columns import COLUMNS, stop_rule_of
 

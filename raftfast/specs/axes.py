@@ -15,14 +15,15 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from ..errors import InputError, Notice
+from ..messages import Origin
 from ..scenarios import settings
 from ..scenarios.layers import flatten, from_keys, nested, parse_value, plain
-from ..scenarios.messages import Origin
 from ..scenarios.named_strategies import is_parameter
 from ..scenarios.notation import takes_whole_numbers
 from ..scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ..scenarios.rules import with_absolute_paths
 from ..scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
+from ..units import compound_ms, split
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -45,9 +46,8 @@ _FORMS = (
     "{ log = [1, 100], num = 5 }"
 )
 _RANGE_FORMS = ({"start", "stop", "step"}, {"start", "stop", "num"}, {"log", "num"})
-_NUMBER = r"[+-]?(?:\d[\d_]*(?:\.\d+)?|\.\d+)(?:[eE][+-]?\d+)?"
-_QUANTITY = rf"\s*({_NUMBER})\s*([a-zA-Z%‰µμ]*(?:/[a-z]+)?)\s*"
-_RANGE = re.compile(rf"{_QUANTITY}\.\.{_QUANTITY}(?::{_QUANTITY})?", re.ASCII)
+_COMPOUND = "several"
+_RANGE = re.compile(r"([^:]+?)\.\.([^:]+)(?::([^:]+))?")
 
 
 @dataclass(frozen=True)
@@ -320,24 +320,33 @@ def parse_range(text: str) -> Axis:
     """
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     found = _RANGE.fullmatch(written)
-    if found is None:
+    texts = [text.strip() for text in found.groups() if text] if found else []
+    units = [*map(_unit_of, texts)]
+    if not texts or None in units:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
-    quantities = [found.group(i, i + 1) for i in (1, 3, 5) if found[i] is not None]
     # Zero is the same in every unit, and bare times are in ms.
-    units = {unit for number, unit in quantities if unit or float(number)}
-    if "" in units and units - {"", "ms"}:
+    used = {x or "" for x, text in zip(units, texts, strict=True) if x or text.strip("+-0._")}
+    if "" in used and used - {"", "ms"}:
         raise at.wrong(written, "must have a unit after every number, or after none")
-    if len(quantities) == 2:
-        if len(units - {""}) > 1:
+    if len(texts) == 2:
+        if len(used - {""}) > 1 or _COMPOUND in used:
             raise at.wrong(written, "needs a step, because its ends have different units")
-        quantities.append(("1", max(units, default="")))
-    numbers = [parse_value(number + unit, key, RANGE) for number, unit in quantities]
+        texts.append(f"1{max(used, default='')}")
+    numbers = [parse_value(text, key, RANGE) for text in texts]
     numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
     if not all(map(_is_number, numbers)):
         raise at.wrong(
             written, "has a unit that the key does not take, or a number that is too large"
         )
     return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+
+
+def _unit_of(text: str) -> str | None:
+    """Return the unit of a quantity, which may be empty or that of a rate; None for other texts."""
+    quantity, slash, period = text.partition("/")
+    if parts := split(quantity):
+        return parts[1] + slash + period
+    return None if compound_ms(text) is None else _COMPOUND
 
 
 def parse_list(text: str) -> Axis:

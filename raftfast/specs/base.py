@@ -13,9 +13,9 @@ from pathlib import Path, PurePath
 from typing import Any, NamedTuple
 
 from ..errors import InputError
+from ..messages import Origin, show
 from ..scenarios import builtin
 from ..scenarios.layers import Layer, flatten, from_keys, merge_layers, read_toml, with_derived_keys
-from ..scenarios.messages import Origin, show
 from ..scenarios.scenario import preset_layers, table_layers
 from ..scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis

@@ -12,10 +12,10 @@ import msgspec
 from msgspec import Struct
 
 from ..errors import InputError
+from ..messages import mismatch
+from ..readers.latencies import Latencies
 from ..scenarios.distributions import Distribution, is_valid
 from ..scenarios.layers import Layer, from_keys
-from ..scenarios.messages import mismatch
-from ..scenarios.readers import Latencies
 from ..scenarios.rules import ParsedFiles, names_file, parse_value
 from ..scenarios.schema import KEYS
 from ..units import MS_MAX

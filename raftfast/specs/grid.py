@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
-from ..scenarios.messages import Origin, hint, show
+from ..messages import Origin, hint, show
 from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from ..messages import show
 from ..scenarios.layers import Layer, merge_layers
-from ..scenarios.messages import show
 from ..scenarios.rules import ParsedFiles, names_file
 from ..scenarios.settings import SETTINGS, is_setting, keys_behind, without_advice
 from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key

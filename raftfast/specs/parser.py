@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import asdict
 
 from ..errors import InputError
+from ..messages import Origin, show, unknown_key
 from ..printable import joined
 from ..scenarios.layers import Layer, from_overrides
-from ..scenarios.messages import Origin, show, unknown_key
 from ..scenarios.named_strategies import is_parameter
 from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.rules import ParsedFiles

@@ -13,7 +13,7 @@ from random import Random
 from typing import Any
 
 from ..limits import SEED_MAX
-from ..scenarios.messages import Origin, mismatch, show
+from ..messages import Origin, mismatch, show
 from .axes import POINTS_MAX, Axis, entries, is_integer_key, round_to_12_digits
 
 RANDOM, LATIN = METHODS = ("random", "latin-hypercube")

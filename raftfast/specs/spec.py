@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any
 
 from ..deprecation import warn_renamed
 from ..errors import InputError
+from ..messages import show
 from ..scenarios import builtin
 from ..scenarios.consistency import CHECKS, uses_parameter
 from ..scenarios.layers import Layer, read_toml
-from ..scenarios.messages import show
 from ..scenarios.named_strategies import is_parameter
 from ..scenarios.rules import DEPENDENT
 from ..scenarios.scenario import Scenario, Simulated, is_preset

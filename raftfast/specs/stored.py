@@ -13,8 +13,8 @@ import msgspec
 from msgspec import Struct
 
 from ..errors import InputError
+from ..messages import Origin
 from ..scenarios.layers import Layer
-from ..scenarios.messages import Origin
 from ..scenarios.named_strategies import is_parameter
 from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.scenario import Scenario

@@ -9,12 +9,12 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..messages import Origin, show
 from ..scenarios import settings
-from ..scenarios.messages import Origin, show
 from ..scenarios.range_parts import RANGES
 from ..scenarios.schema import KEYS
 from ..specs.axes import comparable, parse_list
-from ..units import COUNTS, SHARES, TIMES_MS, parse
+from ..units import COUNTS, SHARES, TIMES_MS, parse, split, whole
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _FORM = re.compile(r"\s*([^\s<>=!]+)\s*([<>=]=?|!=)\s*([^<>=!\s].*?)\s*", re.DOTALL)
@@ -102,13 +102,15 @@ def _number(column: str, written: str, text: str) -> float:
         units, expected = SHARES, "a share, such as 0.01 or 1%"
     else:
         units, expected = COUNTS, "a number without a unit; only rates and shares are in per cent"
-    # A comma may separate values, thousands or decimals.
-    number = None if "," in written else parse(written, units)
+    with _WHERE.blamed():
+        number = parse(written, units)
+    if "," in written and (parts := split(written)) and not parts[1]:
+        number = None  # Without a unit after it, a comma may separate values.
     if number is None or not math.isfinite(number):
         raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
         raise _WHERE.wrong(text, "a rate is from 0 to 1, or in per cent with a %")
-    return number
+    return float(whole(number))
 
 
 def _is_time(column: str) -> bool:

@@ -16,10 +16,10 @@ from numpy.typing import NDArray
 from ..errors import InputError, RaftfastError
 from ..histograms.packing import unpack_samples
 from ..histograms.rows import COUNTS, METRICS, statistics
+from ..messages import Origin, hint
 from ..notebook import Displayed
 from ..runs import sample_files
 from ..runs.result import check_memory
-from ..scenarios.messages import Origin, hint
 from ..scenarios.scenario import Scenario
 from ..specs.adaptive import has_enough, needed_columns
 from ..specs.spec import Spec

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import shlex
 from collections.abc import Mapping
 
 from ..errors import InputError
@@ -98,16 +99,16 @@ def settings_of(scenario: Scenario) -> dict[str, int]:
     return {name: round(value) for name, value in scenario.settings.items()}
 
 
-def election_setting(scenario: Scenario) -> str:
+def election_setting(scenario: Scenario, typed: str = "SCENARIO.toml") -> str:
     """Return the name of the setting that decides the election timeout.
 
-    Raises InputError if the system has none.
+    Raises InputError if the system has none; it has a command in which the scenario is `typed`.
     """
     for name, setting in scenario.declared_settings.items():
         if _ELECTION in setting.sets:
             if name in scenario.settings:
                 return name
             raise InputError(f"is set directly; set {name} instead", key=_ELECTION)
-    compare = f"raftfast compare {scenario.name} -L '{_ELECTION}=[150, 300],[300, 600]'"
+    compare = f"raftfast compare {shlex.quote(typed)} -L '{_ELECTION}=[150, 300],[300, 600]'"
     problem = "must be a system with settings, such as etcd-3.5 or consul; for others, compare"
     raise InputError(f"{problem} timeouts: {compare}", key="preset")

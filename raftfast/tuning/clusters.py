@@ -8,17 +8,20 @@ import os
 import tomllib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 from ..clusters.cluster_data import ClusterData
-from ..clusters.reading import SINCE_DAYS, read_cluster
+from ..clusters.reading import SINCE_DAYS, logging_system, read_cluster
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
-from ..scenarios import pings
+from ..messages import Origin
+from ..readers import pings
+from ..readers.text_files import load, locate
 from ..scenarios.scenario import Scenario
-from ..units import DAY_MS
+from ..units import DAY_MS, MONTH_DAYS
 from .choices import election_setting
-from .decision import MONTH_DAYS, Evidence
+from .decision import Evidence
 from .expectation import TRIAL_MS, steady
 from .stall_rates import SHORTEST, StallRate, Stalls, is_stall, of_cluster, of_scenario
 
@@ -99,7 +102,9 @@ def read(
     only_pings = bool(others) and bool(scenarios or preset) and all(map(_is_ping, others))
     if (prometheus or others) and not only_pings:
         if scenarios or not (preset or _ETCD).startswith(_SYSTEM):
-            problem = "can only be combined with output of ping, not with other data"
+            other = next((path for path in others if not _is_ping(path)), "a Prometheus")
+            problem = f"can only be combined with output of ping, which {other} is not"
+            problem += f" (it is a log of {system})" if (system := logging_system(other)) else ""
             raise InputError(problem, source=scenarios[0] if scenarios else f"--preset {preset}")
         present = Scenario.preset(preset or _ETCD, overrides).given_settings
         data = read_cluster(others, prometheus, since_days, present)
@@ -109,10 +114,21 @@ def read(
     else:
         scenario = Scenario.preset(preset or "")
     if others:
-        parts = [[1 / len(others), {"ping": os.path.abspath(path)}] for path in others]
+        links = [link for path in others for link in _links(os.path.abspath(path))]
+        parts = [[1 / len(links), link] for link in links]
         latency = parts[0][1] if len(parts) == 1 else {"mixture": parts}
         scenario = scenario.replace(**{"network.latency_ms": latency})
-    return of_steady(scenario.overridden(overrides), stalls)
+    scenario = scenario.overridden(overrides)
+    election_setting(scenario, scenarios[0] if scenarios else preset or "")
+    return of_steady(scenario, stalls)
+
+
+def _links(path: str) -> list[dict[str, str]]:
+    """Return a distribution for each host that answers in a file of pings."""
+    links, _ = pings.read_links(load(locate(path, Origin(None), Path())))
+    if len(links) == 1:
+        return [{"ping": path}]
+    return [{"ping": path, "host": link.host} for link in links if link.replies]
 
 
 def _is_ping(path: str) -> bool:
@@ -120,7 +136,9 @@ def _is_ping(path: str) -> bool:
     if not os.path.isfile(path):
         return False
     with open(path, "rb") as file:
-        return pings.is_ping(file.read(_START).decode(errors="replace"))
+        start = file.read(_START)
+    is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))
+    return pings.is_ping(start.decode("utf-16" if is_wide else "utf-8-sig", errors="replace"))
 
 
 def of_steady(scenario: Scenario, stalls: Stalls | None = None) -> Cluster:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-MONTH_DAYS = 365.25 / 12
+from ..units import MONTH_DAYS
 
 Reason = Literal[
     "chosen", "longer", "shorter", "keep", "few days", "stalls", "unexplained", "leases",

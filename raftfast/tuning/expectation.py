@@ -18,8 +18,7 @@ from ..runs.batch import Progress, run_batch
 from ..runs.engine_config import engine_config
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import Columns
-from ..units import DAY_MS
-from .decision import MONTH_DAYS
+from ..units import DAY_MS, MONTH_DAYS
 from .stall_rates import StallRate
 
 TRIAL_MS = MONTH_DAYS * DAY_MS

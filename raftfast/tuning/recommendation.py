@@ -15,10 +15,11 @@ from ..errors import InputError
 from ..notebook import Displayed
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
+from ..units import MONTH_DAYS
 from . import places
 from .choices import Choices, settings_of
 from .clusters import Cluster
-from .decision import MONTH_DAYS, Reason, decide
+from .decision import Reason, decide
 from .expectation import Expectation, Stalling, expect
 from .stall_rates import counted_per_day
 

@@ -151,7 +151,8 @@ def _mean_with(count: int, chance: float) -> float:
 def _observed(data: ClusterData) -> tuple[NDArray[np.float64], float]:
     """Return the lengths of stalls, ascending, and days."""
     if not data.leader_days:
-        raise InputError("no log of a leader; give the logs and /metrics pages of all members")
+        problem = "no log of a leader; give the logs and /metrics pages of all members"
+        raise InputError(data.lack or problem)
     return np.array(data.paused_ms), data.leader_days
 
 

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
+from ..printable import counted
 from ..units import MS_MAX
-from .tables import TextFile
+from .reading import Reading
+from .text_files import TextFile
 
 _SEQUENCES = 2**16
 _SHARE = 1 / 8
@@ -15,7 +20,10 @@ _PING_FORM = "'64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.43 ms'"
 
 # The output of ping on Linux (iputils), macOS and BSD, busybox and Windows. Other languages, and
 # programs such as hping, have the same numbers.
-_HEADER = re.compile(r"(?:^|\s)(?:[Pp](?:ING|ing) \S+ ?\(|PING6\(|PING \S+: \d+ data|Pinging \S)")
+_HEADER = re.compile(
+    r"(?:^|\s)(?:[Pp](?:ING|ing) (?P<name>[^\s(]+) ?\((?=\S+\)\)?:? .*\d|\S+ \(.*\d)|PING6\(\d"
+    r"|PING (?P<host>\S+): \d+ data|Pinging (?P<windows>\S+) .*\bwith \d+ bytes)"
+)
 _FROM_ZERO = re.compile(r"\): \d+ data bytes|PING6\(|PING \S+: \d+ data")
 _SUMMARY = re.compile(
     r"\b(\d{1,9}) packets? transmitted, (\d{1,9}) (?:packets? )?received"
@@ -27,13 +35,24 @@ _WINDOWS_SUMMARY = re.compile(r": \D+ = (\d{1,9}), \D+ = (\d{1,9}), \D+ = \d")
 _TIME = re.compile(r"([=<:\]]) *(\d+(?:[.,]\d+)?)(?: ?(?:ms|мс|毫秒)(?!\w)|[^\x00-\x7f]{2}(?= ))")
 _FPING = re.compile(r"^\S+ +: \[(\d{1,9})\], (?:\d+ bytes, (\d+(?:\.\d+)?) ms|timed out)")
 _FPING_ROW = re.compile(r"^\S+ +:((?: +(?:\d+(?:\.\d+)?|-))+)$")
+# A time alone makes no reply, as logs have times, too.
 _REPLY = re.compile(
-    r"bytes from|\b(?:ttl|hlim)[ =]\d|\b(?:time|rtt) ?[=<]"
+    r"\b\d+ bytes from \S|\b(?:icmp_)?(?:seq|req)[= ]\d+ (?:ttl|hlim)[ =]\d"
+    r"|=\d+ [^=<]{1,20}[=<]\d+ ?\S{0,4} TTL=\d+\s*$|\bseq=\d+ .{0,80}\b(?:time|rtt) ?= ?[\d.]+ ?ms"
+    r"|^\s*time[=<][\d.,]+ ?ms\s*$|Port is open - time=|^Connected to \S+: time="
     r"|cast reply from|^Connecting to \S+: from",
     re.IGNORECASE,
 )
+_WINDOWS_REPLY = re.compile(r"\bReply from \S+: ")
+_ADDRESS = re.compile(
+    r"(?<![\w.:])(?:\d{1,3}(?:\.\d{1,3}){3}|[\da-f:]{0,39}::[\da-f:]{0,38}[\da-f]|(?:[\da-f]{1,4}:){7}[\da-f]{1,4})"
+)
+_SENDER = re.compile(r"\b(?:from|de|von|to) ([^\s,]+?)(?: \(|:? |[,:]$|, )")
 _SEQUENCE = re.compile(r"\b(?:icmp_)?(?:seq|req)[= ](\d{1,9})\b")
 _WINDOWS_FAILURES = ("Request timed out", "Destination ", "General failure", "PING: transmit")
+_FAILURE = re.compile(r"icmp_seq|timed out|Reply from|Destination |General failure|PING: ")
+_STATISTICS = re.compile(r"^--- (\S+) ")
+_CLOSING = re.compile(r"^--- |min/avg/max|^Ping statistics|^Approximate round|^Minimum = |^\^C$")
 _MTR = re.compile(r"Loss% +Snt +Last +Avg")
 _MTR_HOP = re.compile(r"^ *\d+\.\S* +\S+ +[\d.]+% +\d+ +[\d.]+ +([\d.]+)")
 
@@ -85,8 +104,27 @@ class _Run:
         return sent, len(self.answered) + self.unnumbered_answered
 
 
+class Link(NamedTuple):
+    """The pings to one host. replies: the line and the one-way latency in ms of each."""
+
+    host: str
+    replies: list[tuple[int, float]]
+    sent: int
+    answered: int
+
+
+def is_ping_line(line: str) -> bool:
+    """Return whether a line is one that ping writes."""
+    runs = [_Run()]
+    if _opens_or_closes(runs, line) or _FPING_ROW.match(line.rstrip()):
+        return True
+    if "DUP!" in line or _CLOSING.search(line.strip()) or _note(runs, line) is not None:
+        return True
+    return runs[0].counts()[0] > 0 and _FAILURE.search(line) is not None
+
+
 def is_ping(start: str) -> bool:
-    """Return whether a text has the heading of such output, or many replies."""
+    """Return whether a text has the opening line of such output, or many replies."""
     lines = [line for line in start.splitlines() if line.strip()]
     if any(map(_HEADER.match, lines)):
         return True
@@ -94,34 +132,77 @@ def is_ping(start: str) -> bool:
     return replies > _SHARE * len(lines)
 
 
-def read_ping(file: TextFile) -> tuple[tuple[float, ...], float]:
-    """Return (one-way latencies in ms, share of requests answered) from saved output of ping.
+def read_links(file: TextFile, host: str | None = None) -> tuple[list[Link], Reading]:
+    """Return the pings to each host in saved output of ping, or those to one host, and a report.
 
     A latency is half a round trip; `time<1ms` counts as a round trip of half a millisecond.
-    Duplicates (DUP!) are ignored. The share, in (0, 1], is received / transmitted in the summary.
-    Without a summary (a killed ping) it is computed from the sequence numbers, up to the last one
-    printed. Several runs in one file are added up.
+    Duplicates (DUP!) are ignored. The numbers of requests are those of the summary. Without a
+    summary (a killed ping) they are computed from the sequence numbers, up to the last one printed.
+    Several runs to one host are added up.
 
-    Raises InputError if the file has no reply, or contradicts its own summary.
+    Raises InputError if the file has no reply, contradicts its own summary, or lacks the host.
     """
-    runs = [_Run()]
-    one_way_ms: list[float] = []
-    lines = ((number, part) for number, line in enumerate(file.lines, 1) for part in _parts(line))
-    for number, line in lines:
-        if not _opens_or_closes(runs, line):
-            round_trip_ms = _note(runs, line)
-            if round_trip_ms is not None:
-                if round_trip_ms > 2 * MS_MAX:
-                    raise file.fail(f"a round trip of {round_trip_ms:g} ms is too long", number)
-                one_way_ms.append(round_trip_ms / 2)
-    counts = [run.counts() for run in runs]
-    sent = sum(count[0] for count in counts)
-    answered = sum(count[1] for count in counts)
-    if not one_way_ms:
+    file.check_lines()
+    addresses: dict[str, str] = {}
+    lines_of: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    for address, number, line in _with_hosts(file.lines, addresses):
+        lines_of[address] += [(number, part) for part in _parts(line)]
+    if "" in lines_of and len(lines_of) > 1:  # Requests that failed before a line named the host.
+        unnamed = lines_of.pop("")
+        next(iter(lines_of.values()))[:0] = unnamed
+    links = [x for name, lines in lines_of.items() if (x := _link(file, name, lines)).sent]
+    left_out = {"line": [x.strip() for x in file.lines if x.strip() and not is_ping_line(x)]}
+    if host is not None:
+        if addresses.get(host, host) not in (hosts := [link.host for link in links]):
+            raise file.fail(f"has no pings to {host}, only to {', '.join(hosts)[:200]}")
+        left_out["host"] = [name for name in hosts if name != addresses.get(host, host)]
+        links = [link for link in links if link.host not in left_out["host"]]
+    replies = sum(len(link.replies) for link in links)
+    sent, answered = sum(link.sent for link in links), sum(link.answered for link in links)
+    if not replies:
         raise file.fail(_mtr_problem(file) or _no_reply_problem(sent, answered))
     if not answered:
-        raise file.fail(f"has {len(one_way_ms)} replies, but its summary says 0 received")
-    return tuple(one_way_ms), answered / sent
+        raise file.fail(f"has {replies} replies, but its summary says 0 received")
+    notes = [f"{counted(sent - answered, 'ping')} got no answer"] if sent > answered else []
+    notes += [f"{link.host} never answered" for link in links if not link.replies]
+    used = {"round trip": replies, "host": len(links)}
+    return links, Reading(file.name, used, None, "ms", tuple(notes), left_out)
+
+
+def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tuple[str, int, str]]:
+    """Yield each line with the host that it is about, and its number. Adds to `addresses`."""
+    host, is_opened = "", False
+    for number, line in enumerate(lines, 1):
+        header = _HEADER.search(line)
+        known = _ADDRESS.findall(line)
+        if header:
+            name = header["name"] or header["host"] or header["windows"] or ""
+            host = known[-1 if "-->" in line else 0] if known else name
+            addresses[name], is_opened = host, True
+        elif _FPING.match(line) or _FPING_ROW.match(line.rstrip()) or ": xmt/rcv" in line:
+            host = line.split()[0]
+        elif _note([_Run()], line) is not None:
+            sender = _SENDER.search(line)
+            name = known[0] if known else sender[1] if sender else host
+            # The first reply belongs to the opening line, even if another address sends it.
+            if is_opened and name not in addresses.values():
+                addresses.setdefault(name, host)
+            host, is_opened = addresses.get(name, name), False
+        elif found := _STATISTICS.search(line):
+            host = addresses.get(found[1], host)
+        yield host, number, line
+
+
+def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Link:
+    runs = [_Run()]
+    replies = []
+    for number, line in lines:
+        if not _opens_or_closes(runs, line) and (round_trip_ms := _note(runs, line)) is not None:
+            if round_trip_ms > 2 * MS_MAX:
+                raise file.fail(f"a round trip of {round_trip_ms:g} ms is too long", number)
+            replies.append((number, round_trip_ms / 2))
+    sent, answered = map(sum, zip(*(run.counts() for run in runs), strict=True))
+    return Link(host, replies, sent or len(replies), answered)
 
 
 def _parts(line: str) -> list[str]:
@@ -159,7 +240,7 @@ def _note(runs: list[_Run], line: str) -> float | None:
     if found := _FPING.match(line):
         answer = f"ttl=0 time={found[2]} ms" if found[2] else "no answer"
         line = f"icmp_seq={found[1]} {answer}"
-    reply_from = "Reply from" in line
+    reply_from = _WINDOWS_REPLY.search(line) is not None
     heard = reply_from or _REPLY.search(line) is not None
     time = _TIME.search(line) if heard else None
     number = _SEQUENCE.search(line)

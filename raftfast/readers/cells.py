@@ -1,0 +1,247 @@
+"""What the cells of a table mean: numbers, times, units, and the words for missing values."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from typing import NamedTuple
+
+from .. import units
+from ..messages import show
+from ..printable import joined
+from ..units import MS_MAX, TIMES_MS
+from .text_files import TextFile
+
+EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}
+"""What stands in cells without a value, in lower case."""
+NEVER = re.compile(
+    r"\+?inf(?:inity)?|∞|never|dnf|no (?:leader|election|quorum).*|not elected"
+    r"|timed? ?out(?![_.(\[]|\s*[(\[][^\W\d]+[)\]]|ms$|s$).*|failed|failure|error|[>≥].*",
+    re.IGNORECASE,
+)
+"""What stands in place of the time of an election that elected nobody."""
+STATISTIC = re.compile(
+    r"(?:grand |column )?(?:totals?|totale|sum|average|avg|mean|median|geomean|count|variance|var"
+    r"|s\.?d|st(?:d|andard)?\.?[ _]?(?:dev\w*|err\w*)|stdev\.[ps]|std|sem?|iqr|summe|mittelwert"
+    r"|durchschnitt|gesamt\w*|anzahl|stabw\w*|standardabweichung|moyenne|somme|médiane|écart.type"
+    r"|promedio|mediana|suma|somma|\d+(?:th)? percentile|[\d.]+ ?%|итого|среднее|合计|合計|平均.?)"
+    r"[.:]?(?: (?:of |[(\[]|time|result|latency|rtt|failover|election|value).*)?",
+    re.IGNORECASE,
+)
+"""The label of a row or a column that summarises the others."""
+STATISTIC_OR_NAME = re.compile(
+    r"(?:min|max|minimum|maximum|m[eé]dia|n|p(?:25|50|75|90|95|99|99\.?9+))[.:]?", re.IGNORECASE
+)
+"""Such a label that could also be the name of a server."""
+ROUND_TRIP = re.compile(r"rtt|round.?trip|\bping", re.IGNORECASE)
+ONE_WAY = re.compile(r"one.?way", re.IGNORECASE)
+
+_LATENCY_MAX_MS = 5000
+"""No network is always slower."""
+_BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
+_ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
+_CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")
+_DECORATION = "~≈ *†‡"
+
+_WORD = re.compile(r"[^\W\d_]+")
+_CAMEL_CASE = re.compile(r"(?<=[a-z]{2})(?=[A-Z])")
+_IN_BRACKETS = re.compile(r"[(\[{](?:[^()\[\]]*[, ])?\s*([^\W\d_]+)\.?\s*[)\]}]")
+_AFTER_IN = re.compile(r"(?<![^\W_])(?:in|en|unit:?)[ _]([^\W\d_]+)(?![^\W_]|-|[ _](?:east|west))")
+_AT_END = re.compile(r"(?:^|(?<!\d)[\s_/,.-])([^\W\d_]+)[.:*]?$")
+_IN_TITLES = re.compile(r"(?:^|_)([^\W\d_]+)$")
+_NO_UNITS = {"m", "h", "d", "w", "y", "day", "days", "week", "weeks", "month", "months", "year",
+             "years", "hour", "minute", "mins"}  # fmt: skip
+"""In headings, these are dates or abbreviations rather than units."""
+_ALSO_WORDS = {"s", "us", "ns", "second", "min", "с"}  # noqa: RUF001
+_DOUBTFUL = {
+    "US": "microseconds or a region",
+    "min": "minutes or a minimum",
+    "ticks": "any time",
+    "cycles": "any time",
+}
+
+
+class Unit(NamedTuple):
+    """A unit of time, and what has named it: "the heading", "the title" or an option."""
+
+    ms: float
+    source: str
+
+
+def words_of(heading: str) -> list[str]:
+    """Return the words of a heading in lower case, also those of camelCase."""
+    return _WORD.findall(_CAMEL_CASE.sub(" ", heading).lower())
+
+
+def is_unit(cell: str) -> bool:
+    """Return whether a cell has only a unit of time, such as "ms" or "[s]"."""
+    return _factor(cell.strip("()[] ").removeprefix("in ")) is not None
+
+
+def _factor(word: str) -> float | None:
+    return None if word.lower() in _NO_UNITS else TIMES_MS.get(word.lower())
+
+
+@lru_cache(maxsize=256)
+def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
+    """Return the words with which a heading names units, such as "µs" for "RTT (µs)".
+
+    A unit stands in brackets, after "in", or at the end. Only if there is none of these does a unit
+    elsewhere count. In a title, which is a sentence, the end counts only as in "time_s".
+    """
+    text = _CAMEL_CASE.sub("_", heading.strip()) if not is_title else heading.strip()
+    places = (_IN_BRACKETS, _AFTER_IN, _IN_TITLES if is_title else _AT_END)
+    for place in places:
+        words = place.findall(re.sub(r"(?i)(?<![^\W_])(in|unit)(?![^\W_])", _lower, text))
+        words = [word for word in words if _factor(word) or word.lower() in _DOUBTFUL]
+        if place is not _IN_BRACKETS:
+            is_region = is_title or not (text.isupper() or text.endswith("_US"))
+            words = [x for x in words if x.lower() != "min" and not (x == "US" and is_region)]
+        if words:
+            return tuple(word.lower() if text.isupper() or "_" in text else word for word in words)
+    words = [] if is_title else words_of(text)
+    return tuple(word for word in words if _factor(word) and word not in _ALSO_WORDS)
+
+
+def _lower(found: re.Match[str]) -> str:
+    return found[0].lower()
+
+
+def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str) -> Unit | None:
+    """Return the unit that a heading names, or else the text above it; None if neither does.
+
+    Raises InputError, with the remedy, if they name several units, or a word that may be none.
+    """
+    in_titles = [word for title in titles for word in unit_words(title, is_title=True)]
+    for words, source in ((unit_words(heading), "the heading"), (in_titles, "the title")):
+        for word in words:
+            if meanings := _DOUBTFUL.get(word if word == "US" else word.lower()):
+                raise file.fail(f"{show(word)} in {source} could be {meanings}; {remedy}")
+        factors = {TIMES_MS[word.lower()]: word for word in words}
+        if len(factors) > 1:
+            both = joined([*factors.values()], "or")
+            raise file.fail(f"according to {source}, the unit could be {both}; {remedy}")
+        if factors:
+            return Unit(next(iter(factors)), source)
+    return None
+
+
+@lru_cache(maxsize=2**16)
+def _parts(cell: str) -> tuple[str, str]:
+    """Return the number and the unit as they are written; both are empty for other cells."""
+    text = cell.strip(_DECORATION)
+    if "_" in text or _ADDRESS.fullmatch(text):
+        return "", ""
+    if found := _CLOCK.fullmatch(text):  # As Python and spreadsheets write a duration.
+        text = f"{found[1]}h{found[2]}m{found[3].replace(',', '.')}s"
+    if (parts := units.split(text)) and (not parts[1] or parts[1].lower() in TIMES_MS):
+        return parts
+    duration_ms = units.compound_ms(text)
+    return ("", "") if duration_ms is None else (f"{duration_ms:.6f}", "ms")
+
+
+def is_number(cell: str) -> bool:
+    """Return whether a cell is a number, also with a unit of time; 10.0.0.1 and 1a are names."""
+    return cell.isdecimal() or bool(_parts(cell)[0])
+
+
+def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
+    """Return the number in each cell, without its unit, and its decimals; None for other cells."""
+    numbers = [_parts(cell)[0] for cell in cells]
+    marks = {*map(units.decimal_mark, numbers)} - {None}
+    found = []
+    for number in numbers:
+        mark = units.decimal_mark(number) or ("," if marks == {","} else ".")
+        value = units.value_of(number, mark)
+        found.append(None if value is None else (value, len(number.partition(mark)[2])))
+    return found
+
+
+def has_unit(cell: str) -> bool:
+    """Return whether a cell is a number with a unit of time."""
+    return bool(_parts(cell)[1])
+
+
+class Times:
+    """Reads the cells of a table as milliseconds.
+
+    Each cell is read by itself, unless it is a number such as 1,180. For that, the other cells must
+    show which mark is the decimal one. unit: that of cells without one, by default milliseconds.
+    is_latency: whether "1.180" ms can only be a little over 1.
+    """
+
+    def __init__(
+        self, file: TextFile, cells: Iterable[str], *, unit: Unit | None, is_latency: bool
+    ) -> None:
+        self._file, self._unit = file, unit
+        self._unit_ms = unit.ms if unit else 1.0
+        parts = {_parts(cell) for cell in cells}
+        self._factors = {TIMES_MS[unit.lower()] if unit else None for _, unit in parts}
+        self._decimal = self._decimal_mark(sorted(parts), is_latency)
+
+    @property
+    def has_units(self) -> bool:
+        """Whether the file or an option names a unit."""
+        return self._unit is not None or self._factors != {None}
+
+    @property
+    def unit(self) -> str:
+        """The units of the cells, for a report."""
+        factors = {self._unit_ms if factor is None else factor for factor in self._factors}
+        return joined([units.time_symbol(factor) for factor in sorted(factors)] or ["ms"])
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """Where the unit of plain numbers comes from, unless the heading names it."""
+        if None not in self._factors or (self._unit and self._unit.source == "the heading"):
+            return ()
+        if self._unit is None:
+            return ("numbers without a unit are taken as ms",)
+        return (f"the unit is that of {self._unit.source}",)
+
+    def _decimal_mark(self, parts: Sequence[tuple[str, str]], is_latency: bool) -> str:
+        """Return the decimal mark of doubtful numbers. Raises InputError if nothing tells it."""
+        doubtful = [(number, unit) for number, unit in parts if units.readings(number)]
+        if not doubtful:
+            return "."
+        marks = {units.decimal_mark(number) for number, _ in parts} - {None}
+        if len(marks) == 1:
+            return marks.pop() or "."
+        factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in doubtful]
+        commas = [number for number, _ in doubtful if "," in number]
+        if not marks and not commas:
+            # A point is a decimal one if thousands would make times far too long.
+            pairs = zip(doubtful, factors, strict=True)
+            longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
+            is_mixed = any(x.isdecimal() and len(x) == 3 for x, _ in parts) and longest_ms < 2000
+            is_plausible = min(factors) < 1 or is_mixed if is_latency else longest_ms < 60_000
+            if not is_plausible:
+                return "."
+        number = (commas or doubtful[0])[0]
+        low, high = units.readings(number) or ("", "")
+        problem = f"{number} could be {low} or {high}, like all numbers of its kind here"
+        raise self._file.fail(f"{problem}; write {low} or {high} without a separator of thousands")
+
+    def ms(self, cell: str) -> float | None:
+        """Return the time in a cell; None for anything but a number from 0 to 1e9 ms."""
+        number, unit = _parts(cell)
+        value = units.value_of(number, self._decimal) if number else None
+        if value is None:
+            return None
+        value_ms = value * (TIMES_MS[unit.lower()] if unit else self._unit_ms) + 0.0
+        return value_ms if 0.0 <= value_ms <= MS_MAX else None
+
+    def check_latencies(self, latencies_ms: Sequence[float]) -> None:
+        """Raise InputError for latencies without a unit that cannot be in milliseconds."""
+        if not self.has_units and latencies_ms and min(latencies_ms) > _LATENCY_MAX_MS:
+            problem = "the latencies look like microseconds; name their unit in a heading"
+            raise self._file.fail(f"{problem}, such as RTT (us) or RTT (ms)")
+
+    def needed(self, cell: str, line: int, where: str = "") -> float:
+        """Return the time in a cell. Raises InputError, with the line, if there is none."""
+        value_ms = self.ms(cell)
+        if value_ms is None:
+            problem = f"value {show(cell, 40)}: must be a number from 0 to 1e9 (ms)"
+            raise self._file.fail(where + problem, line)
+        return value_ms

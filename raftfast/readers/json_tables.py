@@ -1,0 +1,187 @@
+"""Finds the tables in a JSON document, or in a file with one JSON value on each line."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..units import readings
+from .cells import NEVER, is_unit
+from .tables import Row, Table, plain
+from .text_files import CELLS_MAX, TextFile
+
+_START = re.compile(r"[\s\[]*\{|\s*\[")
+_OF_OBJECTS = re.compile(r"[\s\[]*\{")
+_BETWEEN = re.compile(r"[\s,]*")
+_LAST_COMMA = re.compile(r'("(?:[^"\\\n]|\\.)*+")|,(?=\s*+[\]}])')
+_DEPTH_MAX = 8
+
+
+def decode(file: TextFile) -> tuple[Any, list[str]] | None:
+    """Return the value of a JSON file, and its last line if that is cut off; None for other files.
+
+    Several values become a list. Comments, the fences of Markdown and commas after last items are
+    allowed. Raises InputError, with the line, for a file that begins with an object but is invalid.
+    """
+    lines = ("" if line.lstrip()[:1] in ("#", "`") else line for line in file.lines)
+    text = "\n".join(lines).rstrip()
+    if not _START.match(text):
+        return None
+    if re.search(r",\s*+[\]}]", text):
+        text = _LAST_COMMA.sub(r"\1", text)
+    decoder, at = json.JSONDecoder(), 0
+    values: list[Any] = []
+    while (at := _BETWEEN.match(text, at).end()) < len(text):  # type: ignore[union-attr]
+        try:
+            value, at = decoder.raw_decode(text, at)
+        except (ValueError, RecursionError) as error:
+            if not _OF_OBJECTS.match(text):
+                return None  # It may be a list of Python or NumPy.
+            if len(values) > 1 and "\n" not in text[at:]:
+                return values, [text[at:]]
+            reason = getattr(error, "msg", "a value is too large or too deeply nested")
+            is_cut_off = getattr(error, "pos", 0) >= len(text) or "Unterminated" in reason
+            problem = "it is cut off" if is_cut_off else reason[0].lower() + reason[1:]
+            raise file.fail(f"is not valid JSON: {problem}", getattr(error, "lineno", 1)) from None
+        values.append(value)
+    return values[0] if len(values) == 1 else values, []
+
+
+def json_tables(file: TextFile, document: Any) -> list[Table]:
+    """Return a table for each list in a document, and for each object that is arranged like one.
+
+    The other keys of the objects around a table are counted as left out. Raises InputError if there
+    is no table, or if one has too many cells.
+    """
+    file = replace(file, counts="item", lines=())
+    tables = [*_tables(file, document, (), [])]
+    if not tables:
+        raise file.fail("is JSON without a list of times or records")
+    return tables
+
+
+def cell_of(value: Any) -> str:
+    """Return the text of a cell for a value of JSON or of a workbook."""
+    if isinstance(value, float):
+        text = str(int(value)) if value.is_integer() and abs(value) < 1e15 else repr(value)
+        return f"{text}0" if readings(text) else text  # 1.125 is known to be no thousand.
+    return "" if value is None else plain(str(value))
+
+
+def _tables(
+    file: TextFile, value: Any, path: tuple[str, ...], around: list[Any]
+) -> Iterator[Table]:
+    if not isinstance(value, list | dict) or not value or len(path) > _DEPTH_MAX:
+        return
+    if table := _table(file, value, path[-1] if path else ""):
+        table.name = ".".join(path)
+        for key, outer in zip(path, around, strict=True):
+            if isinstance(outer, dict):
+                table.left_out["key"] += [other for other in outer if other != key]
+                units = (outer.get(name) for name in ("unit", "units", "time_unit"))
+                table.titles += [x for x in units if isinstance(x, str) and is_unit(x)]
+        yield table
+        return
+    for name, part in value.items() if isinstance(value, dict) else enumerate(value, 1):
+        yield from _tables(file, part, (*path, str(name)), [*around, value])
+
+
+def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Table | None:
+    """Return a value as a table; None if tables can only be found inside it."""
+    parts = [*value.values()] if isinstance(value, dict) else value
+    if all(isinstance(part, dict) for part in parts):
+        if isinstance(value, dict):
+            return _of_named_records(file, value, name)
+        # A few records that only wrap long lists, such as one for each benchmark, are no table.
+        longest = max((len(x) for part in parts for x in part.values() if _is_times(x)), default=0)
+        return None if longest > max(len(parts), 7) else _of_records(file, parts, name)
+    if isinstance(value, list):
+        return _of_list(file, value, name)
+    if len(parts) < 2 or not all(_is_flat(x) and len(x) == len(parts[0]) for x in parts):
+        return None
+    return _of_rows(file, [[*value], *zip(*parts, strict=True)], 0)
+
+
+def _of_list(file: TextFile, value: list[Any], name: str) -> Table | None:
+    """Return a list of rows, or a list of times, as a table."""
+    if all(map(_is_flat, value)) and len(value) > 1:
+        table = _of_rows(file, value, 1)
+        table.titles += [name] if name else []
+        return table
+    if not _is_flat(value) or all(isinstance(x, str) and x[:1].isalpha() for x in value):
+        return None
+    rows = [[cell_of(part) or "-"] for part in value]
+    return _of_rows(file, [[name], *rows], 0) if name else _of_rows(file, rows, 1)
+
+
+def _is_flat(value: Any) -> bool:
+    return isinstance(value, list) and not any(isinstance(part, list | dict) for part in value)
+
+
+def _is_times(value: Any) -> bool:
+    return _is_flat(value) and all(type(part) in (int, float) for part in value)
+
+
+def _texts(rows: Sequence[Sequence[Any]]) -> Iterator[list[str]]:
+    return ([*map(cell_of, row)] for row in rows)
+
+
+def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> Table:
+    _check_size(file, sum(map(len, rows)))
+    return Table(file, [Row(i, row) for i, row in enumerate(_texts(rows), first)])
+
+
+def _check_size(file: TextFile, cells: int) -> None:
+    if cells > CELLS_MAX:
+        raise file.fail(f"has over {CELLS_MAX:,} cells")
+
+
+def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> Table | None:
+    """Return objects with similar keys as a table: a matrix, or what pandas writes."""
+    first, *others = named.values()
+    if any(isinstance(x, list | dict) for part in named.values() for x in part.values()):
+        return None
+    if first and all(key.isdecimal() for key in first) and not all(map(str.isdecimal, named)):
+        _check_size(file, len(first) * len(named))
+        rows = [{column: cells.get(key) for column, cells in named.items()} for key in first]
+        return _of_records(file, rows, name)
+    is_matrix = any(key in named for key in first)
+    if not is_matrix and not (others and all(first.keys() & other.keys() for other in others)):
+        return None
+    records = [{"": key, **part} for key, part in named.items()]
+    if is_matrix:
+        records[0] = {"": None, **dict.fromkeys(named), **records[0]}
+    return _of_records(file, records, name)
+
+
+def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) -> Table:
+    records = [dict(_fields(record, "", 0)) for record in nested]
+    usual = set(Counter(map(tuple, records)).most_common(1)[0][0])
+    # A log may begin with its settings and end with a summary.
+    others = {i for i in (0, len(records) - 1) if len(records) > 2 and _is_other(records[i], usual)}
+    kept = [(i + 1, record) for i, record in enumerate(records) if i not in others]
+    names = [*dict.fromkeys(key for _, record in kept for key in record)]
+    _check_size(file, len(names) * len(kept))
+    rows = [Row(i, [cell_of(record.get(key)) for key in names]) for i, record in kept]
+    table = Table(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
+    table.left_out["record"] += [", ".join(records[i]) for i in sorted(others)]
+    return table
+
+
+def _is_other(record: Mapping[str, Any], usual: set[str]) -> bool:
+    """Return whether a record is of another kind than the usual ones, and reports no failure."""
+    texts = [*record, *(value for value in record.values() if isinstance(value, str))]
+    is_unusual = 2 * len(record.keys() & usual) <= len(record) and not usual <= record.keys()
+    return is_unusual and not any(NEVER.fullmatch(text) for text in texts)
+
+
+def _fields(record: Mapping[str, Any], prefix: str, depth: int) -> Iterator[tuple[str, Any]]:
+    for key, value in record.items():
+        if isinstance(value, dict) and depth < _DEPTH_MAX:
+            yield from _fields(value, f"{prefix}{key}.", depth + 1)
+        else:
+            yield f"{prefix}{key}", "(list)" if isinstance(value, list | dict) else value

@@ -1,0 +1,329 @@
+"""Reads tables of latencies between servers or regions: matrices, and lists of pairs."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Sequence
+from itertools import combinations, permutations
+from pathlib import PurePath
+from typing import NamedTuple
+
+from ..messages import Origin, show
+from ..printable import counted, joined
+from .cells import (
+    EMPTY,
+    ONE_WAY,
+    ROUND_TRIP,
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    Times,
+    is_number,
+    named_unit,
+    unit_words,
+)
+from .formats import readable, tables_in
+from .reading import Reading, announce
+from .tables import Row, Table, counts_up
+from .text_files import CELLS_MAX
+
+_WITHIN_MS = 0.5
+_ROUNDED_MS = 2.0
+"""A round trip of 0 can be a rounded one if the way back is at most this long."""
+_FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
+_TO = re.compile(r"(?:to|dst|dest|destination|target|nach)(?:[ _]\w+|region|node)?", re.IGNORECASE)
+_LATENCY = re.compile(r"rtt|round.?trip|ping|latency|one.?way|delay", re.IGNORECASE)
+_NO_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
+
+
+class Latencies(NamedTuple):
+    """One-way latencies in milliseconds; entry [i][j] is from i to j."""
+
+    matrix: tuple[tuple[float, ...], ...]
+    names: tuple[str, ...]
+    """Of the rows and columns; empty if the table has none."""
+    within_ms: tuple[float, ...]
+    """The diagonal, between two servers at the same place: half a millisecond if it is empty."""
+
+    def between(self, places: Sequence[str]) -> tuple[tuple[float, ...], ...]:
+        """Return the matrix of servers at these places. Raises ValueError for an unknown one."""
+        names = [*map(_folded, self.names)]
+        at = []
+        for place in places:
+            if _folded(place) not in names:
+                raise ValueError(place)
+            at.append(names.index(_folded(place)))
+        return tuple(
+            tuple(
+                0.0 if i == j else self.within_ms[a] if a == b else self.matrix[a][b]
+                for j, b in enumerate(at)
+            )
+            for i, a in enumerate(at)
+        )
+
+
+def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
+    """Return a table of latencies between servers or regions, and announce what was read.
+
+    Names of rows and columns are optional. Cells on the diagonal may be empty. With
+    `round_trip` the entries are round trips and are halved; one that is missing is that of the way
+    back.
+
+    Raises InputError with the name of the file and the line, or row and column, of a problem: a
+    table that is not square, a latency that is missing or none, rows and columns with different
+    names, and a heading that says that these are not the latencies that are asked for.
+    """
+    tables = tables_in(path, at, folder, spaces=True)
+    found = readable(tables, lambda table: _read(table, round_trip))
+    if len(found) > 1:
+        names = ", ".join(table.name for table, _ in found)[:200]
+        raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
+    table, (latencies, reading) = found[0]
+    others = [x.name for x in tables if x is not table and x.file.counts != "item"]
+    announce(reading._replace(left_out={**reading.left_out, "table": others}))
+    return latencies
+
+
+def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
+    file = table.file
+    _arrange_pairs(table)
+    _fill_triangle(table.rows)
+    corner, names, rows = _named(table)
+    _check_kind(table, " ".join([corner, *table.titles]), round_trip)
+    width = len(rows[0].cells)
+    for row in rows:
+        if len(row.cells) != width:
+            problem = f"has {len(row.cells)} entries, but the first row has {width}"
+            raise file.fail(problem, row.line)
+    if len(rows) != width:
+        raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
+    remedy = "name the unit in the first cell, such as RTT (ms)"
+    unit = named_unit(file, corner, [*table.titles, *table.comments], remedy)
+    cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
+    times = Times(file, cells, unit=unit, is_latency=True)
+
+    def where(i: int, j: int) -> str:
+        return f"row {_place(i, names)}, column {_place(j, names)}: "
+
+    given_ms = [
+        [
+            None if cell.lower() in EMPTY else times.needed(cell, row.line, where(i, j))
+            for j, cell in enumerate(row.cells)
+        ]
+        for i, row in enumerate(rows)
+    ]
+    _empty_zeros(table, given_ms, round_trip)
+    share = 0.5 if round_trip else 1.0
+    matrix = [[0.0] * width for _ in rows]  # Nobody writes to oneself.
+    for i, j in permutations(range(width), 2):
+        time_ms = given_ms[j][i] if round_trip and given_ms[i][j] is None else given_ms[i][j]
+        if time_ms is None:
+            raise file.fail(f"{where(i, j)}the latency is missing", rows[i].line)
+        if round_trip and time_ms == 0 and (given_ms[j][i] or 0.0) > _ROUNDED_MS:
+            problem = f"a round trip of 0 contradicts the way back, {given_ms[j][i]:g} ms"
+            raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
+        matrix[i][j] = share * time_ms
+    times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
+    within_ms = tuple(share * (given_ms[i][i] or 0.0) or _WITHIN_MS for i in range(width))
+
+    notes = [*times.notes, *table.notes, *["round trips are halved"] * round_trip]
+    if mirrored := sum(given_ms[i][j] is None for i, j in permutations(range(width), 2)):
+        notes.append(f"the way back stands for {counted(mirrored, 'missing cell')}")
+    used = {"place": width, "value": sum(ms is not None for row in given_ms for ms in row)}
+    reading = Reading(file.name, used, None, times.unit, tuple(notes), table.left_out)
+    return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
+
+
+def _empty_zeros(table: Table, times_ms: list[list[float | None]], round_trip: bool) -> None:
+    """Treat half a matrix of zeros as empty. Raises InputError if it has one-way latencies."""
+    upper = [*combinations(range(len(times_ms)), 2)]
+    for half in (upper, [(j, i) for i, j in upper]):
+        if half and all(times_ms[i][j] == 0 and times_ms[j][i] for i, j in half):
+            if not round_trip:
+                problem = "half of the table is 0, as if messages took no time in one direction"
+                raise table.file.fail(f"{problem}; fill in both halves")
+            for i, j in half:
+                times_ms[i][j] = None
+
+
+def _arrange_pairs(table: Table) -> None:
+    """Make a matrix of rows that have two names and the latency between them."""
+    first = table.rows[0]
+    has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
+    heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
+    pairs = [row for row in rows if not any(map(STATISTIC.fullmatch, row.cells[:2]))]
+    if not pairs or not (ends := _ends(heading, pairs)):
+        return
+    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(0))]
+    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(1))]
+    width = len(heading or pairs[0].cells)
+    column = _latency_column(table, heading, [i for i in range(width) if i not in ends], pairs)
+    latencies: dict[tuple[str, str], str] = {}
+    for row in pairs:
+        between = (row.cell(ends[0]), row.cell(ends[1]))
+        if row.cell(width) or not all(between):
+            problem = f"must have {width} cells, among them two names and a latency"
+            raise table.file.fail(problem, row.line)
+        if between in latencies:
+            problem = "has several latencies from {} to {}; must have one, such as the median"
+            raise table.file.fail(problem.format(*between), row.line)
+        cell = latencies[between] = row.cell(column)
+        if cell.lower() not in EMPTY and not is_number(cell):
+            raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
+    names = [*dict.fromkeys(name for between in latencies for name in between)]
+    if len(names) ** 2 > CELLS_MAX:
+        raise table.file.fail(f"has {len(names):,} places; at most 2,000 are allowed")
+    table.rows = [Row(first.line, [heading[column] if heading else "", *names])]
+    for name in names:
+        cells = [latencies.get((name, other), "") for other in names]
+        table.rows.append(Row(first.line, [name, *cells]))
+
+
+def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
+    """Return the columns that say from where to where; None if the table is no list of pairs."""
+    starts, ends = ([i for i, x in enumerate(heading) if y.fullmatch(x)] for y in (_FROM, _TO))
+    if len(starts) == len(ends) == 1 and len(heading) > 2:
+        return starts[0], ends[0]
+    width = len(heading or rows[0].cells)
+    named = [i for i in range(width) if all(row.cell(i) and _is_name(row.cell(i)) for row in rows)]
+    if len(named) < 2 or width < 3:
+        return None
+    first, second = ({row.cell(i) for row in rows} for i in named[:2])
+    # A matrix can have a column of remarks, which has no names of rows.
+    is_matrix = first <= {*heading} and not first & second
+    return (named[0], named[1]) if (first & second or width == 3) and not is_matrix else None
+
+
+def _latency_column(
+    table: Table, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
+) -> int:
+    """Return which of the columns of pairs has the latencies, and count the others as left out."""
+    found = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
+    if len(found) > 1 and heading:
+        timed = [i for i in found if _LATENCY.search(heading[i]) or unit_words(heading[i])]
+        found = [i for i in timed if not _NO_LATENCY.search(heading[i])] or found
+    if len(found) > 1:
+        some = joined([heading[i] if heading else f"column {i + 1}" for i in found], "or")
+        raise table.file.fail(f"the latencies of its pairs could be in {some}; keep one of them")
+    if heading:
+        table.notes.append(f"the pairs have their latencies in column {heading[found[0]]}")
+    others = [i for i in columns if i != found[0]]
+    table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
+    return found[0]
+
+
+def _fill_triangle(rows: list[Row]) -> None:
+    """Add the empty cells that people leave out after the last one of each row."""
+    lengths = [len(row.cells) for row in rows[1:]]
+    if len(lengths) > 1 and lengths == [*range(lengths[0], lengths[0] + len(lengths))]:
+        for row in rows[1:] if _has_names(rows[0].cells) else ():
+            row.cells += [""] * (max(len(rows[0].cells), lengths[-1]) - len(row.cells))
+
+
+def _check_kind(table: Table, heading: str, round_trip: bool) -> None:
+    """Raise InputError if a heading says that the latencies are of the other kind."""
+    if round_trip and ONE_WAY.search(heading) and not ROUND_TRIP.search(heading):
+        raise table.file.fail("has one-way latencies; use network.matrix_ms")
+    if not round_trip and ROUND_TRIP.search(heading):
+        raise table.file.fail("has round trips; use network.matrix_rtt_ms")
+
+
+def _named(table: Table) -> tuple[str, list[str], list[Row]]:
+    """Return the cell above the names of rows, all names, and the rows in the order of columns."""
+    rows = table.rows
+    heading: list[str] = []
+    if _has_names(rows[0].cells) or _has_numbered_names(rows):
+        heading, rows = rows[0].cells, rows[1:]
+    if not rows:
+        raise table.file.fail("has a heading but no rows")
+    if not _has_numbered_names(table.rows) and not all(
+        len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows
+    ):
+        if heading and len(heading) != len(rows[0].cells):
+            problem = f"has {len(heading)} headings for {len(rows[0].cells)} columns"
+            raise table.file.fail(problem)
+        return "", heading, rows
+    names = [row.cells[0] for row in rows]
+    rows = [Row(row.line, row.cells[1:]) for row in rows]
+    if not heading:
+        return "", names, rows
+    if wide := [row for row in rows if row.cell(len(rows[0].cells))]:
+        problem = f"has {len(wide[0].cells)} entries, but the first row has {len(rows[0].cells)}"
+        raise table.file.fail(problem, wide[0].line)
+    corner = heading[0] if len(heading) > len(rows[0].cells) else ""
+    return corner, *_in_order(table, heading[-len(rows[0].cells) :], names, rows)
+
+
+def _in_order(
+    table: Table, columns: list[str], names: list[str], rows: list[Row]
+) -> tuple[list[str], list[Row]]:
+    """Return the names and the rows in the order of the columns, without totals."""
+    of_column, of_row = [*map(_folded, columns)], [*map(_folded, names)]
+
+    def is_summary(name: str) -> bool:
+        if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
+            # A minimum or a maximum repeats values of the other rows. A server does not.
+            own = rows[of_row.index(name)]
+            cells = [(i, cell) for i, cell in enumerate(own.cells) if is_number(cell)]
+            others = [row for row in rows if row is not own]
+            repeated = [any(row.cell(i) == cell for row in others) for i, cell in cells]
+            return len(rows) > 3 and len({cell for _, cell in cells}) > 2 and all(repeated)
+        return bool(STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name))
+
+    if of_column == of_row and not any(map(is_summary, of_row)):
+        return columns, rows  # Also if a name is there twice.
+    kept = [
+        i
+        for i, name in enumerate(of_column)
+        if not is_summary(name) and (name in of_row or not _is_remark(rows, i))
+    ]
+    lines = {name: row for name, row in zip(of_row, rows, strict=True) if not is_summary(name)}
+    if len(lines) < sum(not is_summary(name) for name in of_row):
+        raise table.file.fail("has several rows with the same name")
+    table.left_out["other column"] += [x for i, x in enumerate(columns) if i not in kept]
+    table.left_out["row"] += [name for name in names if _folded(name) not in lines]
+    if len(kept) == len(lines) and {of_column[i] for i in kept} != lines.keys():
+        shown = f"columns are {', '.join(columns)[:60]}, rows {', '.join(names)[:60]}"
+        raise table.file.fail(f"{shown}; must have the same names")
+    if len(kept) != len(lines):
+        return columns, rows  # The sizes differ, too.
+    ordered = [lines[of_column[i]] for i in kept]
+    rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
+    return [columns[i] for i in kept], rows
+
+
+def _is_remark(rows: list[Row], column: int) -> bool:
+    """Return whether a column has words instead of latencies."""
+    return all(_is_name(row.cells[column]) for row in rows if len(row.cells) > column)
+
+
+def _folded(name: str) -> str:
+    """Return a name in the form in which names are compared: R writes us.east.1 for us-east-1."""
+    return re.sub(r"[\s._-]+", " ", unicodedata.normalize("NFC", name).casefold()).strip()
+
+
+def _is_name(cell: str) -> bool:
+    # "x" and "NA" can be names.
+    return (cell.isalpha() and cell.lower() != "nan") or not (
+        cell.lower() in EMPTY or is_number(cell)
+    )
+
+
+def _has_names(cells: Sequence[str]) -> bool:
+    """Return whether a line is a heading; the cell above the names of rows can be empty."""
+    has_corner = len(cells) > 1 and cells[0].lower() in EMPTY
+    return all(map(_is_name, cells[1:] if has_corner else cells))
+
+
+def _has_numbered_names(rows: Sequence[Row]) -> bool:
+    """Return whether the first row and column are the same numbers, and not latencies."""
+    first, side = rows[0].cells, [row.cells[0] for row in rows[1:]]
+    if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
+        return False
+    diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
+    # With an empty diagonal, the first row can be latencies, too.
+    return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)
+
+
+def _place(index: int, names: Sequence[str]) -> str:
+    return f"{index + 1} ({names[index]})" if names else str(index + 1)

@@ -1,0 +1,168 @@
+"""Reads samples of times from one column of a file: elections, or latencies."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from pathlib import PurePath
+
+from ..errors import InputError
+from ..messages import Origin
+from ..printable import counted, joined
+from .benchmarks import Benchmark
+from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, Times, Unit, is_unit, named_unit
+from .columns import Column, Wanted, find_column
+from .formats import readable, tables_in
+from .reading import Reading, announce
+from .summary_rows import sample_rows
+from .tables import Row, Table
+
+_MS_MIN = 20.0
+"""Failovers that all take less are probably in seconds."""
+
+
+def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
+    """Return the times in a file in milliseconds, in its order, and announce what was read.
+
+    Latencies that are round trips are halved. An election that elected nobody ("timeout") is inf,
+    and one whose cell is empty is nan.
+
+    Raises InputError with the name of the file and the line, also if the column, the unit or the
+    separators are ambiguous.
+    """
+    table, column = _choose(tables_in(path, at, folder, spaces=False), wanted)
+    rows = sample_rows(table, column)
+    if not rows:
+        raise table.file.fail("has only statistics, but no single times")
+    cells = _cells(table, rows, column, wanted)
+    timed = [(line, cell) for line, cell in cells if wanted.is_latency or not _is_missing(cell)]
+    if not timed:
+        problem = "the latency is missing" if wanted.is_latency else "no election has a time"
+        raise table.file.fail(problem, rows[0].line)
+    unit = _unit(table, column, wanted)
+    times = Times(table.file, (cell for _, cell in timed), unit=unit, is_latency=wanted.is_latency)
+    values_ms = [times.needed(cell, line) for line, cell in timed]
+    if wanted.is_latency:
+        times.check_latencies(values_ms)
+        if _is_round_trip(table, column):
+            table.notes.append("round trips are halved")
+            values_ms = [0.5 * value_ms for value_ms in values_ms]
+    else:
+        _check_elections(table, column, times, values_ms)
+        values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
+    _announce(table, column, times, len(timed))
+    return tuple(values_ms)
+
+
+def _choose(tables: Sequence[Table], wanted: Wanted) -> tuple[Table, Column]:
+    """Return the table and the column that have the samples."""
+    file, names = tables[0].file, [table.name for table in tables]
+    noun = "benchmark" if isinstance(tables[0], Benchmark) else "table"
+    if len(tables) > 1 and wanted.column is not None:
+        sought = wanted.column.lower()
+        for table in tables:
+            if sought == table.name.lower() or sought.startswith(f"{table.name.lower()}."):
+                tables = [table]
+                wanted = wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
+                break
+    if noun == "benchmark":
+        parts = [wanted.column.lower()] if wanted.column else [x[:-3] for x in wanted.names]
+        found = [
+            (table, Column(0, None, any(x in table.name.lower() for x in parts)))
+            for table in tables
+        ]
+    else:
+        found = readable(tables, lambda table: find_column(table, wanted))
+    found = [(table, column) for table, column in found if column.is_named] or found
+    if len(found) > 1:
+        some = ", ".join(table.name for table, _ in found)[:200]
+        raise file.fail(f"has several {noun}s; choose one with {wanted.option('column')}: {some}")
+    table, column = found[0]
+    if table.file.counts != "item":
+        table.left_out[noun] += [name for name in names if name != table.name]
+    if table.name and table.name != column.name:
+        table.notes.insert(0, f"the {noun} is {table.name}")
+    return table, column
+
+
+def _cells(
+    table: Table, rows: Sequence[Row], column: Column, wanted: Wanted
+) -> list[tuple[int, str]]:
+    """Return the line and the cell of each sample, with its unit if another column has that."""
+    names = [name.lower() for name in column.heading.cells] if column.heading else []
+    units = [i for i, name in enumerate(names) if name in ("unit", "units", "time_unit")]
+    beside = column.at + 1
+    units = units or ([beside] if all(is_unit(row.cell(beside)) for row in rows) else [])
+    cells = []
+    for row in rows:
+        if len(row.cells) <= column.at:
+            problem = f"must have {max(table.width, len(names))} column(s), not {len(row.cells)}"
+            raise table.file.fail(problem, row.line)
+        cell = row.cells[column.at]
+        if wanted.is_latency and cell.lower() in EMPTY and (len(row.cells) > 1 or cell == "-"):
+            table.left_out["empty cell"].append("")
+            continue
+        unit = row.cell(units[0]) if units and cell[-1:].isdigit() else ""
+        cells.append((row.line, f"{cell} {unit}" if is_unit(unit) else cell))
+    return cells
+
+
+def _is_missing(cell: str) -> bool:
+    return not cell[:1].isdigit() and (cell.lower() in EMPTY or NEVER.fullmatch(cell) is not None)
+
+
+def _unit(table: Table, column: Column, wanted: Wanted) -> Unit | None:
+    """Return the unit of plain numbers: that of the heading, else of the user, else of a title."""
+    option = wanted.option("unit")
+    remedy = f"name the unit with {option}"
+    if wanted.unit_ms is None:
+        return named_unit(table.file, column.name, [*table.titles, *table.comments], remedy)
+    try:
+        unit = named_unit(table.file, column.name, (), remedy)
+    except InputError:
+        unit = None
+    if unit is not None and unit.ms != wanted.unit_ms:
+        table.notes.append(f"{option} does not apply, as the heading names the unit")
+    return unit or Unit(wanted.unit_ms, option)
+
+
+def _is_round_trip(table: Table, column: Column) -> bool:
+    if ONE_WAY.search(column.name) and not ROUND_TRIP.search(column.name):
+        return False
+    return any(map(ROUND_TRIP.search, (column.name, *table.titles)))
+
+
+def _check_elections(table: Table, column: Column, times: Times, values_ms: list[float]) -> None:
+    """Raise InputError for numbers that are probably not the times of elections in ms."""
+    if not times.has_units and 0 < max(values_ms) < _MS_MIN:
+        problem = "the times look like seconds; name their unit in a heading, failover_s or"
+        raise table.file.fail(f"{problem} failover_ms, or with --unit")
+    is_first_zero = len(values_ms) > 2 and values_ms[0] == 0 < min(values_ms[1:])
+    if is_first_zero and column.heading is None and table.file.counts == "line":
+        problem = "0 could be a time, or the heading that pandas writes"
+        raise table.file.fail(f"{problem}; begin the file with the heading failover_ms", 1)
+
+
+def _with_failures(table: Table, cells: Sequence[str], values_ms: Sequence[float]) -> list[float]:
+    """Return the times with inf for elections that elected nobody, and nan for empty cells."""
+    missing = [cell for cell in cells if _is_missing(cell)]
+    if missing:
+        words = joined(
+            [*dict.fromkeys(x if x.lower() not in EMPTY else "empty" for x in missing)][:3]
+        )
+        table.notes.append(f"{counted(len(missing), 'more election')} without a time ({words})")
+    timed = iter(values_ms)
+    return [
+        (math.nan if cell.lower() in EMPTY else math.inf) if _is_missing(cell) else next(timed)
+        for cell in cells
+    ]
+
+
+def _announce(table: Table, column: Column, times: Times, count: int) -> None:
+    width = max(table.width, len(column.heading.cells) if column.heading else 0)
+    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
+    others = [name for i, name in enumerate(names) if i != column.at]
+    name = names[column.at] if others or column.name else None
+    notes = (*times.notes, *table.notes)
+    left_out = {**table.left_out, "other column": others}
+    announce(Reading(table.file.name, {"time": count}, name, times.unit, notes, left_out))

@@ -1,0 +1,170 @@
+"""Tells the samples in a column from the rows that people and spreadsheets add to them."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from statistics import median
+
+from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
+from .columns import Column
+from .tables import Row, Table, counts_up
+
+_SUMMARY_MAX = 30
+_SAMPLES_MIN = 3
+_DIGITS = "0123456789"
+
+
+def sample_rows(table: Table, column: Column) -> list[Row]:
+    """Return the rows with samples, and count the others as left out.
+
+    Raises InputError for a row with more cells than headings, which moves or splits its number, and
+    for a last number without a label that is the sum or the mean of the others.
+    """
+    rows = table.rows
+    if column.heading is not None:
+        repeated = [row for row in rows if row.cell(column.at) == column.name]
+        table.left_out["repeated heading"] += [""] * len(repeated) if column.name else []
+        rows = [row for row in rows if row.cell(column.at) != column.name or not column.name]
+    _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
+    if table.width == 1:
+        return _without_labelled_lines(table, rows)
+    summaries = sorted(_Rows(rows, column.at).summaries())
+    table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
+    return [rows[i] for i in sorted({*range(len(rows))}.difference(summaries))]
+
+
+def _check_widths(table: Table, rows: Sequence[Row], width: int) -> None:
+    def pattern(row: Row) -> tuple[bool, ...]:
+        return tuple(map(is_number, row.cells[:width]))
+
+    wide = [row for row in rows if row.cell(width)]
+    usual = {pattern(row) for row in rows if not row.cell(width)} if wide else set()
+    for row in wide:
+        # A comma in a remark at the end of a row moves no number.
+        if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
+            problem = f"has {len(row.cells)} cells for {width} heading(s)"
+            remedy = "name every column, and put numbers that have a comma in quotes"
+            raise table.file.fail(f"{problem}; {remedy}", row.line)
+
+
+def _without_labelled_lines(table: Table, rows: list[Row]) -> list[Row]:
+    """Leave out what follows a single column, such as "Mean: 1281" or "Source: our own"."""
+    end = len(rows)
+    while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):
+        end -= 1
+    table.left_out["row"] += [row.text for row in rows[end:]]
+    rows = rows[:end]
+    if end > _SAMPLES_MIN + 1 and (what := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
+        problem = f"{rows[-1].text} could be a sample or the {what} of those above it"
+        raise table.file.fail(f"{problem}; delete the line, or move it up", rows[-1].line)
+    return rows
+
+
+def _is_remark(text: str) -> bool:
+    label = text.replace(":", " ").replace("=", " ").partition(" ")[0]
+    is_labelled = bool(STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label))
+    return not NEVER.fullmatch(text) and (is_labelled or (": " in text and label.isalpha()))
+
+
+def _label(row: Row, column: int) -> str:
+    """Return the first cell beside the sample that has anything."""
+    return next((cell for i, cell in enumerate(row.cells) if cell and i != column), "")
+
+
+class _Rows:
+    """The labels and the numbers of some rows. Methods take and return their indices."""
+
+    def __init__(self, rows: Sequence[Row], column: int) -> None:
+        self._cells = [row.cell(column) for row in rows]
+        self._numbers = numbers_in(self._cells)
+        self._labels = [_label(row, column) for row in rows]
+        self._counts = Counter(self._labels)
+        self._counters = [row.cell(0 if column else 1) for row in rows]
+
+    def summaries(self) -> set[int]:
+        """Return the rows that summarise others. An election without a leader is never one."""
+        found = self._labelled()
+        numbered = self._unnumbered()
+        found |= self._last_block(found) if numbered is None else numbered
+        return {i for i in found if not NEVER.fullmatch(self._cells[i])}
+
+    def _labelled(self) -> set[int]:
+        """Return the rows with the name of a statistic."""
+        statistics = {label for label in self._counts if STATISTIC.fullmatch(label)}
+        found: set[int] = set()
+        start = 0
+        for i, label in enumerate(self._labels):
+            if label in statistics:
+                # A word in several rows may be a value, such as an "average" load.
+                is_sure = self._counts[label] == 1 and label != "average"
+                follows = i - 1 in found and self._labels[i - 1] != label
+                if is_sure or follows or self._fits(i, range(start, i)):
+                    found.add(i)
+                start = i + 1
+        # Either every row with a label is a summary, or none is.
+        others = {label for i, label in enumerate(self._labels) if i not in found}
+        return {i for i in found if self._labels[i] not in others}
+
+    def _unnumbered(self) -> set[int] | None:
+        """Return the rows without a number in a column that counts; None if there is none."""
+        cells = self._counters
+        numbers = [cell for cell in cells if cell.isdecimal()]
+        if 3 * len(numbers) <= len(cells) or not (counts_up(numbers) or counts_up(numbers[-3:])):
+            return None
+        last = max(i for i, cell in enumerate(cells) if cell.isdecimal())
+        return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
+
+    def _last_block(self, labelled: set[int]) -> set[int]:
+        """Return the rows from the first sure summary to the end, if none is like a sample."""
+        labels, size = self._labels, len(self._labels)
+        top = size
+        while top > max(1, size - _SUMMARY_MAX) and (
+            self._counts[labels[top - 1]] == 1 or top - 1 in labelled or not labels[top - 1]
+        ):
+            top -= 1
+        for i in range(top, size):
+            samples = [j for j in range(i) if j not in labelled]
+            is_name = STATISTIC_OR_NAME.fullmatch(labels[i]) is not None
+            if i in labelled or (is_name and self._fits(i, samples)) or self.statistic(i, samples):
+                # n4 is like n3.
+                stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
+                unknown = (x for x in labels[i:] if not STATISTIC_OR_NAME.fullmatch(x))
+                if not any(label.rstrip(_DIGITS) in stems for label in unknown):
+                    return {*range(i, size)}
+        return set()
+
+    def _values(self, rows: Iterable[int]) -> list[float]:
+        return [number[0] for i in rows if (number := self._numbers[i])]
+
+    def _is_rounded(self, row: int, exact: float) -> bool:
+        value, decimals = self._numbers[row] or (math.nan, 0)
+        return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
+
+    def statistic(self, row: int, above: Sequence[int]) -> str:
+        """Return "sum" or "mean" if the value of a row is hardly that by chance; otherwise ""."""
+        values = self._values(above)
+        if len({*values}) < _SAMPLES_MIN:
+            return ""
+        total = math.fsum(values)
+        if total > 2 * max(values) and self._is_rounded(row, total):
+            return "sum"
+        decimals = [(self._numbers[i] or (0.0, 0))[1] for i in (row, *above)]
+        is_finer = decimals[0] > max(decimals[1:])
+        return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
+
+    def _fits(self, row: int, above: Sequence[int]) -> bool:
+        """Return whether the value of a row is what its label says of the rows above it."""
+        values, label = self._values(above), self._labels[row].lower().rstrip(".:")
+        if len(values) < 2:
+            return False
+        if label[1:2].isdigit():  # A percentile, unless it continues the names of servers.
+            before = self._labels[above[-1]][1:]
+            return not (
+                before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
+            )
+        total = math.fsum(values)
+        named = {"min": [min(values)], "max": [max(values)], "n": [float(len(values))]}
+        exact = named.get(label[:3], [total, total / len(values), median(values), len(values)])
+        return any(self._is_rounded(row, value) for value in exact)

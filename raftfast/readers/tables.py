@@ -1,0 +1,322 @@
+"""Splits text into a table, as spreadsheets, terminals, programs and people write one."""
+
+from __future__ import annotations
+
+import csv
+import re
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import takewhile
+
+from .cells import NEVER, is_number, is_unit
+from .text_files import CELLS_MAX, TextFile
+
+_SEPARATORS = "|;\t,"
+_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
+_COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
+_NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
+"""A heading whose first column is called "#"."""
+_MARKDOWN_RULE = re.compile(r"[\s|:+-]*-[\s|:+-]*")
+_EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
+_CELL_LINES_MAX = 20
+_WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
+"""Digits and letters as wide as Chinese ones, and a space without any width."""
+_BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
+"""What terminals draw around cells."""
+_LIST = re.compile(r"\[([^\[\]{}]*)\]")
+
+_Lines = list[tuple[int, list[str]]]
+"""The index of each line, and its cells."""
+
+
+@dataclass(slots=True)
+class Row:
+    """The cells of a line, without quotes, emphasis and surrounding spaces."""
+
+    line: int
+    cells: list[str]
+
+    @property
+    def filled(self) -> int:
+        """How many cells are not empty."""
+        return sum(map(bool, self.cells))
+
+    @property
+    def text(self) -> str:
+        """All cells in one text."""
+        return " ".join(filter(None, self.cells))
+
+    @property
+    def is_text(self) -> bool:
+        """Whether no cell is a number."""
+        return not any(map(is_number, self.cells))
+
+    def cell(self, column: int) -> str:
+        """Return a cell; it is empty if the row is shorter."""
+        return self.cells[column] if column < len(self.cells) else ""
+
+
+@dataclass
+class Table:
+    """Rows of cells, and what stands around them.
+
+    name: its sheet, or its place in a JSON document. titles: the lines above it. comments: the
+    comments above it. notes, left_out: for the `Reading` of the file.
+    """
+
+    file: TextFile
+    rows: list[Row]
+    name: str = ""
+    titles: list[str] = field(default_factory=list)
+    comments: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+
+    @property
+    def width(self) -> int:
+        """The number of columns that most rows have."""
+        return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
+
+    def take_titles(self, count: int) -> None:
+        """Make titles of the first rows."""
+        texts = [row.text for row in self.rows[:count]]
+        self.titles += texts
+        self.left_out["title"] += texts
+        del self.rows[:count]
+
+    def trim(self) -> Table:
+        """Remove titles, notes, and empty rows and columns from around several columns."""
+        rows = self.rows = [row for row in self.rows if row.filled]
+        if not rows:
+            raise self.file.fail("is empty")
+        self._leave_out_empty_columns()
+        if self.width > 1:
+            self.take_titles(_count_titles(rows))
+            self._join_units()
+            self._leave_out_notes()
+            self._leave_out_empty_columns()
+        return self
+
+    def _join_units(self) -> None:
+        """Add a row of units to the heading above it."""
+        rows = self.rows
+        if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
+            marks = [x for x in rows[1].cells if not is_unit(x) and any(map(str.isalnum, x))]
+            if not marks and not is_unit(rows[1].cells[0]):
+                for i, cell in enumerate(rows.pop(1).cells[: len(rows[0].cells)]):
+                    rows[0].cells[i] += f" ({cell.strip('()[]')})" if is_unit(cell) else ""
+
+    def _leave_out_notes(self) -> None:
+        rows, names = self.rows, set(self.rows[0].cells)
+        while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
+            if rows[-1].text in names or NEVER.fullmatch(rows[-1].text):
+                break  # The last row of half a matrix, or an election without a leader.
+            if rows[-1].cells[0] and any(_is_like(rows[-1].text, x.cells[0]) for x in rows[-4:-1]):
+                break  # A row that lacks its value.
+            self.left_out["note"].insert(0, rows.pop().text)
+
+    def _leave_out_empty_columns(self) -> None:
+        used = sorted({i for row in self.rows for i, cell in enumerate(row.cells) if cell})
+        if len(used) < max(len(row.cells) for row in self.rows):
+            for row in self.rows:
+                size = len(row.cells)
+                row.cells = [row.cells[i] for i in takewhile(size.__gt__, used)]
+
+
+def _is_like(label: str, other: str) -> bool:
+    return re.sub(r"\d+", "0", label) == re.sub(r"\d+", "0", other)
+
+
+def _count_titles(rows: Sequence[Row]) -> int:
+    at = 0
+    while at + 2 < len(rows) and rows[at].is_text and rows[at + 1].is_text:
+        if rows[at].filled >= rows[at + 1].filled > 1 or rows[at].filled > 1 >= rows[at + 1].filled:
+            break
+        at += 1
+    while at + 1 < len(rows) and rows[at].filled < 2 and rows[at].is_text:
+        if not rows[at].cells[0] and not rows[at + 1].is_text:
+            break  # The heading of a column beside an index without one.
+        at += 1
+    return at
+
+
+def counts_up(cells: Sequence[str]) -> bool:
+    """Return whether some cells are consecutive whole numbers."""
+    if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
+        return False
+    return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
+
+
+def split_table(file: TextFile, *, spaces: bool) -> Table:
+    """Return the table in a text whose cells are separated by semicolons, tabs, commas, vertical
+    bars or white space, or that is a list as programming languages print it.
+
+    spaces: whether "1 240" is always two cells. Comments (#), titles and notes are counted as left
+    out. Raises InputError if nothing is left, or if the text is beyond the limits.
+    """
+    if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
+        raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
+    table = Table(file, [])
+    lines: list[tuple[int, str]] = []
+    separators = _SEPARATORS
+    for number, line in enumerate(_unboxed(file), 1):
+        if not lines and (found := _SEPARATOR_LINE.fullmatch(line.strip())):
+            separators = found[1] if found[1] not in '"\r\n' else separators
+            continue
+        if "#" in line and (found := _COMMENT.search(line)) and not _NUMBER_HEADING.match(line):
+            comment = found[0].strip("# \t,;")
+            table.left_out["comment"].append(comment)
+            table.comments += [] if lines else [comment]
+            line = line[: found.start()]  # noqa: PLW2901
+        if line.strip() and not _is_rule(line):
+            lines.append((number, line))
+    if not lines:
+        raise file.fail("has comments but no numbers")
+    marks = _SEPARATORS + " " * spaces
+    if any(sum(line.count(mark) for _, line in lines) > CELLS_MAX for mark in marks):
+        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    cells = _split([line for _, line in lines], separators, spaces)
+    table.rows = [Row(lines[i][0], [*map(plain, row)]) for i, row in cells]
+    _keep_missing_values(table.rows)
+    return table.trim()
+
+
+def _keep_missing_values(rows: Sequence[Row]) -> None:
+    """Tell an empty cell in a single column, which pandas writes as "", from an empty line."""
+    numbers = [i for i, row in enumerate(rows) if len(row.cells) != 1 or not row.is_text]
+    if numbers and all(len(row.cells) == 1 for row in rows):
+        first = max((i for i in range(numbers[0]) if rows[i].filled), default=-1)
+        has_notes = any(row.filled and not NEVER.match(row.text) for row in rows[numbers[-1] + 1 :])
+        for row in rows[first + 1 : numbers[-1] if has_notes else None]:
+            row.cells[0] = row.cells[0] or "-"
+
+
+def _unboxed(file: TextFile) -> Sequence[str]:
+    """Return lines without what is drawn around cells, and a line for each part of a list."""
+    text = "\n".join(file.lines)
+    if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
+        rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)] or [""]
+        lines = rows if len(rows) > 1 else re.split("[, ]+", rows[0])
+        TextFile(file.name, file.origin, tuple(lines)).check_lines()
+        return lines
+    file.check_lines()
+    return text.translate(_BOX).split("\n") if any(map(text.__contains__, "│┃║")) else file.lines
+
+
+def _is_rule(line: str) -> bool:
+    """Return whether a line is the one below a heading, or around a table, in Markdown."""
+    return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
+
+
+def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
+    """Split lines into cells by the separator that gives most of them the same number."""
+    best, chosen, cells = 0.0, "", [(i, [text]) for i, text in enumerate(texts)]
+    for separator in separators:
+        if any(separator in text for text in texts):
+            split = _cells(texts, separator)
+            if (share := _share_of_table(split, separator)) > best:
+                best, chosen, cells = share, separator, split
+    if not chosen or (chosen == "," and _has_decimal_commas(texts)):
+        words = [(i, _words(text)) for i, text in enumerate(texts)]
+        share = _share_of_table(words, " ")
+        if share and share >= best and (spaces or _are_columns(texts, words)):
+            return words
+    # A spreadsheet pads the rows of a single column, too.
+    return cells if chosen else [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
+
+
+def _words(text: str) -> list[str]:
+    """Split a line at ordinary white space; a unit stays with the word before it."""
+    words: list[str] = []
+    for word in re.findall(r'"[^"]*"|[^ \t]+', text):
+        if words and is_unit(word) and word != "min" and (is_number(words[-1]) or word[0] in "(["):
+            words[-1] += f" {word}"
+        else:
+            words.append(word)
+    return words
+
+
+def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
+    """Return whether spaces separate columns, rather than thousands as in "1 240"."""
+    rows = [row for _, row in words if any(map(is_number, row))]
+    wide = [row for row in rows if len(row) > 1]
+    if 2 * len(wide) <= len(rows) or len(texts) < 2:
+        return False
+    if not all(is_number(plain(" ".join(row))) for row in wide):
+        return True
+    # One heading, or a number below a thousand, speaks for a single column.
+    above = [row for _, row in words[: len(words) - len(rows)]]
+    is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
+    is_single = is_single or (above and is_unit(above[-1][-1]) and not _is_counter(above[-1][0]))
+    return (counts_up([row[0] for row in wide]) and len(wide) > 2) or not is_single
+
+
+def _is_counter(word: str) -> bool:
+    return COUNTER.fullmatch(word) is not None
+
+
+COUNTER = re.compile(
+    r"#|no\.?|nr\.?|n|i|id|idx|index|run|trial|test|iter(?:ation)?|attempt|round|step|seed|terms?"
+    r"|nodes?|servers?|leader|port|pid|epoch|timestamp|count|size"
+    r"|.*[ _](?:id|term|count|node|seed|index|size)",
+    re.IGNORECASE,
+)
+"""Headings of numbers that are no times."""
+
+
+def _cells(texts: list[str], separator: str) -> _Lines:
+    """Return the cells of each line; quoted ones can have several lines."""
+    reader = csv.reader(texts, delimiter=separator, skipinitialspace=True)
+    cells = []
+    start = 0
+    try:
+        for row in reader:
+            if reader.line_num - start > _CELL_LINES_MAX or (
+                reader.line_num - start > 1
+                and "".join(texts[start : reader.line_num]).count('"') % 2
+            ):
+                raise csv.Error  # A quote is not closed.
+            cells.append((start, row))
+            start = reader.line_num
+    except csv.Error:
+        cells = [(i, text.split(separator)) for i, text in enumerate(texts)]
+    barred = [row for _, row in cells if len(row) > 1]
+    if separator == "|" and not any(row[0].strip() or row[-1].strip() for row in barred):
+        return [(i, row[1:-1] or row) for i, row in cells]  # Markdown has bars at both ends.
+    return cells
+
+
+def _share_of_table(lines: _Lines, separator: str) -> float:
+    """Return the share of lines that have the usual number of cells; 0 if this is no table."""
+    cells = [row for _, row in lines]
+    titles = sum(1 for _ in takewhile(lambda row: len(row) == 1 and not is_number(row[0]), cells))
+    body = cells[titles:] or cells
+    width, count = Counter(map(len, body)).most_common(1)[0]
+    if separator == "|" and width == 1:  # A single column in Markdown.
+        return count / len(cells)
+    if separator == "," and len(cells[0]) == 1 and _is_one_column(body):
+        return 0.0
+    return 0.0 if width < 2 or 2 * count < len(body) else count / len(cells)
+
+
+def _is_one_column(rows: Sequence[list[str]]) -> bool:
+    """Return whether the commas in some lines are inside of numbers, as in 120,5."""
+    is_counted = len(rows) > 2 and counts_up([row[0] for row in rows])
+    return not is_counted and all(len(row) == 1 or is_number(",".join(row)) for row in rows)
+
+
+def _has_decimal_commas(texts: list[str]) -> bool:
+    """Return whether all commas are between digits, as in "0 67,5 155,25"."""
+    return not any(re.search(r"(?<!\d),|,(?!\d)", text) for text in texts)
+
+
+def plain(cell: str) -> str:
+    """Return a cell without quotes, emphasis and unusual spaces."""
+    if not cell.isascii():
+        cell = cell.translate(_WIDE)
+    cell = " ".join(cell.split())
+    if cell[:1] in ('"', "'") and cell[-1:] == cell[:1]:
+        cell = cell[1:-1].strip()
+    found = _EMPHASIS.fullmatch(cell)
+    return found[2].strip() if found else cell

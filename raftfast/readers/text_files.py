@@ -1,0 +1,66 @@
+"""Loads the text of a file, within the limits of its size."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+from pathlib import Path, PurePath
+
+from ..errors import InputError
+from ..files import read_text
+from ..messages import Origin
+
+MIB_MAX = 64
+# Reading two million lines takes seconds and some 500 MB.
+LINES_MAX = 2 * 10**6
+CELLS_MAX = 4 * 10**6
+_LINE_MAX = 2**16
+
+
+@dataclass(frozen=True)
+class TextFile:
+    """The lines of a text file.
+
+    origin: where its name was given. counts: what the numbers in its errors count.
+    """
+
+    name: str
+    origin: Origin
+    lines: tuple[str, ...] = ()
+    counts: str = "line"
+
+    def fail(self, problem: str, line: int | None = None) -> InputError:
+        """Return an error that names the file, and the line if it is given, from 1."""
+        at = "" if line is None else f" {self.counts} {line}"
+        return self.origin.error(f"{self.name}{at}: {problem}")
+
+    def check_lines(self) -> None:
+        """Raise InputError for a line that is too long for any format but JSON."""
+        for number, line in enumerate(self.lines, 1):
+            if len(line) > _LINE_MAX:
+                raise self.fail(f"has over {_LINE_MAX:,} characters", number)
+
+
+def locate(path: object, at: Origin, folder: PurePath) -> TextFile:
+    """Return a file without its lines. Raises InputError if `path` cannot name one."""
+    if not isinstance(path, str | Path) or not str(path).strip():
+        raise at.mismatch(path, "the name of a file, a string")
+    file = TextFile(str(folder / os.path.expanduser(path)), at)
+    if not isinstance(folder, Path):  # A results file may be untrusted.
+        raise file.fail("the results file is damaged and lacks its contents")
+    return file
+
+
+def load(file: TextFile) -> TextFile:
+    """Return a file with its lines. Raises InputError if it is unreadable, empty or too large."""
+    try:
+        text = read_text(file.name, "a text file", most_mib=MIB_MAX, pipes=False, any_encoding=True)
+    except InputError as error:
+        raise file.fail(error.problem) from None
+    if not text.strip():
+        raise file.fail("is empty")
+    text = text.replace("\r\n", "\n").replace("\r", "\n")
+    if text.count("\n") > LINES_MAX:
+        raise file.fail(f"has over {LINES_MAX:,} lines")
+    # Files that were joined have several byte order marks.
+    return TextFile(file.name, file.origin, tuple(text.replace("\ufeff", "").split("\n")))

@@ -1,0 +1,98 @@
+"""Reads the sheets of Excel and OpenDocument workbooks."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import re
+import zipfile
+from dataclasses import replace
+from typing import Any
+
+from .. import extras
+from ..errors import InputError
+from .json_tables import cell_of
+from .tables import Row, Table
+from .text_files import CELLS_MAX, MIB_MAX, TextFile
+
+_ZIP, _OLD_EXCEL = b"PK\3\4", b"\xd0\xcf\x11\xe0"
+_UNPACKED_MIB_MAX = 4 * MIB_MAX
+_DIMENSION = re.compile(rb'<dimension ref="[A-Z]+\d+:([A-Z]{1,3})(\d{1,9})"')
+
+
+def is_workbook(file: TextFile) -> bool:
+    """Return whether a file begins as workbooks do."""
+    try:
+        if not os.path.isfile(file.name):
+            return False
+        with open(file.name, "rb") as stream:
+            return stream.read(len(_ZIP)) in (_ZIP, _OLD_EXCEL)
+    except (OSError, ValueError):
+        return False
+
+
+def sheets(file: TextFile) -> list[Table]:
+    """Return a table for each sheet that is not empty.
+
+    Raises InputError if the library is missing, and for a file that is damaged or too large.
+    """
+    _check_size(file)
+    try:
+        library = extras.load("python_calamine")
+    except InputError as error:
+        raise file.fail(f"is a workbook; save it as CSV, or read it, which {error}") from None
+    try:
+        with open(file.name, "rb") as stream:
+            book = library.CalamineWorkbook.from_filelike(stream)
+        found = {name: book.get_sheet_by_name(name) for name in book.sheet_names}
+    except library.CalamineError as error:
+        raise file.fail(f"is no workbook that can be read ({error}); save it as CSV") from None
+    if sum(sheet.height * sheet.width for sheet in found.values()) > CELLS_MAX:
+        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    tables = []
+    for name, sheet in found.items():
+        lines = enumerate(sheet.to_python(), sheet.start[0] + 1) if sheet.start else ()
+        rows = [Row(number, [*map(_text, cells)]) for number, cells in lines]
+        if any(row.filled for row in rows):
+            tables.append(Table(replace(file, counts=f"sheet {name}, row"), rows, name).trim())
+    if not tables:
+        raise file.fail("is empty")
+    return tables
+
+
+def _check_size(file: TextFile) -> None:
+    if os.path.getsize(file.name) > MIB_MAX * 2**20:
+        raise file.fail(f"is over {MIB_MAX} MiB")
+    if not zipfile.is_zipfile(file.name):
+        return
+    try:
+        with zipfile.ZipFile(file.name) as archive:
+            parts = archive.infolist()
+            if sum(part.file_size for part in parts) > _UNPACKED_MIB_MAX * 2**20:
+                raise file.fail(f"has over {_UNPACKED_MIB_MAX} MiB when it is unpacked")
+            if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
+                raise file.fail("is a zip archive; unpack it first")
+            # The library allocates every cell up to the last one, including the empty ones.
+            for part in (part for part in parts if "worksheets/" in part.filename):
+                with archive.open(part) as stream:
+                    if _cells_in(stream.read(2**12)) > 2 * CELLS_MAX:
+                        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    except (zipfile.BadZipFile, RuntimeError, EOFError):
+        raise file.fail("is a damaged workbook; save it again") from None
+
+
+def _cells_in(start: bytes) -> int:
+    if not (found := _DIMENSION.search(start)):
+        return 0
+    columns = sum((letter - 64) * 26**i for i, letter in enumerate(reversed(found[1])))
+    return columns * int(found[2])
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, datetime.time):
+        value = datetime.datetime.combine(datetime.date.min, value) - datetime.datetime.min
+        if value > datetime.timedelta(hours=1):
+            return f"at {value}"  # A time of day is no duration.
+    if isinstance(value, datetime.timedelta):
+        return f"{cell_of(value.total_seconds())} s"
+    return cell_of(value)

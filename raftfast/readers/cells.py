@@ -168,17 +168,24 @@ class Times:
 
     Each cell is read by itself, unless it is a number such as 1,180. For that, the other cells must
     show which mark is the decimal one. unit: that of cells without one, by default milliseconds.
-    is_latency: whether "1.180" ms can only be a little over 1.
+    is_latency: whether "1.180" ms can only be a little over 1. others: cells that are not read, but
+    may show the decimal mark.
     """
 
     def __init__(
-        self, file: TextFile, cells: Iterable[str], *, unit: Unit | None, is_latency: bool
+        self,
+        file: TextFile,
+        cells: Iterable[str],
+        *,
+        unit: Unit | None,
+        is_latency: bool,
+        others: Iterable[str] = (),
     ) -> None:
         self._file, self._unit = file, unit
         self._unit_ms = unit.ms if unit else 1.0
         parts = {_parts(cell) for cell in cells}
         self._factors = {TIMES_MS[unit.lower()] if unit else None for _, unit in parts}
-        self._decimal = self._decimal_mark(sorted(parts), is_latency)
+        self._decimal = self._decimal_mark(sorted(parts), others, is_latency)
 
     @property
     def has_units(self) -> bool:
@@ -200,12 +207,15 @@ class Times:
             return ("numbers without a unit are taken as ms",)
         return (f"the unit is that of {self._unit.source}",)
 
-    def _decimal_mark(self, parts: Sequence[tuple[str, str]], is_latency: bool) -> str:
+    def _decimal_mark(
+        self, parts: Sequence[tuple[str, str]], others: Iterable[str], is_latency: bool
+    ) -> str:
         """Return the decimal mark of doubtful numbers. Raises InputError if nothing tells it."""
         doubtful = [(number, unit) for number, unit in parts if units.readings(number)]
         if not doubtful:
             return "."
         marks = {units.decimal_mark(number) for number, _ in parts} - {None}
+        marks = marks or {units.decimal_mark(_parts(cell)[0]) for cell in others} - {None}
         if len(marks) == 1:
             return marks.pop() or "."
         factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in doubtful]

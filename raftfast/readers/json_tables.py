@@ -27,7 +27,7 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
     Several values become a list. Comments, the fences of Markdown and commas after last items are
     allowed. Raises InputError, with the line, for a file that begins with an object but is invalid.
     """
-    lines = ("" if line.lstrip()[:1] in ("#", "`") else line for line in file.lines)
+    lines = ("" if line.lstrip().startswith(("#", "`", "//")) else line for line in file.lines)
     text = "\n".join(lines).rstrip()
     if not _START.match(text):
         return None

@@ -19,6 +19,7 @@ from .cells import (
     STATISTIC_OR_NAME,
     Times,
     is_number,
+    is_unit,
     named_unit,
     unit_words,
 )
@@ -87,6 +88,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
     file = table.file
     _arrange_pairs(table)
+    _move_names(table.rows)
     _fill_triangle(table.rows)
     corner, names, rows = _named(table)
     _check_kind(table, " ".join([corner, *table.titles]), round_trip)
@@ -182,7 +184,7 @@ def _arrange_pairs(table: Table) -> None:
 def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
     """Return the columns that say from where to where; None if the table is no list of pairs."""
     starts, ends = ([i for i, x in enumerate(heading) if y.fullmatch(x)] for y in (_FROM, _TO))
-    if len(starts) == len(ends) == 1 and len(heading) > 2:
+    if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
     width = len(heading or rows[0].cells)
     named = [i for i in range(width) if all(row.cell(i) and _is_name(row.cell(i)) for row in rows)]
@@ -199,6 +201,8 @@ def _latency_column(
 ) -> int:
     """Return which of the columns of pairs has the latencies, and count the others as left out."""
     found = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
+    if not found:
+        raise table.file.fail("has pairs of places, but no column with their latencies")
     if len(found) > 1 and heading:
         timed = [i for i in found if _LATENCY.search(heading[i]) or unit_words(heading[i])]
         found = [i for i in timed if not _NO_LATENCY.search(heading[i])] or found
@@ -210,6 +214,18 @@ def _latency_column(
     others = [i for i in columns if i != found[0]]
     table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
     return found[0]
+
+
+def _move_names(rows: Sequence[Row]) -> None:
+    """Make the column with the names of rows the first one, if it is another."""
+    heading, *others = rows
+    if not others or any(len(row.cells) != len(heading.cells) for row in others):
+        return
+    for i in range(1, len(heading.cells)):
+        if {row.cells[i] for row in others} == {*heading.cells} - {heading.cells[i]}:
+            for row in rows if heading.is_text else ():
+                row.cells.insert(0, row.cells.pop(i))
+            return
 
 
 def _fill_triangle(rows: list[Row]) -> None:
@@ -251,6 +267,10 @@ def _named(table: Table) -> tuple[str, list[str], list[Row]]:
         problem = f"has {len(wide[0].cells)} entries, but the first row has {len(rows[0].cells)}"
         raise table.file.fail(problem, wide[0].line)
     corner = heading[0] if len(heading) > len(rows[0].cells) else ""
+    # A unit after every name of a column is that of the table.
+    parts = [name.removesuffix(")").rpartition(" (") for name in heading[-len(rows[0].cells) :]]
+    if len({unit for *_, unit in parts}) == 1 and parts[0][0] and is_unit(parts[0][2]):
+        corner, heading = f"{corner} ({parts[0][2]})", [name for name, *_ in parts]
     return corner, *_in_order(table, heading[-len(rows[0].cells) :], names, rows)
 
 

@@ -40,7 +40,9 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
         problem = "the latency is missing" if wanted.is_latency else "no election has a time"
         raise table.file.fail(problem, rows[0].line)
     unit = _unit(table, column, wanted)
-    times = Times(table.file, (cell for _, cell in timed), unit=unit, is_latency=wanted.is_latency)
+    every = (row.cell(column.at) for row in table.rows)
+    texts = (cell for _, cell in timed)
+    times = Times(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
     values_ms = [times.needed(cell, line) for line, cell in timed]
     if wanted.is_latency:
         times.check_latencies(values_ms)

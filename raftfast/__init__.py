@@ -12,6 +12,7 @@ from .version import VERSION as __version__
 
 if TYPE_CHECKING:
     from .callbacks import Draw
+    from .checks.verdict import Verdict, check
     from .comparisons.compared import Compared
     from .comparisons.comparing import compare
     from .live.machine import Raft
@@ -37,8 +38,10 @@ __all__ = [
     "Scenario",
     "Spec",
     "SweepResult",
+    "Verdict",
     "__version__",
     "backend",
+    "check",
     "compare",
     "run",
     "sweep",
@@ -54,6 +57,8 @@ _MODULES = {
     "Scenario": "scenarios.scenario",
     "Spec": "specs.spec",
     "SweepResult": "sweeps.results",
+    "Verdict": "checks.verdict",
+    "check": "checks.verdict",
     "compare": "comparisons.comparing",
     "run": "runs.result",
     "sweep": "sweeps.sweeping",

@@ -61,7 +61,7 @@ def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_
     assert "  breached   election_ms.mean +-1%" in done.stdout
     assert done.stderr.startswith("raftfast: scenario lan: breached: election_ms.mean, ")
     path.write_text(f'{LAN}thresholds = {{ "messages.mean" = "<= +50%" }}\n', encoding="utf-8")
-    done = raftfast("check", "--against", "b.json", "-q", "-n", "400", cwd=tmp_path, env=PURE)
+    done = raftfast("check", "--against", "b.json", "-qv", "-n", "400", cwd=tmp_path, env=PURE)
     assert (done.returncode, done.stderr) == (0, "")
     assert "  changed    election_ms.mean" in done.stdout
     assert "% slower" in done.stdout
@@ -145,7 +145,7 @@ def test_all_metrics_do_not_include_one_that_is_off(here: Folder) -> None:
     text = LAN + 'network.loss = 0.05\n[scenario.thresholds]\n"*" = "+-1%"\n'
     for off in ("", '"lost.mean" = "off"\n'):
         here.write(text + off)
-        done = here.check("--against", "b.json", "--allow-changed")
+        done = here.check("--against", "b.json", "--allow-changed", "--verbose")
         assert ("breached   lost.mean" in done.out) is not bool(off)
         assert ("changed    lost.mean" in done.out) is bool(off)
         assert "breached   campaigns.mean" in done.out

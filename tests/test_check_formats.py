@@ -370,7 +370,7 @@ def test_the_workflow_uses_existing_commands_and_options(here: Folder) -> None:
         for line in re.findall(r"^# To \w+: +([^,]+),", text, re.M)
         for part in line.split("&&")
     ]
-    assert len(lines) == 4
+    assert len(lines) == 5
     for line in lines:
         _, name, *words = shlex.split(line)
         command = raftfast.get_command(Context(raftfast), name)

@@ -47,12 +47,11 @@ def test_slower_elections_fail_without_a_file_of_scenarios(here: Folder) -> None
     assert done.code == 3
     assert done.err == f"raftfast: {MEASURED}: breached: election_ms.mean, election_ms.p50\n"
     assert done.out.startswith("Measured elections against b.json")
-    assert (
-        f"\n{MEASURED}: 300; 300 in the baseline\n  breached   election_ms.mean <= +0%" in done.out
-    )
+    assert f"\n{MEASURED}: 300; 300 in the baseline\n  ok         rate.censored" in done.out
+    assert "\n  breached   election_ms.mean <= +0%" in done.out
     assert all(len(line) <= 80 for line in done.out.splitlines())
     (suite,) = ElementTree.parse("j.xml").getroot()
-    assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "2", "2")
+    assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "3", "2")
 
 
 def test_elections_that_are_no_slower_pass(here: Folder) -> None:
@@ -63,7 +62,7 @@ def test_elections_that_are_no_slower_pass(here: Folder) -> None:
     _write(here, "faster.csv", _elections(0.9, 3))
     done = here.check("--measured", "faster.csv", "--against", "b.json")
     assert done.code == 0
-    assert done.out.count("  ok  ") == 2
+    assert done.out.count("  ok  ") == 3
 
 
 def test_undecided_says_how_many_elections_are_missing(here: Folder) -> None:

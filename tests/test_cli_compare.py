@@ -37,10 +37,10 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def compare(capsys: pytest.CaptureFixture[str], *words: str, code: int = 0) -> str:
-    """The stdout of the command; its stderr must be empty."""
+    """The stdout of the command; its stderr may only say what was read."""
     assert main(["compare", *words, "--progress", "none"]) == code
     out, err = capsys.readouterr()
-    assert without_advice(err) == ""
+    assert re.sub(r"raftfast: \S+: [\d,]+ (time|place)s\b.*\n", "", without_advice(err)) == ""
     return out
 
 

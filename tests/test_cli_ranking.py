@@ -229,7 +229,7 @@ def test_which_keys_matter(swept: str) -> None:
         ("cluster.nodes=3, network.loss<1%", "join several with and"),
         ("cluster.nodes=3 and", "must be a comparison such as"),
         ("cluster.nodes=3 or cluster.nodes=5", "can only be joined by and"),
-        ("election_ms.p99<1,500", "must be compared with a time"),
+        ("election_ms.p99<1,500", "could be 1.5 or 1500"),
         ("messages.mean<5ms", "a number without a unit"),
         ("cluster.node=5", "did you mean cluster.nodes?"),
         ("cluster.nodes=", "must be a comparison such as"),

@@ -118,7 +118,7 @@ def test_an_option_settles_what_is_ambiguous(tmp_path, text, says, options):
         ("run,failover_ms,note\n1,980,ok\n2,1,100,ok\n", "line 3: has 4 cells for 3 heading"),
         ("run,failover_ms,\n1,980,5\n2,990,5\n", "line 2: has 3 cells for 2 heading"),
         ("ms\n1200.5\n1310,5\n1,250\n", "1,250 could be 1.25 or 1250"),
-        ("a;ms\nx;1,20,000\nx;980.5\n", '"1,20,000"'),
+        ("a;failover_ms\nx;1,20,000\nx;980.5\n", '"1,20,000"'),
         (rows("{ms}", below=["1546"]), "1546 could be a sample or the sum"),
         (rows("{ms}", "0"), "the heading that pandas writes"),
         ("what,ms\nmean,250\nmedian,240\n", "has only statistics"),

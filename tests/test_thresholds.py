@@ -122,7 +122,7 @@ def test_any_text_is_a_threshold_or_refused(text: str) -> None:
 
 def test_every_metric_takes_a_value() -> None:
     for metric in {*metrics()} - {"*", "digest"}:
-        assert one("<= 800", metric).high == 800, metric
+        assert one("<= 0.8", metric).high == 0.8, metric
 
 
 def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:

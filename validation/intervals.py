@@ -5,6 +5,8 @@ alarms: how often p < 0.05 if a scenario is compared with itself
 power: how often a true change is found, and how much pairing narrows the intervals
 looks: false alarms with up to eight looks at more and more trials, as in --until decided
 settling: how often the recommended number of trials is enough to decide
+measured: how often unchanged measured elections breach a default threshold, and the power
+history: how often `raftfast history` finds a step, or reports one that is not there
 speed: the duration of a comparison of 100,000 trials per side
 """
 
@@ -25,6 +27,7 @@ from raftfast.comparisons.comparing import looks as sizes_of
 from raftfast.comparisons.comparison import Comparison, Trials, compare, find, judge
 from raftfast.comparisons.metrics import choose
 from raftfast.statistics.differences import ALPHA
+from tests.known_elections import breaches, steps_found, worst
 from tests.known_pairs import DISTRIBUTIONS, coverage_of
 
 NARROW = {"timeouts": {"election_ms": [150, 200]}}
@@ -53,6 +56,8 @@ def main() -> None:
         "power": lambda: power(arguments.repetitions // 10),
         "looks": lambda: looks(arguments.repetitions // 2),
         "settling": lambda: settling(arguments.repetitions // 2),
+        "measured": lambda: measured(arguments.repetitions),
+        "history": lambda: history(arguments.repetitions // 5),
         "speed": speed,
     }
     names = arguments.parts or list(parts)
@@ -248,6 +253,26 @@ def settling(repetitions: int) -> None:
             break
     for metric, total in asked.items():
         print(f"  {metric:38}{settled[metric]:5} of {total:5} settled")
+
+
+def measured(repetitions: int = 2000) -> None:
+    """The share of unchanged pairs in which each default threshold is breached, in per cent."""
+    sizes = (20, 50, 100, 300, 1000)
+    print(f"  worst threshold, by elections a side  {''.join(f'{size:7}' for size in sizes)}")
+    for preset in ("etcd-3.5", "kafka"):
+        for poll_ms in (0, 50, 100, 250, 500):
+            shares = (worst(breaches(preset, x, poll_ms, 1, repetitions)) for x in sizes)
+            name = f"{preset}, {f'polled every {poll_ms} ms' if poll_ms else 'exact'}"
+            print(f"  {name:38}{''.join(f'{100 * share:7.1f}' for share in shares)}", flush=True)
+    found = breaches("etcd-3.5", 300, 0, 1.08, repetitions)["any"]
+    print(f"  8 % slower, 300 exact times a side: found in {100 * found:.1f} %")
+
+
+def history(repetitions: int = 400) -> None:
+    """The share of series of 40 runs with 100 elections in which a step is reported."""
+    for noise in (0, 0.02):
+        found, false = (steps_found(factor, noise, repetitions) for factor in (1.08, 1))
+        print(f"  noise of {100 * noise:g} %: step found in {found:.1%}, false in {false:.1%}")
 
 
 def speed() -> None:

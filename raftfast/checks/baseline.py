@@ -15,13 +15,14 @@ import os
 import platform
 import shlex
 import zlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import msgspec
+import numpy as np
 
-from ..comparisons.measured import elections
+from ..comparisons.measured import Elections, elections
 from ..comparisons.metrics import OF_LEASES
 from ..comparisons.sides import Trials
 from ..errors import BaselineError, InputError
@@ -29,14 +30,15 @@ from ..files import read_text, whole_file
 from ..histograms.format_2 import to_format_3
 from ..histograms.histograms import Histograms
 from ..messages import show
+from ..readers.elections import default_name
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import STRATEGY, Stop
 from ..specs import contents
 from ..specs.identity import Identity, differences, fingerprint
-from ..statistics.quantiles import Sample
 from ..units import MS_MAX
 from ..version import VERSION
+from . import git
 from .throughput import Throughput
 
 if TYPE_CHECKING:
@@ -151,48 +153,97 @@ class _Format(msgspec.Struct):
     format: int
 
 
+_Times = list[Annotated[float, msgspec.Meta(ge=0, le=MS_MAX)] | None]
+"""The times of measured elections; None stands for one that elected nobody."""
+
+
+class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
+    """times_ms: they are left out if they are those of `measured_ms`."""
+
+    times_ms: _Times = []
+    are_means: bool = False
+
+
 class _File(msgspec.Struct, frozen=True, omit_defaults=True):
     format: int
     raftfast: _Origin
     machine: Machine
     scenarios: dict[str, Record]
-    # Earlier releases ignore it, so the format is the same.
-    measured_ms: list[Annotated[float, msgspec.Meta(ge=0, le=MS_MAX)] | None] = []
+    # Earlier releases ignore what they do not know of these, so the format is the same.
+    measured_ms: _Times = []
+    benchmarks: dict[str, _Benchmark] = {}
 
 
 def save(
-    path: str | os.PathLike[str], records: dict[str, Record], backend: str, measured: Sample | None
+    path: str | os.PathLike[str],
+    records: dict[str, Record],
+    backend: str,
+    measured: Mapping[str, Elections],
 ) -> None:
     """Write a baseline, completely or not at all. Raises InputError if that is impossible."""
-    times = [] if measured is None else measured.by_trial.tolist()
-    measured_ms = [ms if math.isfinite(ms) else None for ms in times]
-    file = _File(FORMAT, _Origin(VERSION, backend), Machine.here(), records, measured_ms)
+    times = {
+        name: [ms if math.isfinite(ms) else None for ms in one.sample.by_trial.tolist()]
+        for name, one in measured.items()
+    }
+    main = default_name([*measured])
+    benchmarks = {
+        name: _Benchmark([] if name == main else times[name], one.are_means)
+        for name, one in measured.items()
+        if name or one.are_means or name != main
+    }
+    measured_ms = [] if main is None else times[main]
+    file = _File(
+        FORMAT, _Origin(VERSION, backend), Machine.here(), records, measured_ms, benchmarks
+    )
     text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
+    if len(text) >= _MIB_MAX * 2**20:
+        raise InputError(f"would be over {_MIB_MAX} MiB; check fewer elections", key="--save")
     with whole_file(path, "--save") as out:
         out.write(f"{text}\n".encode())
 
 
 class Baseline(_File, frozen=True, kw_only=True):
-    """Records by the names of the scenarios, and the version and machine that made them.
+    """Records by the names of the scenarios, measured elections, and what has made them.
 
-    measured_ms: the times of measured elections, None for those that elected nobody.
+    source: the path, or REVISION:PATH, as the user wrote it.
     """
 
     source: str
 
     @classmethod
     def load(cls, path: str | os.PathLike[str]) -> Baseline:
-        """Read a baseline from a file.
+        """Read a baseline from a file, or from git if the path is REVISION:PATH.
 
         Raises BaselineError if there is no such file, and InputError if it is damaged, no baseline,
         or of a later format.
         """
         source = os.fspath(path)
+        if git.is_revision(source):
+            try:
+                content = git.content(source, _MIB_MAX)
+            except InputError as error:
+                raise BaselineError(f"{source}: no such baseline; {error.problem}") from None
+            return cls.parse(content, source)
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)
-        data = read_text(path, "a baseline", most_mib=_MIB_MAX)
-        return cls(**msgspec.structs.asdict(_read(data, source)), source=source)
+        return cls.parse(read_text(path, "a baseline", most_mib=_MIB_MAX), source)
+
+    @classmethod
+    def parse(cls, data: str | bytes, source: str, *, whole: bool = True) -> Baseline:
+        """Return the baseline with some content. Raises InputError as `load` does.
+
+        whole: whether the distributions are needed. If not, they are neither converted nor checked.
+        """
+        if isinstance(data, bytes):
+            is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
+            data = data.decode("utf-16" if is_wide else "utf-8-sig", "replace")
+        return cls(**msgspec.structs.asdict(_read(data, source, whole)), source=source)
+
+    @property
+    def path(self) -> str:
+        """The name of its file, without any revision."""
+        return self.source.partition(":")[2] if git.is_revision(self.source) else self.source
 
     def reference(self, scenario: Scenario, *, changed: bool) -> Reference:
         """The record that a scenario is compared with, and how they differ.
@@ -224,17 +275,39 @@ class Baseline(_File, frozen=True, kw_only=True):
             others.append(f"raftfast: {self.raftfast.version} in the baseline, {VERSION} now")
         return Reference(record, own, others)
 
-    def measured(self) -> Sample:
-        """The measured elections. Raises BaselineError if there are none."""
-        if all(ms is None for ms in self.measured_ms):
+    def elections(self) -> dict[str, Elections]:
+        """The measured elections by the name of their benchmark, which may be empty."""
+        found = {}
+        for name, one in (self.benchmarks or {"": _Benchmark()}).items():
+            times_ms = np.array(one.times_ms or self.measured_ms, dtype=np.float64)
+            if not np.isnan(times_ms).all():
+                found[name] = Elections(elections(times_ms), one.are_means)
+        return found
+
+    def measured(self, names: Sequence[str], *, changed: bool) -> dict[str, Elections]:
+        """The elections that those with some names are compared with, by the same names.
+
+        changed: compare a single benchmark with a single one of another name. Raises BaselineError
+        if there is nothing to compare with.
+        """
+        known = self.elections()
+        if not known:
             problem = f"{self.source}: has no measured elections; {self.renew} and --measured"
             raise BaselineError(problem)
-        return elections([math.inf if ms is None else ms for ms in self.measured_ms])
+        if common := {name: known[name] for name in names if name in known}:
+            return common
+        now, then = default_name(names), default_name([*known])
+        if now is not None and then is not None and (changed or not (now and then)):
+            return {now: known[then]}
+        lists = [", ".join(x)[:100] or "elections without a name" for x in (known, names)]
+        remedy = "add --allow-changed" if None not in (now, then) else "choose one with --column"
+        problem = f"has {lists[0]}, not {lists[1]}; {remedy}, or {self.renew}"
+        raise BaselineError(f"{self.source}: {problem}")
 
     @property
     def renew(self) -> str:
         """What to do about a baseline that is no longer that of the scenarios."""
-        return f"save a new baseline with --save {shlex.quote(self.source)}"
+        return f"save a new baseline with --save {shlex.quote(self.path)}"
 
 
 def identity(scenario: Scenario) -> Identity:
@@ -279,7 +352,7 @@ def _differences(scenario: Scenario, record: Record) -> list[str]:
     return sorted(differences(then, now, places)) + differences(before, after, places)
 
 
-def _read(data: str, source: str) -> _File:
+def _read(data: str, source: str, whole: bool) -> _File:
     try:
         version = msgspec.json.decode(data, type=_Format).format
         if version > FORMAT:
@@ -288,11 +361,13 @@ def _read(data: str, source: str) -> _File:
             )
             raise InputError(problem, source=source)
         document = msgspec.json.decode(data, type=_File)
+        if version not in (1, FORMAT):
+            raise ValueError(f"format {version}")
+        if not whole:
+            return document
         if version == 1:
             for name, record in document.scenarios.items():
                 document.scenarios[name] = _from_format_1(record)
-        elif version != FORMAT:
-            raise ValueError(f"format {version}")
         for name, record in document.scenarios.items():
             _check(name, record)
     except (msgspec.DecodeError, RecursionError, ValueError, KeyError) as error:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 
 import msgspec
 
 from .. import engine as engines
+from ..comparisons.measured import Elections
 from ..errors import RunError
 from ..messages import show
+from ..readers.elections import default_name
 from ..runs.batch import Progress
 from ..runs.result import run
 from ..statistics.quantiles import Sample
@@ -16,7 +20,7 @@ from . import evaluate
 from .baseline import Baseline, Record, Reference, save
 from .checklist import Checklist, Entry
 from .evaluate import CheckResult, Evaluation, MeasuredEvaluation
-from .thresholds import BREACHED, MEASURED, THROUGHPUT, Threshold, interval_factor
+from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_name
 from .throughput import Meter
 
 SPEED_ATTEMPTS = 3
@@ -91,8 +95,14 @@ class CheckedScenario(CheckedPart):
 class CheckedElections(CheckedPart):
     """Measured elections, those of the baseline if it was compared, and their results."""
 
-    sample: Sample
+    benchmark: str
+    elections: Elections
     reference: Sample | None
+
+    @property
+    def sample(self) -> Sample:
+        """The times of the elections."""
+        return self.elections.sample
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,17 +113,24 @@ class Report:
     baseline: Baseline | None
     engine: str
     checked: list[CheckedScenario]
-    measured: CheckedElections | None
+    measured: list[CheckedElections]
 
     @property
     def parts(self) -> list[CheckedScenario | CheckedElections]:
         """All scenarios, then the measured elections."""
-        return [*self.checked] if self.measured is None else [*self.checked, self.measured]
+        return [*self.checked, *self.measured]
 
     @property
     def results(self) -> list[CheckResult]:
         """The results of all scenarios, and of measured elections."""
         return [one for part in self.parts for one in part.results]
+
+    @property
+    def missing(self) -> list[str]:
+        """The benchmarks that only the baseline has, if any measured elections were checked."""
+        known = self.baseline.elections() if self.baseline and self.measured else {}
+        names = {part.benchmark for part in self.measured}
+        return [name for name in known if name not in names] if len(known) > 1 else []
 
     @property
     def violations(self) -> int:
@@ -133,19 +150,19 @@ class Report:
     def save(self, path: str) -> None:
         """Write a baseline of these results. Raises InputError if that is impossible."""
         records = {checked.name: checked.record for checked in self.checked}
-        save(path, records, self.engine, None if self.measured is None else self.measured.sample)
+        save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
 
 
 def check(
     checklist: Checklist,
     baseline: Baseline | None = None,
     *,
-    elections: Sample | None = None,
+    elections: Mapping[str, Elections] = MappingProxyType({}),
     allow_changed: bool = False,
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> Report:
-    """Run every scenario and evaluate it, and measured elections, if there are any.
+    """Run every scenario and evaluate it, and the measured elections of each benchmark.
 
     allow_changed: compare a scenario even if its keys, trials or seed differ from the baseline's.
     jobs, progress: as in `raftfast.run`; the progress is that of all scenarios together.
@@ -157,11 +174,16 @@ def check(
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
         for entry in checklist.entries
     ]
-    measured = None
-    if elections is not None:
-        before = None if baseline is None else baseline.measured()
-        results = MeasuredEvaluation(checklist.measured, elections, before).results()
-        measured = CheckedElections(MEASURED, [*results], elections, before)
+    before = (
+        baseline.measured([*elections], changed=allow_changed) if baseline and elections else {}
+    )
+    main = default_name([*elections])
+    measured = []
+    for benchmark, now in elections.items():
+        # The main benchmark keeps its name in reports, whatever others a file has.
+        name, other = part_name("" if benchmark == main else benchmark), before.get(benchmark)
+        results = [*MeasuredEvaluation(name, checklist.measured, now, other).results()]
+        measured.append(CheckedElections(name, results, benchmark, now, other and other.sample))
     total = sum(entry.scenario.trials for entry in checklist.entries)
     runs: list[CheckedScenario] = []
 

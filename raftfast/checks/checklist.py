@@ -70,6 +70,11 @@ class Checklist:
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
 
+    def needs_baseline(self, *, is_measured: bool) -> bool:
+        """Return whether all thresholds are relative, so that no check fails without a baseline."""
+        every = [one for entry in self.entries for one in entry.thresholds]
+        return all(one.is_relative for one in (*every, *(self.measured if is_measured else ())))
+
     def with_strategy(self, strategy: object) -> Checklist:
         """Return the checklist with one strategy in all scenarios. Raises InputError."""
         if not self.entries:

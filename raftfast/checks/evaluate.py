@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ..comparisons.comparison import compare
-from ..comparisons.measured import election_difference
+from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
 from ..comparisons.sides import Column, Trials, TwoSides
 from ..statistics.columns import TIMES
@@ -26,7 +26,7 @@ from ..statistics.differences import UNKNOWN, Ends
 from ..statistics.intervals import PERCENTILES, trials_for
 from ..statistics.means import restricted_mean_difference
 from ..statistics.quantiles import Sample
-from ..statistics.summary import summarise, wilson
+from ..statistics.summary import summarise
 from .baseline import Record
 from .checklist import Entry
 from .thresholds import (
@@ -34,7 +34,6 @@ from .thresholds import (
     ALONE,
     BREACHED,
     DIGEST,
-    MEASURED,
     OK,
     THROUGHPUT,
     UNCHECKED,
@@ -119,20 +118,9 @@ class CheckResult:
     @property
     def change(self) -> str:
         """The change with its interval, in per cent if possible: "+5.2 % (+4 to +6 %)"."""
-        reference, value = self.reference, self.value
-        if reference is None:
+        if self.reference is None:
             return ""
-        scale, unit = 1.0, unit_of(self.metric)
-        if reference:
-            scale, unit = 100 / abs(reference), " %"
-        ends = [None if end is None else scale * end for end in self.ends]
-        middle = None if value is None else scale * (value - reference)
-        if self.ends == (0, 0) and middle == 0:
-            return "unchanged"
-        places = decimals([x for x in (*ends, middle) if x is not None], ends)
-        low, high = (_signed(end, places) for end in ends)
-        shown = "?" if middle is None else _signed(middle, places) + unit
-        return f"{shown} ({low} to {high}{unit})"
+        return change_text(self.metric, self.reference, self.value, self.ends)
 
     @property
     def values(self) -> str:
@@ -157,6 +145,19 @@ class CheckResult:
         standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
         change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
         return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
+
+
+def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
+    """The change of a metric with the interval of the difference, in per cent if possible."""
+    scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
+    ends = [None if end is None else scale * end for end in interval]
+    middle = None if value is None else scale * (value - reference)
+    if interval == (0, 0) and middle == 0:
+        return "unchanged"
+    places = decimals([x for x in (*ends, middle) if x is not None], ends)
+    low, high = (_signed(end, places) for end in ends)
+    shown = "?" if middle is None else _signed(middle, places) + unit
+    return f"{shown} ({low} to {high}{unit})"
 
 
 def unit_of(metric: str) -> str:
@@ -376,28 +377,28 @@ class MeasuredEvaluation(_Evaluation):
     counted = "elections"
 
     def __init__(
-        self, thresholds: Sequence[Threshold], sample: Sample, reference: Sample | None
+        self,
+        name: str,
+        thresholds: Sequence[Threshold],
+        measured: Elections,
+        reference: Elections | None,
     ) -> None:
-        super().__init__(MEASURED, thresholds, sample.size, is_compared=reference is not None)
-        self._sample = sample
-        self._reference = reference
+        self._sides = [measured] if reference is None else [reference, measured]
+        self._unknown = [x for x in thresholds if not is_known(x.metric, *self._sides)]
+        known = [threshold for threshold in thresholds if threshold not in self._unknown]
+        super().__init__(name, known, measured.sample.size, is_compared=reference is not None)
+
+    def results(self) -> Iterator[CheckResult]:
+        yield from super().results()
+        for threshold in self._unknown:
+            words = "the times are means of several iterations, which tell no quantile"
+            yield self._pending(threshold, status=UNCHECKED, words=words)
 
     def _find(self, metric: str) -> Difference | None:
-        assert self._reference is not None
-        return election_difference(metric, self._reference, self._sample)
+        return election_difference(metric, *(side.sample for side in self._sides))
 
     def _estimate(self, metric: str) -> Estimate:
-        statistic = metric.partition(".")[2]
-        if statistic in PERCENTILES:
-            share = PERCENTILES[statistic]
-            return Estimate(self._sample.quantile(share), self._sample.interval(share))
-        if statistic == "mean":
-            longest = self._sample.ascending[self._sample.seen - 1]
-            entry = summarise(np.minimum(self._sample.by_trial, longest))
-            ends = entry["ci95"]["mean"] or UNKNOWN
-            return Estimate(entry["mean"], (ends[0], ends[1]))
-        value, low, high = wilson(self._sample.size - self._sample.seen, self._sample.size)
-        return Estimate(float(value), (float(low), float(high)))
+        return Estimate(*election_estimate(metric, self._sides[-1].sample))
 
 
 def _why_undecided(threshold: Threshold, found: Estimate, trials: int, counted: str) -> str:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from ..comparisons.measured import election_estimate
 from ..readers.reading import readings
-from ..statistics.intervals import PERCENTILES
 from ..statistics.summary import RATES
 from .checking import CheckedElections, CheckedScenario, Report
 from .evaluate import number_text, unit_of
@@ -42,9 +42,9 @@ def benchmarks(report: Report) -> list[dict[str, Any]]:
 
 
 def _of_elections(checked: CheckedElections) -> _Values:
-    for name in ("p50", "p99"):
-        sample, share = checked.sample, PERCENTILES[name]
-        yield f"election_ms.{name}", "ms", sample.quantile(share), sample.interval(share)
+    for name in ("mean",) if checked.elections.are_means else ("p50", "p99"):
+        metric = f"election_ms.{name}"
+        yield metric, "ms", *election_estimate(metric, checked.sample)
 
 
 def _of_scenario(checked: CheckedScenario) -> _Values:

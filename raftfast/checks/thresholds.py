@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from statistics import NormalDist
 
+from ..comparisons.measured import CENSORED
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
 from ..errors import InputError
@@ -37,7 +38,7 @@ ALONE = ("count", "sd", "min", "max")
 MEASURED = "measured elections"
 """The name of measured elections in reports, beside those of scenarios."""
 
-MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), "rate.censored")
+MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED)
 """What a threshold of measured elections can be about: their times, and the share without a
 leader."""
 
@@ -97,22 +98,30 @@ DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
 """The threshold of every metric in a scenario for which none is written."""
 
 
-DEFAULTS_MEASURED = tuple(
-    Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")
+_NO_MORE_FAILURES = Threshold(CENSORED, "<= +0", "change", None, 0.0)
+DEFAULTS_MEASURED = (
+    _NO_MORE_FAILURES,
+    *(Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")),
 )
 """What is slower at all: a margin would hide most of what is a little beyond it. The mean finds
 more than the median, unless there are split votes."""
 
 
 def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
-    """The thresholds of measured elections, by default DEFAULTS_MEASURED. Raises InputError as
-    `read` does."""
+    """The thresholds of measured elections, by default DEFAULTS_MEASURED. The default for
+    rate.censored holds unless the table names that metric. Raises InputError as `read` does."""
     found = read(table, source)
     for metric in found:
         if metric not in MEASURED_METRICS:
             problem = f"is not measured; use {', '.join(MEASURED_METRICS)}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
-    return tuple(one for several in found.values() for one in several) or DEFAULTS_MEASURED
+    own = tuple(one for several in found.values() for one in several) or DEFAULTS_MEASURED[1:]
+    return own if CENSORED in found else (_NO_MORE_FAILURES, *own)
+
+
+def part_name(benchmark: str) -> str:
+    """The name of the measured elections of a benchmark in reports."""
+    return f"{MEASURED}: {benchmark}" if benchmark else MEASURED
 
 
 def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
@@ -136,7 +145,7 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
     """One threshold, None for "off", which must stand `alone`. Raises InputError."""
     at = Origin("thresholds", source).part(metric)
     if metric not in metrics():
-        raise at.error(_unknown(metric))
+        raise at.error(unknown(metric))
     if text == OFF and alone:
         return None
     if metric == DIGEST:
@@ -154,7 +163,25 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
     of = "value" if way != "+-" and not sign else "ratio" if match["percent"] else "change"
     bound = -number if sign == "-" else number
     low = {"+-": -number, ">=": bound}.get(way)
-    return Threshold(metric, match[0], of, low, None if way == ">=" else bound)
+    threshold = Threshold(metric, match[0], of, low, None if way == ">=" else bound)
+    if problem := _never_breached(threshold, f"{way} {sign}", number):
+        raise at.wrong(text, f"can never be breached, as {problem}")
+    return threshold
+
+
+def _never_breached(threshold: Threshold, start: str, number: float) -> str:
+    """Why no result can breach a threshold, and what was probably meant; else ""."""
+    low, high, metric = threshold.low, threshold.high, threshold.metric
+    is_share = is_rate(metric) or metric in AGAINST
+    if is_share and threshold.of != "ratio" and high is not None and high >= 1:
+        meant = f'write "{start}{number:g}%" or "{start}{number / 100:g}"'
+        if threshold.of == "change":  # With a sign, per cent are relative to the baseline's value.
+            meant = f'for {number:g} percentage points, write "{start}{number / 100:g}"'
+        return f"a rate is at most 1; {meant if number < 100 else 'use a lower bound'}"
+    floor = {"value": 0.0, "ratio": -1.0, "change": -1.0 if is_share else -math.inf}[threshold.of]
+    if high is None and low is not None and low <= floor:
+        return f"{metric} is never below 0; use a higher bound"
+    return ""
 
 
 def _units_of(metric: str, match: re.Match[str]) -> Mapping[str, float]:
@@ -177,7 +204,7 @@ def _problem(metric: str, match: re.Match[str]) -> str:
     return ""
 
 
-def _unknown(metric: str) -> str:
+def unknown(metric: str) -> str:
     """The problem of an unknown metric."""
     if metric.startswith("violations"):
         return "needs no threshold: any violation of safety fails the check"

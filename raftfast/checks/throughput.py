@@ -2,7 +2,7 @@
 
 Trials per second depend more on the machine than on the engine. So the engine and a yardstick, zlib
 compressing the same bytes, are measured in turns, as a throttled processor slows both. Times are
-CPU times, which leave out other processes.
+CPU times, which leave out other processes, unless the system measures these too coarsely.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import time
 import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from typing import Annotated
 
 from msgspec import Meta
@@ -93,9 +94,19 @@ class Meter:
 
 def _timed(work: Callable[[], object]) -> float:
     """The CPU seconds that the work takes, above 0."""
-    began = time.thread_time_ns()
+    clock = time.perf_counter_ns if _is_coarse() else time.thread_time_ns
+    began = clock()
     work()
-    return max(1, time.thread_time_ns() - began) / 1e9
+    return max(1, clock() - began) / 1e9
+
+
+@cache
+def _is_coarse() -> bool:
+    """Whether CPU time advances in steps that are too long for a turn, as on Windows (15.6 ms)."""
+    began = time.thread_time_ns()
+    while (now := time.thread_time_ns()) == began:
+        pass
+    return now - began > 1e9 * TURN_S / 20
 
 
 def _reference_work() -> Callable[[], object]:

@@ -20,8 +20,8 @@ from ..version import VERSION
 from . import options
 
 _COMMANDS = (
-    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "init", "trace",
-    "live", "strategies", "presets", "info",
+    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "history",
+    "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
 """In the order of the help text. Each is in the module of its name, but some are in results.py."""
 

@@ -27,13 +27,13 @@ from .options import (
     strategy_option,
     tell,
 )
-from .output import show
+from .output import picture_options, show
 
 if TYPE_CHECKING:
     from ..checks.checking import Report
     from ..checks.checklist import Checklist
+    from ..comparisons.measured import Elections
     from ..reports.check import CheckReport
-    from ..statistics.quantiles import Sample
 
 _DEFAULT = "raftfast.toml"
 _BASELINE = "baseline.json"
@@ -54,7 +54,7 @@ _SHOWN = 3
 )
 @click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}]")
 @option("--save FILE", "Save the results as a baseline.")
-@option("--against FILE", "Compare the results with this baseline.")
+@option("--against FILE", "Compare with this baseline, or with one in git: v1.0:baseline.json.")
 @option(
     "--measured FILE.csv", "Also check elections that you measured. Repeatable, for the elections "
     "of several files together.", FILE, multiple=True,
@@ -66,6 +66,8 @@ _SHOWN = 3
 @strategy_option("It applies to all scenarios.")
 @option("--github", "Write a GitHub step summary, and an annotation for each cause.")
 @option("--junit FILE", "Write JUnit XML with a test case per threshold.")
+@option("-v, --verbose", "Also list the metrics that changed but have no threshold.")
+@picture_options
 @run_options
 def command(
     checklist: str,
@@ -76,6 +78,7 @@ def command(
     strategy: str | None,
     github: bool,
     junit: str | None,
+    verbose: bool,
     settings: Settings,
 ) -> None:
     """Run the scenarios of a file and check their thresholds, most of them against a baseline.
@@ -93,8 +96,8 @@ def command(
     "*" = "+-1%"                    all other metrics; "off" for none
 
     With --measured, the elections of your own Raft are compared with those of the baseline, too:
-    they must not be slower, unless [measured.thresholds] in the file says otherwise. If there is no
-    file, only they are checked.
+    they must not be slower or fail more often, unless [measured.thresholds] in the file says
+    otherwise. Every benchmark is compared by its name. Without a file, only they are checked.
 
     Only the thresholds of the file can be breached. A scenario without any has "*" = "+-1%".
     Throughput is in trials per run of a fixed zlib workload, so that machines can be compared.
@@ -118,13 +121,13 @@ def command(
         _check_output("--save", save, {checklist: "the file of scenarios"})
         others = {checklist: "the file of scenarios", against: "the baseline"}
         _check_output("--junit", junit, {**others, save: "the file of --save"})
-        elections = _elections(measured) if measured else None
+        elections = _elections(measured) if measured else {}
         wanted = _checklist(checklist, settings, is_measured=bool(measured))
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
         advise_once(entry.scenario.strategy_note for entry in wanted.entries)
         if save is None and against is None:
-            _suggest_baseline(wanted, elections is not None)
+            _suggest_baseline(wanted, bool(elections))
         baseline = None if against is None else Baseline.load(against)
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total) as progress:
@@ -139,7 +142,7 @@ def command(
 
         with whole_file(junit, "--junit") as file:
             file.write(document(report))
-    shown = CheckReport(report, save)
+    shown = CheckReport(report, save, verbose)
     show(shown)
     if github:
         from ..reports import annotations
@@ -185,14 +188,12 @@ def _annotate(commands: Iterable[str]) -> None:
         click.echo(line, err=asked("form") in ("json", "csv"))
 
 
-def _elections(paths: Sequence[str]) -> Sample:
-    """The elections in all files together. Raises InputError for one that cannot be read."""
-    import numpy as np
+def _elections(paths: Sequence[str]) -> dict[str, Elections]:
+    """The elections of all files together, by benchmark. Raises InputError."""
+    from ..comparisons.measured import joined_elections
+    from .measured import read_series
 
-    from ..comparisons.measured import elections
-    from .measured import read
-
-    return elections(np.concatenate([*read(paths, "--measured").values()]))
+    return joined_elections(read_series(paths, "--measured").values())
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
@@ -218,9 +219,7 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
     """
     path = os.path.join(os.path.dirname(wanted.source), _BASELINE)
     beside = os.path.isfile(path)
-    every = [one for entry in wanted.entries for one in entry.thresholds]
-    every += wanted.measured if is_measured else ()
-    if all(one.is_relative for one in every):
+    if wanted.needs_baseline(is_measured=is_measured):
         options = (
             f"--against {shlex.quote(path)}"
             if beside
@@ -261,12 +260,12 @@ def _report_exit_code(report: Report, against: str | None) -> None:
         if metrics:
             more = f" and {len(metrics) - _SHOWN} more" if metrics[_SHOWN:] else ""
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
-    if report.measured is not None and report.measured.breaches:
-        tell(f"{MEASURED}: breached: {', '.join(one.metric for one in report.measured.breaches)}")
+    for part in (part for part in report.measured if part.breaches):
+        tell(f"{part.name}: breached: {', '.join(one.metric for one in part.breaches)}")
     if report.baseline is not None:
         names = {one.name for one in report.checked}
         left = [name for name in report.baseline.scenarios if name not in names]
-        if report.baseline.measured_ms and report.measured is None:
+        if report.baseline.elections() and not report.measured:
             advise(f"{against} has {MEASURED}; to check some, add --measured")
         if left:
             listed = ", ".join(left[:_SHOWN]) + (", ..." if left[_SHOWN:] else "")

@@ -54,8 +54,8 @@ _SIMULATION = {
 }
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
-    "--measured": {"measured", "column", "unit", *_SIMULATION},
-    "files of measured times": {"measured", "column", "unit", "band", "plot", "report"},
+    "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
+    "files of measured times": {"measured", "column", "unit", "per", "band", "plot", "report"},
 }
 """The parameters that can be combined with --by, with --measured and a scenario, and with files of
 measured times alone."""
@@ -166,8 +166,8 @@ def command(
     The table shows the most important metrics; json and csv have all of them.
 
     Or compare files of elections that you measured, before and after a change of your own Raft: a
-    column of times, JSON, or the output of `go test -bench` or pytest-benchmark. Elections without
-    a leader ("timeout") count as longer than all others.
+    column of times, JSON, or the output of a benchmark tool. Every benchmark is compared by its
+    name. Elections without a leader ("timeout") count as longer than all others.
     """
     common = Source(file, preset, overrides, builtin)
     if by is not None:

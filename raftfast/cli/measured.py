@@ -11,13 +11,16 @@ import click
 import numpy as np
 
 from ..comparisons.measured import (
+    Elections,
+    compare_benchmarks,
     compare_measured,
-    compare_samples,
-    elections,
+    joined_elections,
     read_files,
+    single_times,
 )
 from ..errors import InputError
 from ..files import is_special
+from ..readers.elections import Series, default_name
 from ..scenarios.preset import names
 from ..sweeps.database import is_database
 from .options import Settings, Source, advise, asked
@@ -52,20 +55,52 @@ def is_measured(word: str) -> bool:
     return False
 
 
-def read(paths: Sequence[str], key: str) -> dict[str, Floats]:
-    """The times of elections in each file, with --column and --unit. Raises InputError."""
-    return read_files(paths, key, asked("column"), asked("unit"))
+def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, Series]]:
+    """The times in each file by benchmark, with --column, --unit and --per. Raises InputError."""
+    return read_files(paths, key, asked("column"), asked("unit"), asked("per"))
+
+
+def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
+    """The same as elections."""
+    return {path: joined_elections([one]) for path, one in read_series(paths, key).items()}
 
 
 def compare_files(paths: Sequence[str], band: float) -> None:
     """Write how the elections in the other files differ from those in the first one.
 
-    Raises InputError for a file that cannot be read.
+    Benchmarks are matched by name. Raises InputError for a file that cannot be read, and if the
+    first file has none in common with another.
     """
+    from ..reports.benchmarks import BenchmarksReport
     from ..reports.measured import FilesReport
 
-    samples = {path: elections(x) for path, x in read(paths, "compare").items()}
-    show(FilesReport(compare_samples(samples, paths[0], band)))
+    files = read(paths, "compare")
+    first, *others = paths
+    common = [name for name in files[first] if any(name in files[path] for path in others)]
+    if not common or all(len(series) == 1 for series in files.values()):
+        mains = {path: default_name([*series]) for path, series in files.items()}
+        if several := [path for path, name in mains.items() if name is None]:
+            names = ", ".join(files[several[0]])[:200]
+            problem = f"no other file has one of its benchmarks; choose one with --column: {names}"
+            raise InputError(f"{several[0]}: {problem}", key="compare")
+        sides = {path: files[path][name or ""] for path, name in mains.items()}
+        (compared,) = compare_benchmarks([sides], [first], band)
+        show(FilesReport(compared, any(side.are_means for side in sides.values())))
+        return
+    benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
+    reports = {
+        name: FilesReport(compared, any(side.are_means for side in sides.values()))
+        for name, sides, compared in zip(
+            common,
+            benchmarks,
+            compare_benchmarks(benchmarks, [first] * len(common), band),
+            strict=True,
+        )
+    }
+    unmatched = {
+        path: [name for name in series if name not in common] for path, series in files.items()
+    }
+    show(BenchmarksReport(reports, {path: names for path, names in unmatched.items() if names}))
 
 
 def compare_with_measured(
@@ -107,7 +142,7 @@ def compare_with_measured(
 
 def _with_time(path: str) -> Floats:
     """The times in a file without those whose cells are empty, and how many there are on stderr."""
-    times = read([path], "--measured")[path]
+    times = single_times(path, "--measured", read_series([path], "--measured")[path])
     empty = np.isnan(times)
     if empty.any():
         count = f"{empty.sum():,} of {times.size:,} elections"

@@ -423,18 +423,22 @@ clients_option = option(
 column_options = together(
     option(
         "--column NAME", "The column of the measured times, by its heading or its number from 1; "
-        "or a sheet or a benchmark.", kept=True,
+        "or a sheet, a benchmark or its metric.", kept=True,
     ),
     option(
         "--unit UNIT", "The unit of measured times whose file names none: ns, us, ms or s.  "
         "[default: ms]", unit_ms, kept=True,
     ),
+    option(
+        "--per COLUMN", "Group the rows of measured times by the setting in this column; none "
+        "pools all rows.", kept=True,
+    ),
 )  # fmt: skip
-"""--column and --unit, for files of measured times."""
+"""--column, --unit and --per, for files of measured times."""
 
 
 def refuse_column_options(problem: str) -> None:
     """Raise InputError if one of `column_options` was given."""
-    for name in ("column", "unit"):
+    for name in ("column", "unit", "per"):
         if asked(name) is not None:
             raise InputError(problem, key=f"--{name}")

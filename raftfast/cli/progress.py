@@ -43,6 +43,8 @@ class Reporter:
         self.bar: Progress | None = None
 
     def __call__(self, done: int, total: int) -> None:
+        if not self.first:
+            advise_readings()
         self.total = total
         now = self.clock()
         exact = getattr(done, "exact", done)  # see `runs.batch.TrialsDone`
@@ -106,7 +108,6 @@ def reporting(
     Without a terminal that can move its cursor, lines replace the bar. With "auto", short runs show
     nothing.
     """
-    advise_readings()
     mode = mode or asked("mode") or "auto"
     if asked("quiet") or "none" in (mode, asked("mode")):
         yield None

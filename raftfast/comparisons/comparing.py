@@ -18,7 +18,6 @@ from ..runs.batch import Progress
 from ..runs.result import Result, check_memory, run
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
-from ..statistics.quantiles import Sample
 from . import metrics as known
 from .compared import (
     DECIDED,
@@ -31,7 +30,7 @@ from .compared import (
     judged,
 )
 from .comparison import BAND, Trials
-from .measured import compare_samples, elections
+from .measured import compare_samples, sample_of
 
 if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
@@ -99,7 +98,9 @@ def compare(
             raise InputError("measured times can only be compared with each other", key="compare")
         labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
         reference = labels[_reference_index(labels, reference)]
-        samples = {name: _elections(name, one) for name, one in zip(labels, times, strict=True)}
+        samples = {
+            name: sample_of(one, name, "compare") for name, one in zip(labels, times, strict=True)
+        }
         return compare_samples(samples, reference, band)
     found: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
@@ -156,17 +157,6 @@ def with_prices(
     scenarios = {x.name: x.result.scenario for x in compared.sides if x.result is not None}
     prices = prices_of(scenarios, None if stalls == "own" else stalls, jobs, progress)
     return replace(compared, prices=prices, stalls=stalls)
-
-
-def _elections(name: str, times: Times) -> Sample:
-    """The sample of some measured elections."""
-    try:
-        values = np.asarray(times, dtype=np.float64)
-    except (TypeError, ValueError):
-        values = np.empty(0)
-    if values.ndim != 1 or not np.isfinite(values).any() or not (values >= 0).all():
-        raise InputError(f"{name}: must be times in ms, 0 or above, or inf", key="compare")
-    return elections(values)
 
 
 class Interrupted(KeyboardInterrupt):

@@ -4,9 +4,10 @@ the scenario."""
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -14,12 +15,12 @@ from ..errors import InputError
 from ..messages import Origin
 from ..printable import number
 from ..readers.columns import ELECTIONS, Wanted
-from ..readers.samples import read_samples
-from ..statistics.differences import Difference, Ends, rate_difference
+from ..readers.elections import Series, default_name, read_elections
+from ..statistics.differences import UNKNOWN, Difference, Ends, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
-from ..statistics.quantiles import Sample, median_difference, quantile_difference
-from ..statistics.summary import Floats
+from ..statistics.quantiles import Sample, quantile_difference
+from ..statistics.summary import Floats, summarise, wilson
 from .compared import Compared, PairwiseResult, Side
 from .comparison import BAND, Comparison, Differences, judge
 from .verdicts import SIGNIFICANT
@@ -27,6 +28,10 @@ from .verdicts import SIGNIFICANT
 QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""
 
+CENSORED = "rate.censored"
+"""The share of elections that elected nobody."""
+
+_ASKED = ("election_ms",)
 _DRAWS = 4000
 _SEED = 0
 """The intervals of spreads are simulated, with a fixed seed."""
@@ -64,31 +69,67 @@ class MeasuredComparison:
     words: tuple[str, ...]
 
 
-def read_measured(
-    path: str | Path,
-    *,
-    key: str = "--measured",
-    column: str | None = None,
-    unit_ms: float | None = None,
-) -> Floats:
-    """Read the times of elections in milliseconds, from a table or the output of a benchmark.
+class Elections(NamedTuple):
+    """Measured elections. are_means: whether each time is the mean of several of them."""
 
-    An election that elected nobody is inf, and one whose cell is empty is nan. column, unit_ms: see
-    `Wanted`. Raises InputError, which names the line, for values other than numbers from 0 to 1e9,
-    and if the column or the unit is ambiguous.
-    """
-    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms)
-    return np.array(read_samples(path, Origin(key), Path(), wanted))
+    sample: Sample
+    are_means: bool = False
 
 
 def read_files(
-    paths: Sequence[str], key: str, column: str | None, unit_ms: float | None
-) -> dict[str, Floats]:
-    """The times of `read_measured` by file. Raises InputError also for one that is given twice."""
+    paths: Sequence[str],
+    key: str,
+    column: str | None = None,
+    unit_ms: float | None = None,
+    per: str | None = None,
+) -> dict[str, dict[str, Series]]:
+    """Return the elections in each file, by the name of their benchmark or group.
+
+    The options are those of `Wanted` and `read_elections`. Raises InputError, with the `key`, for a
+    file that cannot be read or is given twice.
+    """
     for path in paths:
         if paths.count(path) > 1:
             raise InputError(f"{path} is given twice", key=key)
-    return {path: read_measured(path, key=key, column=column, unit_ms=unit_ms) for path in paths}
+    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms)
+    return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
+
+
+def single_times(path: str, key: str, series: Mapping[str, Series]) -> Floats:
+    """Return the single elections of the only benchmark of a file, or of the one about elections.
+
+    Raises InputError if there are several, or if the file has means.
+    """
+    name = default_name([*series])
+    if name is None:
+        problem = f"has several benchmarks or groups; choose one with --column: {', '.join(series)}"
+        raise InputError(f"{path}: {problem[:300]}", key=key)
+    if series[name].are_means:
+        problem = "has means of several iterations, whose spread is not that of elections"
+        raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)
+    return np.array(series[name].times_ms)
+
+
+def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) -> Floats:
+    """Return the `single_times` of a file; the options are those of `read_files`."""
+    return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
+
+
+def joined_elections(files: Iterable[Mapping[str, Series]]) -> dict[str, Elections]:
+    """Return the elections of some files together, by name. Files with one series each form one."""
+    files = [*files]
+    if all(len(series) == 1 for series in files):
+        names = {name for series in files for name in series}
+        name = names.pop() if len(names) == 1 else ""
+        files = [dict.fromkeys([name], *series.values()) for series in files]
+    joined = {}
+    for name in dict.fromkeys(name for series in files for name in series):
+        parts = [series[name] for series in files if name in series]
+        times_ms = np.concatenate([part.times_ms for part in parts])
+        if not np.isfinite(times_ms).any():
+            raise InputError(f"no election of {name} has a time", key="--per")
+        joined[name] = Elections(elections(times_ms), any(part.are_means for part in parts))
+    return joined
 
 
 def elections(times_ms: Sequence[float] | Floats) -> Sample:
@@ -99,32 +140,98 @@ def elections(times_ms: Sequence[float] | Floats) -> Sample:
     return Sample.of(np.where(seen, times, np.nan), float(times[seen].max()))
 
 
+def sample_of(given: object, name: str, key: str) -> Sample:
+    """Return the sample of times from a program. Raises InputError if they are invalid."""
+    try:
+        times_ms = np.asarray(given, dtype=np.float64)
+    except (TypeError, ValueError):
+        times_ms = np.empty(0)
+    if times_ms.ndim != 1 or not np.isfinite(times_ms).any() or not (times_ms >= 0).all():
+        raise InputError(f"{name}: must be times in ms, 0 or above, or inf", key=key)
+    return elections(times_ms)
+
+
 def compare_samples(samples: Mapping[str, Sample], reference: str, band: float) -> Compared:
     """Compare measured elections with those of the reference."""
-    first, sides, pairs = samples[reference], [], []
-    for name, one in {reference: first, **samples}.items():
-        sides.append(Side(name, one.size, None, one.size - one.seen, 0, times=one))
-        if name != reference:
-            rows = compare_elections(first, one, band=band)
-            rows.sort(key=lambda row: row.metric != "election_ms.p50")  # The median decides.
-            pairs.append(PairwiseResult(name, {}, min(one.size, first.size), False, tuple(rows)))
-    asked = ("election_ms",)
-    return Compared(reference, tuple(sides), tuple(pairs), band, "none", len(pairs), asked=asked)
+    sides = {name: Elections(sample) for name, sample in samples.items()}
+    return compare_benchmarks([sides], [reference], band)[0]
+
+
+def compare_benchmarks(
+    benchmarks: Sequence[Mapping[str, Elections]], references: Sequence[str], band: float
+) -> list[Compared]:
+    """Compare the sides of each benchmark with its reference.
+
+    The p of each metric is corrected for the number of benchmarks (Holm). The first row of a pair
+    decides: a clear change in the share without a leader, else the median.
+    """
+    pairs = [
+        (i, name, sides[reference], one)
+        for i, (sides, reference) in enumerate(zip(benchmarks, references, strict=True))
+        for name, one in sides.items()
+        if name != reference
+    ]
+    correction = "holm" if len(benchmarks) > 1 else "none"
+    rows = _compare_pairs([pair[2:] for pair in pairs], band, correction)
+    results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
+    for (i, name, before, after), own in zip(pairs, rows, strict=True):
+        size = min(before.sample.size, after.sample.size)
+        results[i].append(PairwiseResult(name, {}, size, False, tuple(sorted(own, key=_weight))))
+    compared = []
+    for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
+        samples = {name: sides[name].sample for name in (reference, *sides)}
+        listed = tuple(
+            Side(n, x.size, None, x.size - x.seen, 0, times=x) for n, x in samples.items()
+        )
+        compared.append(
+            Compared(
+                reference, listed, tuple(own_pairs), band, correction, len(pairs), asked=_ASKED
+            )
+        )
+    return compared
+
+
+def _weight(row: Comparison) -> int:
+    if row.metric == CENSORED:
+        return 0 if row.verdict in ("lower", "higher") else 3
+    return 1 if row.metric == "election_ms.p50" else 2
 
 
 def compare_elections(before: Sample, after: Sample, *, band: float = BAND) -> list[Comparison]:
-    """Compare the times of measured elections: a row for each of QUANTILES that one side has, and
-    one for the mean.
+    """Compare the times of measured elections: a row for each of QUANTILES that one side has, one
+    for the mean, and one for the share without a leader if there is any.
 
-    Elections without a time count as longer than all others. p is not corrected: the median
-    decides, and the others say where the difference is. band: as in `comparison.judge`.
+    Elections without a time count as longer than all others. p is not corrected for the number of
+    rows, which say where the difference is. band: as in `comparison.judge`.
     """
-    metrics = [f"election_ms.{name}" for name in (*QUANTILES, "mean")]
-    found = [(metric, election_difference(metric, before, after)) for metric in metrics]
-    known = tuple((metric, one) for metric, one in found if one is not None)
-    differences = Differences(min(before.size, after.size), paired=False, metrics=known)
-    (rows,) = judge([differences], band=band, correction="none")
+    return _compare_pairs([(Elections(before), Elections(after))], band, "none")[0]
+
+
+def _compare_pairs(
+    pairs: Sequence[Sequence[Elections]], band: float, correction: str
+) -> list[list[Comparison]]:
+    rows: list[list[Comparison]] = [[] for _ in pairs]
+    for metric in (*(f"election_ms.{name}" for name in (*QUANTILES, "mean")), CENSORED):
+        found = {}
+        for i, (before, after) in enumerate(pairs):
+            samples = before.sample, after.sample
+            if metric == CENSORED and all(sample.seen == sample.size for sample in samples):
+                continue
+            # The median of the runs is shown beside their mean, if both sides have such runs.
+            is_shown = metric == "election_ms.p50" and before.are_means and after.are_means
+            is_shown = is_shown or is_known(metric, before, after)
+            if is_shown and (one := election_difference(metric, *samples)):
+                size = min(sample.size for sample in samples)
+                found[i] = Differences(size, paired=False, metrics=((metric, one),))
+        judged = judge([*found.values()], band=band, correction=correction)
+        for i, row in zip(found, judged, strict=True):
+            rows[i] += row
     return rows
+
+
+def is_known(metric: str, *sides: Elections) -> bool:
+    """Return whether some elections tell a metric: means of several tell no quantile."""
+    return metric.partition(".")[2] not in PERCENTILES or not any(x.are_means for x in sides)
 
 
 def election_difference(metric: str, before: Sample, after: Sample) -> Difference | None:
@@ -132,15 +239,44 @@ def election_difference(metric: str, before: Sample, after: Sample) -> Differenc
     rate.censored, the share that elected nobody. In a mean, these count as the longest of both
     sides. Returns None if neither side has a value."""
     statistic = metric.partition(".")[2]
-    if statistic == "p50":
-        return median_difference(before, after)
     if statistic in PERCENTILES:
         return quantile_difference(before, after, PERCENTILES[statistic], paired=False)
     if statistic == "mean":
         longest = max(one.ascending[one.seen - 1] for one in (before, after))
         both = (np.minimum(one.by_trial, longest) for one in (before, after))
         return mean_difference(*both, paired=False)
-    return rate_difference(*(np.isinf(one.by_trial) for one in (before, after)), paired=False)
+    return _failures_difference(before, after)
+
+
+def _failures_difference(before: Sample, after: Sample) -> Difference:
+    """The difference of the shares without a leader, which is clear only if Fisher's test agrees.
+
+    Newcombe's interval alone is too sure of a single failure in the smaller sample.
+    """
+    found = rate_difference(*(np.isinf(one.by_trial) for one in (before, after)), paired=False)
+    if found.p >= SIGNIFICANT:
+        return found
+    from scipy import stats
+
+    failures = [one.size - one.seen for one in (before, after)]
+    chances = stats.hypergeom(before.size + after.size, sum(failures), after.size)
+    p = min(1.0, 2 * float(min(chances.cdf(failures[1]), chances.sf(failures[1] - 1))))
+    low, high = (end or 0.0 for end in found.ci95)
+    ends = found.ci95 if p < SIGNIFICANT else (min(low, 0.0), max(high, 0.0))
+    return replace(found, ci95=ends, p=max(p, found.p))
+
+
+def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
+    """The value of such a metric, and its 95 % interval."""
+    statistic = metric.partition(".")[2]
+    if statistic in PERCENTILES:
+        return sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
+    if statistic == "mean":
+        entry = summarise(np.minimum(sample.by_trial, sample.ascending[sample.seen - 1]))
+        low, high = entry["ci95"]["mean"] or UNKNOWN
+        return entry["mean"], (low, high)
+    value, low, high = wilson(sample.size - sample.seen, sample.size)
+    return float(value), (float(low), float(high))
 
 
 def compare_measured(

@@ -1,59 +1,319 @@
-"""Reads the single times in the output of benchmark tools. Each benchmark becomes a table."""
+"""Reads the output of benchmark tools, each by its own rules."""
 
 from __future__ import annotations
 
+import csv
+import math
 import re
-from collections import defaultdict
-from collections.abc import Mapping
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain, repeat
 from typing import Any
 
-from .tables import Row, Table
-from .text_files import TextFile
+from ..units import TIMES_MS
+from .cells import unit_words
+from .text_files import LINES_MAX, TextFile
 
-# What a benchmark logs can stand between its name and its time.
-_GO_NAME = re.compile(r"(Benchmark[^\s:]*?)(?:-\d+)?(?=\s|$)")
-_GO_TIME = re.compile(r"(?:^|\s)\d+\s+([\d.]+) ns/op\b")
-_GO_FAILED = re.compile(r"--- FAIL: (Benchmark\S*?)(?:-\d+)?(?:\s|$)")
+# What a benchmark logs can stand between its name and its results.
+_GO_NAME = re.compile(r"(Benchmark(?![a-z])[^\s:]*)(?=\s|$)")
+_GO_RESULT = re.compile(r"(?:^|\s)(\d{1,12})((?:\s+[+-]?\d[\d.]*(?:e[+-]?\d+)?\s+[^\s\d]\S*)+)\s*$")
+_GO_FAILED = re.compile(r"--- FAIL: (Benchmark\S*)")
+_GO_PANIC = re.compile(r"(?:^|\t)(?:panic|fatal error): ")
+_GO_PROCESSORS = re.compile(r"-\d+$")
+_GO_TIME = "ns/op"
+_AGGREGATE = re.compile(r"_(?:mean|median|stddev|cv|BigO|RMS)$")
+_LINES_SEEN = 200
+
+_STATISTICS_ONLY = {
+    re.compile(r"Value\W+Percentile\W+TotalCount|StartTimestamp\W+Interval_Length"): (
+        "is a table of HdrHistogram, which has percentiles instead of single times; write the "
+        "time of each election to a file"
+    ),
+    re.compile(r'time:\s+\[[\d.]+ \S+ [\d.]+ \S+ [\d.]+ \S+\]|"point_estimate"'): (
+        "has only the estimates of criterion; give its sample.json or raw.csv"
+    ),
+    re.compile(r"^command,mean,stddev,median|Time \(mean . .\):|^\| Command \| Mean"): (
+        "has only the statistics of hyperfine; run it with --export-json"
+    ),
+    re.compile(r"^Benchmark\s+Time\s+CPU\s+Iterations"): (
+        "is the console output of Google Benchmark; run it with --benchmark_out=FILE.json"
+    ),
+    re.compile(r'^# JMH version|^Benchmark\s.*\bMode\s+Cnt\s+Score|^"Benchmark".\s?"Mode"'): (
+        "has only the scores of JMH; run it with -rf json"
+    ),
+    re.compile(r"^\W*Name \(time in \w+\)\s+Min\s"): (
+        "is the table of pytest-benchmark; run pytest with --benchmark-json=FILE"
+    ),
+}
 
 
-class Benchmark(Table):
-    """The times of one benchmark, each with its unit, or "failed"."""
+@dataclass
+class Benchmark:
+    """The runs of one benchmark.
 
-
-def of_text(file: TextFile) -> list[Table]:
-    """Return the benchmarks in the output of `go test -bench`; nothing for other files."""
-    times: dict[str, list[str]] = defaultdict(list)
-    name = ""
-    for line in file.lines:
-        if failed := _GO_FAILED.search(line):
-            times[failed[1]].append("failed")
-            continue
-        if found := _GO_NAME.match(line):
-            name = found[1]
-        if name and (found := _GO_TIME.search(line)):
-            times[name].append(f"{found[1]} ns")
-    return _tables(file, times)
-
-
-def of_json(file: TextFile, document: Any) -> list[Table]:
-    """Return the benchmarks of pytest-benchmark or hyperfine; nothing for other documents.
-
-    Raises InputError for a report that has only statistics.
+    values: by metric, the first of which is the default one; inf stands for a run that failed.
+    units_ms: the unit of each metric that is a time. are_means: whether a value is the mean of
+    several iterations.
     """
+
+    name: str
+    values: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    units_ms: dict[str, float] = field(default_factory=dict)
+    are_means: bool = False
+    failures: int = 0
+
+    def add(self, metric: str, value: float, unit: str | None, iterations: float = 1) -> None:
+        """Record a value. Without a `unit`, the name of the metric may have one."""
+        self.values[metric].append(float(value))
+        named = [word for word in re.split(r"[\W_]+", metric) if word.lower() in _TIME_UNITS]
+        words = [unit] if unit else [] if metric.endswith("/s") else named or unit_words(metric)
+        if len(words) == 1 and words[0].lower() in TIMES_MS:
+            self.units_ms[metric] = TIMES_MS[words[0].lower()]
+        self.are_means |= iterations > 1
+
+
+_TIME_UNITS = {name for name, unit_ms in TIMES_MS.items() if unit_ms <= 1e3}
+
+
+@dataclass
+class Output:
+    """The benchmarks in a file of a tool, and the parts of the file that were left out."""
+
+    file: TextFile
+    tool: str
+    benchmarks: dict[str, Benchmark] = field(default_factory=dict)
+    left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+
+    def benchmark(self, name: str) -> Benchmark:
+        """Return the benchmark with a name, which is added if it is new."""
+        return self.benchmarks.setdefault(name, Benchmark(name))
+
+
+def of_text(file: TextFile) -> Output | None:
+    """Return the output of `go test -bench`, or CSV of Google Benchmark or criterion; else None.
+
+    Raises InputError, which names the tool, for other output that has only statistics.
+    """
+    for i, line in enumerate(file.lines[:_LINES_SEEN]):
+        heading = line.replace('"', "")
+        if heading.startswith("name,iterations,real_time,") or ",sample_measured_value," in heading:
+            rows = [*csv.DictReader(file.lines[i:])]
+            return _parsed(file, _google if heading.startswith("name") else _criterion_rows, rows)
+    output = _go(file, file.lines)
+    if output is None:
+        refuse_statistics(file)
+    return output
+
+
+def refuse_statistics(file: TextFile) -> None:
+    """Raise InputError, which names the tool, for output that has no single times."""
+    for line in file.lines[:_LINES_SEEN]:
+        for pattern, problem in _STATISTICS_ONLY.items():
+            if pattern.search(line[:1000]):
+                raise file.fail(problem)
+
+
+def of_json(file: TextFile, document: Any) -> Output | None:
+    """Return the benchmarks in the JSON of a known tool; None for other documents.
+
+    Raises InputError for a report that is damaged, or has only statistics.
+    """
+    records = document if isinstance(document, list) else [document]
+    if isinstance(document, dict):
+        lists = (document.get(key) for key in ("benchmarks", "results"))
+        records = next((x for x in lists if isinstance(x, list)), records)
+    if records and all(isinstance(record, dict) for record in records):
+        keys = {key for record in records[:_LINES_SEEN] for key in record}
+        if {"Action", "Output"} <= keys:  # go test -json
+            return _go(file, "".join(str(x.get("Output", "")) for x in records).splitlines())
+        for needed, read in _READERS.items():
+            if keys.issuperset(needed):
+                return _parsed(file, read, records)
+    refuse_statistics(file)
+    return None
+
+
+_Records = Sequence[Mapping[str, Any]]
+
+
+def _parsed(
+    file: TextFile, read: Callable[[TextFile, _Records], Output], records: _Records
+) -> Output:
     try:
-        if "benchmarks" in document:
-            times = {part["name"]: part["stats"].get("data") for part in document["benchmarks"]}
-        else:
-            times = {part["command"]: part["times"] for part in document["results"]}
-        if not all(times.values()):
+        return read(file, records)
+    except (LookupError, TypeError, AttributeError, ValueError, ArithmeticError) as error:
+        problem = f"looks like the output of a benchmark tool, but a field is wrong: {error}"
+        raise file.fail(problem) from None
+
+
+def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
+    results: list[tuple[str, str, re.Match[str] | None]] = []
+    package = name = failed = ""
+    for line in lines:
+        if line.startswith("pkg: "):
+            package = line[5:].strip()
+        if found := _GO_NAME.match(line):
+            name, failed = found[1], ""
+        if found := _GO_FAILED.search(line):
+            # Go reports a failed run twice: without and with the number of processors.
+            is_repeated = failed and failed in (found[1], _GO_PROCESSORS.sub("", found[1]))
+            is_own = _GO_PROCESSORS.sub("", name) == found[1]
+            results += [] if is_repeated else [(package, name if is_own else found[1], None)]
+            failed = "" if is_repeated else found[1]
+        elif name and _GO_PANIC.search(line):
+            results.append((package, name, None))
+            name = ""
+        elif name and "/" in line and len(line) < 2000 and (found := _GO_RESULT.search(line)):
+            results.append((package, name, found))
+    if not any(result for *_, result in results):
+        return None
+    names = _go_names(results)
+    output = Output(file, "go test")
+    for package, name, result in results:
+        if (package, name) not in names:
+            continue
+        benchmark = output.benchmark(names[package, name])
+        benchmark.failures += result is None
+        words = result[2].split() if result else []
+        pairs = sorted(zip(words[1::2], words[::2], strict=True), key=lambda x: x[0] != _GO_TIME)
+        for metric, value in pairs:
+            benchmark.add(metric, _number(value), None, int(result[1]) if result else 1)
+    return output
+
+
+def _number(text: str) -> float:
+    return float(text) if text.count(".") < 2 else math.nan
+
+
+def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str], str]:
+    """Return the shortest names that tell benchmarks apart, without those of failed parents."""
+    keys = dict.fromkeys((package, name) for package, name, _ in results)
+    timed = {name for _, name, result in results if result}
+    # The suffix is the number of processors only if all names have the same.
+    suffixes = {found[0] if (found := _GO_PROCESSORS.search(name)) else "" for name in timed}
+    suffix = suffixes.pop() if len(suffixes) == 1 else ""
+    parents = {name[: found.start()] for _, name in keys for found in re.finditer("/", name)}
+    short = {
+        key: key[1].removesuffix(suffix) for key in keys if key[1] in timed or key[1] not in parents
+    }
+    packages = Counter(name for _, name in {(key[0], name) for key, name in short.items()})
+    return {key: name if packages[name] == 1 else f"{key[0]}.{name}" for key, name in short.items()}
+
+
+def _pytest(file: TextFile, records: _Records) -> Output:
+    output = Output(file, "pytest-benchmark")
+    for record in records:
+        stats = record["stats"]
+        if not stats.get("data"):
             raise file.fail("has no single times; run pytest with --benchmark-save-data, too")
-        return _tables(file, {name: [f"{x:.17e} s" for x in data] for name, data in times.items()})
-    except (LookupError, TypeError, AttributeError, ValueError):
-        return []
+        benchmark = output.benchmark(record.get("fullname") or record["name"])
+        for time_s in stats["data"]:
+            benchmark.add("time", time_s, "s", stats.get("iterations", 1))
+    return output
 
 
-def _tables(file: TextFile, times: Mapping[str, list[str]]) -> list[Table]:
-    return [
-        Benchmark(file, [Row(i, [cell]) for i, cell in enumerate(cells, 1)], name)
-        for name, cells in times.items()
-    ]
+def _hyperfine(file: TextFile, records: _Records) -> Output:
+    output = Output(file, "hyperfine")
+    for number, record in enumerate(records, 1):
+        name = str(record["command"])
+        benchmark = output.benchmark(f"{name} ({number})" if name in output.benchmarks else name)
+        codes = record.get("exit_codes") or [0] * len(record["times"])
+        for time_s, code in zip(record["times"], codes, strict=True):
+            benchmark.add("times", time_s if code == 0 else math.inf, "s")
+    return output
+
+
+_GOOGLE_FIELDS = {
+    "iterations", "real_time", "cpu_time", "repetitions", "repetition_index", "threads",
+    "family_index", "per_family_instance_index",
+}  # fmt: skip
+
+
+def _google(file: TextFile, records: _Records) -> Output:
+    output = Output(file, "Google Benchmark")
+    for record in records:
+        name = record["name"]
+        if record.get("run_type", "aggregate" if _AGGREGATE.search(name) else "") == "aggregate":
+            output.left_out["summary row"].append(name)
+        elif record.get("skipped"):
+            output.left_out["skipped run"].append(name)
+        elif record.get("error_occurred") in (True, "true"):
+            output.benchmark(record.get("run_name", name)).failures += 1
+        else:
+            benchmark, iterations = (
+                output.benchmark(record.get("run_name", name)),
+                record["iterations"],
+            )
+            for metric in ("real_time", "cpu_time"):
+                if metric in record:
+                    benchmark.add(
+                        metric, record[metric], record.get("time_unit", "ns"), float(iterations)
+                    )
+            for metric, value in record.items():
+                if metric not in _GOOGLE_FIELDS and type(value) in (int, float):
+                    benchmark.add(metric, value, None)
+    if not output.benchmarks:
+        raise file.fail("has only aggregates; run it without --benchmark_report_aggregates_only")
+    return output
+
+
+def _jmh(file: TextFile, records: _Records) -> Output:
+    output = Output(file, "JMH")
+    has_modes = len({record["mode"] for record in records}) > 1
+    for record in records:
+        mode, metric = record["mode"], record["primaryMetric"]
+        words = [f"{key}={value}" for key, value in record.get("params", {}).items()]
+        benchmark = output.benchmark(" ".join([record["benchmark"], *words, *[mode] * has_modes]))
+        batch = record.get("measurementBatchSize", 1)
+        above, _, below = metric["scoreUnit"].partition("/")
+        scores = _histogram(file, metric) if mode == "sample" else chain(*metric["rawData"])
+        for score in scores:
+            if above == "ops":  # The operations of all threads together.
+                benchmark.add("score", record.get("threads", 1) / score / batch, below, math.inf)
+            else:  # A score is the time of a whole batch.
+                benchmark.add(
+                    "score", score / batch, above, batch if mode in ("ss", "sample") else math.inf
+                )
+    return output
+
+
+def _histogram(file: TextFile, metric: Mapping[str, Any]) -> Iterator[float]:
+    pairs = [pair for fork in metric["rawDataHistogram"] for part in fork for pair in part]
+    if sum(count for _, count in pairs) > LINES_MAX:
+        raise file.fail(f"has over {LINES_MAX:,} samples of one benchmark")
+    return chain.from_iterable(repeat(value, count) for value, count in pairs)
+
+
+def _criterion_rows(file: TextFile, rows: _Records) -> Output:
+    output = Output(file, "criterion")
+    for row in rows:
+        name = "/".join(filter(None, (row["group"], row["function"], row["value"])))
+        iterations = float(row["iteration_count"])
+        time = float(row["sample_measured_value"]) / iterations
+        output.benchmark(name).add("sample_measured_value", time, row["unit"], iterations)
+    return output
+
+
+def _criterion(file: TextFile, records: _Records) -> Output:
+    """Read sample.json, or the messages of cargo-criterion. Both have the totals of iterations."""
+    output = Output(file, "criterion")
+    for record in (x for x in records if "iters" in x or "measured_values" in x):
+        benchmark = output.benchmark(record.get("id", ""))
+        totals = record.get("times") or record["measured_values"]
+        for total, count in zip(
+            totals, record.get("iters") or record["iteration_count"], strict=True
+        ):
+            benchmark.add("times", total / count, record.get("unit", "ns"), count)
+    return output
+
+
+_READERS = {
+    ("name", "stats"): _pytest,
+    ("command", "times"): _hyperfine,
+    ("name", "real_time", "iterations"): _google,
+    ("benchmark", "primaryMetric"): _jmh,
+    ("iters", "times"): _criterion,
+    ("measured_values", "iteration_count"): _criterion,
+}
+"""By the keys that the records of a tool have."""

@@ -22,8 +22,11 @@ _OF_PINGS = re.compile(
     r"host|timestamp|target|dest.*|address|ip|status|ttl|.*seq.*|.*loss.*|url", re.IGNORECASE
 )
 _OF_ELECTIONS = re.compile(r"(?:re)?elect.*|failover|unavailab.*|outage|downtime|recover.*")
-_OF_DURATIONS = {"time", "times", "duration", "elapsed", "took", "total", "wall", "measured"}
-_NEUTRAL = {*_OF_DURATIONS, "leader", "new", "to", "in", "of", "latency", "observed", "raft", "re"}
+_OF_DURATIONS = {"time", "times", "duration", "elapsed", "took"}
+_NEUTRAL = {
+    *_OF_DURATIONS, "total", "wall", "measured", "observed", "latency", "leader", "new", "raft",
+    "to", "in", "of", "re",
+}  # fmt: skip
 _OF_SETTINGS = {
     "timeout", "timeouts", "interval", "heartbeat", "tick", "limit", "deadline", "period", "config",
     "setting", "threshold", "budget", "min", "max", "low", "high", "start", "started", "end", "at",

@@ -1,4 +1,4 @@
-"""Recognises the format of a file by its structure, and returns the tables in it."""
+"""Recognises the format of a file by its structure, and returns what is in it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,17 @@ _Result = TypeVar("_Result")
 
 
 def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[Table]:
-    """Return at least one table of a workbook, JSON, the output of a benchmark, or other text.
+    """As `contents_of`, for files that must have tables."""
+    contents = contents_of(path, at, folder, spaces=spaces)
+    if isinstance(contents, benchmarks.Output):
+        raise contents.file.fail(f"is output of {contents.tool}; must be a table of latencies")
+    return contents
+
+
+def contents_of(
+    path: object, at: Origin, folder: PurePath, *, spaces: bool
+) -> list[Table] | benchmarks.Output:
+    """Return the output of a benchmark tool, or at least one table of a workbook, JSON or text.
 
     spaces: as for `split_table`. Raises InputError with the name of the file.
     """
@@ -28,10 +38,10 @@ def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> li
     file = load(file)
     if decoded := decode(file):
         document, cut_off = decoded
-        tables = benchmarks.of_json(file, document) or json_tables(file, document)
-        for table in tables:
-            table.left_out["incomplete line"] += cut_off
-        return tables
+        contents = benchmarks.of_json(file, document) or json_tables(file, document)
+        for part in contents if isinstance(contents, list) else [contents]:
+            part.left_out["incomplete line"] += cut_off
+        return contents
     return benchmarks.of_text(file) or [split_table(file, spaces=spaces)]
 
 

@@ -97,6 +97,8 @@ def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
         if len(row.cells) != width:
             problem = f"has {len(row.cells)} entries, but the first row has {width}"
             raise file.fail(problem, row.line)
+    if names and len(names) != width == len(rows):
+        raise file.fail(f"has {len(names)} headings for {width} columns")
     if len(rows) != width:
         raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
     remedy = "name the unit in the first cell, such as RTT (ms)"

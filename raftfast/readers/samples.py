@@ -5,32 +5,54 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from pathlib import PurePath
+from typing import NamedTuple
 
 from ..errors import InputError
 from ..messages import Origin
 from ..printable import counted, joined
-from .benchmarks import Benchmark
 from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, Times, Unit, is_unit, named_unit
 from .columns import Column, Wanted, find_column
 from .formats import readable, tables_in
 from .reading import Reading, announce
 from .summary_rows import sample_rows
 from .tables import Row, Table
+from .text_files import TextFile
 
 _MS_MIN = 20.0
 """Failovers that all take less are probably in seconds."""
 
 
-def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
-    """Return the times in a file in milliseconds, in its order, and announce what was read.
+class Samples(NamedTuple):
+    """The times in a table, in ms and in its order, and the row of each.
 
-    Latencies that are round trips are halved. An election that elected nobody ("timeout") is inf,
-    and one whose cell is empty is nan.
+    names: the headings of all columns, or their numbers. column: the index of that with the times.
+    """
+
+    times_ms: Sequence[float]
+    rows: Sequence[Row]
+    names: Sequence[str]
+    column: int
+    file: TextFile
+    reading: Reading
+
+
+def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
+    """Return the times of `samples_in` for a file, and announce what was read."""
+    samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)
+    announce(samples.reading)
+    return tuple(samples.times_ms)
+
+
+def samples_in(tables: Sequence[Table], wanted: Wanted) -> Samples:
+    """Return the times in the tables of a file.
+
+    Latencies that are round trips are halved, and rows without one are left out. An election that
+    elected nobody ("timeout") is inf, and one whose cell is empty is nan.
 
     Raises InputError with the name of the file and the line, also if the column, the unit or the
     separators are ambiguous.
     """
-    table, column = _choose(tables_in(path, at, folder, spaces=False), wanted)
+    table, column = _choose(tables, wanted)
     rows = sample_rows(table, column)
     if not rows:
         raise table.file.fail("has only statistics, but no single times")
@@ -52,14 +74,18 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
     else:
         _check_elections(table, column, times, values_ms)
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
-    _announce(table, column, times, len(timed))
-    return tuple(values_ms)
+    width = max(table.width, len(column.heading.cells) if column.heading else 0)
+    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
+    others = [name for i, name in enumerate(names) if i != column.at]
+    name = names[column.at] if others or column.name else None
+    notes, left_out = (*times.notes, *table.notes), {**table.left_out, "other column": others}
+    reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
+    return Samples(values_ms, rows, names, column.at, table.file, reading)
 
 
 def _choose(tables: Sequence[Table], wanted: Wanted) -> tuple[Table, Column]:
     """Return the table and the column that have the samples."""
     file, names = tables[0].file, [table.name for table in tables]
-    noun = "benchmark" if isinstance(tables[0], Benchmark) else "table"
     if len(tables) > 1 and wanted.column is not None:
         sought = wanted.column.lower()
         for table in tables:
@@ -67,23 +93,16 @@ def _choose(tables: Sequence[Table], wanted: Wanted) -> tuple[Table, Column]:
                 tables = [table]
                 wanted = wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
                 break
-    if noun == "benchmark":
-        parts = [wanted.column.lower()] if wanted.column else [x[:-3] for x in wanted.names]
-        found = [
-            (table, Column(0, None, any(x in table.name.lower() for x in parts)))
-            for table in tables
-        ]
-    else:
-        found = readable(tables, lambda table: find_column(table, wanted))
+    found = readable(tables, lambda table: find_column(table, wanted))
     found = [(table, column) for table, column in found if column.is_named] or found
     if len(found) > 1:
         some = ", ".join(table.name for table, _ in found)[:200]
-        raise file.fail(f"has several {noun}s; choose one with {wanted.option('column')}: {some}")
+        raise file.fail(f"has several tables; choose one with {wanted.option('column')}: {some}")
     table, column = found[0]
     if table.file.counts != "item":
-        table.left_out[noun] += [name for name in names if name != table.name]
+        table.left_out["table"] += [name for name in names if name != table.name]
     if table.name and table.name != column.name:
-        table.notes.insert(0, f"the {noun} is {table.name}")
+        table.notes.insert(0, f"the table is {table.name}")
     return table, column
 
 
@@ -158,13 +177,3 @@ def _with_failures(table: Table, cells: Sequence[str], values_ms: Sequence[float
         (math.nan if cell.lower() in EMPTY else math.inf) if _is_missing(cell) else next(timed)
         for cell in cells
     ]
-
-
-def _announce(table: Table, column: Column, times: Times, count: int) -> None:
-    width = max(table.width, len(column.heading.cells) if column.heading else 0)
-    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
-    others = [name for i, name in enumerate(names) if i != column.at]
-    name = names[column.at] if others or column.name else None
-    notes = (*times.notes, *table.notes)
-    left_out = {**table.left_out, "other column": others}
-    announce(Reading(table.file.name, {"time": count}, name, times.unit, notes, left_out))

@@ -101,6 +101,13 @@ class Table:
     def _join_units(self) -> None:
         """Add a row of units to the heading above it."""
         rows = self.rows
+        if (
+            len(rows) > 2
+            and rows[0].is_text
+            and rows[1].cells == ["", *"-" * (self.width - 1)]
+            and self.width > 2
+        ):
+            self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
         if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
             marks = [x for x in rows[1].cells if not is_unit(x) and any(map(str.isalnum, x))]
             if not marks and not is_unit(rows[1].cells[0]):

@@ -11,7 +11,7 @@ from ..checks import places
 from ..checks.baseline import StaleError
 from ..checks.evaluate import CHANGED, unit_of
 from ..checks.places import Place
-from ..checks.thresholds import DIGEST, MEASURED, THROUGHPUT, UNDECIDED
+from ..checks.thresholds import DIGEST, THROUGHPUT, UNDECIDED
 from ..comparisons.metrics import is_rate
 from ..errors import InputError, RaftfastError
 from ..scenarios.layers import Layer, merge_layers
@@ -50,10 +50,10 @@ def of_report(report: Report) -> list[str]:
         if effects:
             cause = _cause(checked, report)
             found.setdefault((bad, cause), []).append((checked.name, "; ".join(effects)))
-    if report.measured is not None and report.measured.breaches:
+    if breached := [part for part in report.measured if part.breaches]:
         source = report.checklist.source
         cause = _Cause(Place(source) if os.path.isfile(source) else None, "")
-        found[True, cause] = [(MEASURED, "; ".join(_breaches(report.measured.breaches)))]
+        found[True, cause] = [(part.name, "; ".join(_breaches(part.breaches))) for part in breached]
     commands = [
         _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
         for (bad, cause), effects in sorted(found.items(), key=lambda one: not one[0][0])
@@ -132,7 +132,7 @@ def _cause(checked: CheckedScenario, report: Report) -> _Cause:
     changes = [*described(scenario, checked.reference, checked.changes)]
     words = _first([text for _, text in changes], "keys")
     if not changes or changes[0][0] == "raftfast":
-        baseline = Place(str(report.baseline and report.baseline.source))
+        baseline = Place(str(report.baseline and report.baseline.path))
         return _Cause(baseline, ", ".join(words) or "other results, although no key changed")
     return _Cause(places.of_key(source, scenario, changes[0][0]), ", ".join(words))
 
@@ -181,7 +181,10 @@ def _from_workspace(path: str) -> str:
     root = os.environ.get("GITHUB_WORKSPACE")
     if not root:
         return path
-    within = os.path.relpath(os.path.abspath(path), root)
+    try:
+        within = os.path.relpath(os.path.abspath(path), root)
+    except ValueError:  # On Windows, it is on another drive.
+        return path
     return path if within.startswith("..") else within
 
 

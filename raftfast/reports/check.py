@@ -12,8 +12,9 @@ from ..checks.checking import Report as Checked
 from ..checks.evaluate import ADVICE, CHANGED, CheckResult
 from ..checks.github import benchmarks
 from ..checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
-from ..printable import counted
-from .document import Aside, Code, Document, Item, Lines, Report, Strong, Table
+from ..comparisons.measured import CENSORED
+from ..printable import counted, joined
+from .document import Aside, Code, Document, Figure, Item, Lines, Report, Strong, Table
 from .words import WIDTH, shell
 
 _CSV_HEADER = (
@@ -31,10 +32,14 @@ Results = Sequence["CheckResult"]
 
 @dataclass
 class CheckReport(Report):
-    """The report of `raftfast check`; `saved` is the file of the new baseline."""
+    """The report of `raftfast check`; `saved` is the file of the new baseline.
+
+    is_verbose: whether it shows each metric that changed without a threshold.
+    """
 
     report: Checked
     saved: str | None = None
+    is_verbose: bool = False
 
     def document(self, width: int | None = None) -> Document:
         sections: list[Sequence[Item]] = [[Strong(self._headline())]]
@@ -42,10 +47,12 @@ class CheckReport(Report):
             sections += self._results()
         else:
             sections += [self._changes(), [self._table()]]
+        if missing := self.report.missing:
+            sections.append([f"Only the baseline has {joined(missing)}."])
         if self.saved is not None:
             saved, source = self._saved(self.saved), self.report.checklist.source
             words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]
-            words += [] if self.report.measured is None else ["--measured", "after.csv"]
+            words += ["--measured", "after.csv"] if self.report.measured else []
             command = Lines(shell([*words, "--against", self.saved]))
             sections.append([f"{saved}. To check against it:", command] if width else [f"{saved}."])
         return Document(sections, [self._title()])
@@ -62,24 +69,37 @@ class CheckReport(Report):
             reference = None if checked.reference is None else checked.reference.digest
             digests = [checked.record.digest, reference]
             rows += [_cells(one, digests) for one in (*checked.results, *checked.advice)]
-        if self.report.measured is not None:
-            rows += [_cells(one, [None, None]) for one in self.report.measured.results]
+        rows += [_cells(one, [None, None]) for x in self.report.measured for one in x.results]
         return _CSV_HEADER, rows
+
+    def figure(self) -> Figure:
+        from ..plots.checks import draw_check
+
+        gated = [one for one in self.report.results if one.threshold is not None]
+        return draw_check(gated, self._headline(), self._title())
 
     def _groups(self) -> Iterator[tuple[str, Results, Results, CheckedScenario | None]]:
         """The heading, the results to show one by one, and the others of each scenario, and of
         measured elections."""
         for checked in self.report.checked:
-            yield f"{checked.name}: {_how(checked)}", *_split_rest(checked), checked
-        if self.report.measured is not None:
-            yield _elections(self.report.measured), self.report.measured.results, (), None
+            yield (
+                f"{checked.name}: {_how(checked)}",
+                *_split_rest(checked, self.is_verbose),
+                checked,
+            )
+        for part in self.report.measured:
+            yield _elections(part, self.report.baseline is not None), part.results, (), None
 
     def _results(self) -> Iterator[Sequence[Item]]:
         """The results of each scenario, a line each if it fits."""
         for heading, shown, rest, checked in self._groups():
             lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
             lines += (line for one in shown for line in _result_lines(one))
-            lines += [f"  {OK:<{_STATUS}}{_rest_words(rest)}"] if rest else []
+            for status, words in _folded(rest):
+                start = f"  {status:<{_STATUS}}"
+                lines += textwrap.wrap(
+                    words, WIDTH, initial_indent=start, subsequent_indent=" " * len(start)
+                )
             for advice in checked.advice if checked else ():
                 lines += map(Aside, _result_lines(advice))
             yield [Strong(heading), Lines(lines, indent=0)]
@@ -88,8 +108,8 @@ class CheckReport(Report):
         rows: list[list[str]] = []
         for heading, shown, rest, _ in self._groups():
             cells = [*map(_row, shown)]
-            if rest or not shown:
-                cells.append(["", "", "", "", _rest_words(rest) if rest else ""])
+            cells += (["", "", "", "", words] for _, words in _folded(rest))
+            cells = cells or [[""] * 5]
             rows += ([heading if i == 0 else "", *row] for i, row in enumerate(cells))
         header = ["scenario", "metric", "value", "change, 95 % interval", "threshold", ""]
         return Table(header, rows, (0, 1, -1))
@@ -110,7 +130,7 @@ class CheckReport(Report):
         if self.report.baseline is None:
             return f"{scenarios} run; {standing}."
         same = sum(one.same for one in self.report.checked)
-        if same == size and self.report.measured is not None:
+        if same == size and self.report.measured:
             return f"{scenarios} unchanged: equal digests; {standing}."
         if same == size:
             which = "Nothing changed" if size == 1 else f"Nothing changed in any of {scenarios}"
@@ -122,6 +142,12 @@ class CheckReport(Report):
         breaches = len(self.report.breaches)
         if breaches:
             which = "1 threshold is" if breaches == 1 else f"{breaches} thresholds are"
+            measured = (one for part in self.report.measured for one in part.breaches)
+            if any(
+                one.metric == CENSORED and (one.value or 0) > (one.reference or 0)
+                for one in measured
+            ):
+                return f"too many elections found no leader; {which} breached"
             return f"{which} breached"
         undecided = sum(one.status == UNDECIDED for one in self.report.results)
         if undecided:
@@ -147,8 +173,10 @@ class CheckReport(Report):
     def _saved(self, path: str) -> str:
         size = len(self.report.checked)
         measured = self.report.measured
-        parts = [counted(size, "scenario")] if size or measured is None else []
-        parts += [] if measured is None else [f"{measured.sample.size:,} {MEASURED}"]
+        parts = [counted(size, "scenario")] if size or not measured else []
+        if measured:
+            several = f" of {len(measured)} benchmarks" if len(measured) > 1 else ""
+            parts.append(f"{sum(part.sample.size for part in measured):,} {MEASURED}{several}")
         return f"Baseline saved in {path}: {' and '.join(parts)}"
 
 
@@ -158,13 +186,16 @@ def _cells(one: CheckResult, digests: Sequence[str | None]) -> list[Any]:
     return [one.scenario, one.metric, text, one.status, *values, *digests]
 
 
-def _elections(measured: CheckedElections) -> str:
+def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     """The heading of measured elections, with their numbers."""
     sample, reference = measured.sample, measured.reference
-    text = f"{MEASURED}: {sample.size:,}"
+    text = f"{MEASURED}{f' of {measured.benchmark}' * bool(measured.benchmark)}: {sample.size:,}"
+    text += " means of several iterations" if measured.elections.are_means else ""
     if sample.seen < sample.size:
         text += f", of which {sample.size - sample.seen:,} elected nobody"
-    return text if reference is None else f"{text}; {reference.size:,} in the baseline"
+    if reference is None:
+        return f"{text}; not in the baseline" if has_baseline else text
+    return f"{text}; {reference.size:,} in the baseline"
 
 
 def _how(checked: CheckedScenario) -> str:
@@ -179,16 +210,30 @@ def _how(checked: CheckedScenario) -> str:
     return "leases changed" if digest == was else f"changed, digest {digest} was {was}"
 
 
-def _split_rest(checked: CheckedScenario) -> tuple[list[CheckResult], list[CheckResult]]:
-    """The results to show one by one, breaches first, and those that only "*" covers."""
+def _split_rest(
+    checked: CheckedScenario, is_verbose: bool
+) -> tuple[list[CheckResult], list[CheckResult]]:
+    """The results to show one by one, breaches first, and those that are folded into a line."""
     shown: list[CheckResult] = []
     rest: list[CheckResult] = []
     for one in checked.results:
         if one.status == CHANGED and one.metric.endswith(".faster"):
             continue  # A probability between both runs, not a value that changed.
         quiet = one.threshold is not None and not one.has_own_threshold and one.status != BREACHED
+        quiet |= one.status == CHANGED and not is_verbose
         (rest if quiet else shown).append(one)
     return sorted(shown, key=lambda one: _ORDER.index(one.status)), rest
+
+
+def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
+    """A status and a line for the metrics that only "*" covers, and for those without any."""
+    if covered := [one for one in rest if one.status != CHANGED]:
+        yield OK, _rest_words(covered)
+    if changed := [one.metric for one in rest if one.status == CHANGED]:
+        yield (
+            CHANGED,
+            f"{counted(len(changed), 'metric')} without a threshold; --verbose lists them",
+        )
 
 
 def _rest_words(rest: Sequence[CheckResult]) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
@@ -9,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..comparisons.measured import QUANTILES
+from ..comparisons.measured import CENSORED, QUANTILES
+from ..readers.reading import readings
 from ..statistics.intervals import PERCENTILES, trials_for
 from ..statistics.summary import histogram
 from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
@@ -49,8 +51,8 @@ class Measured:
         return self.sample.size - self.sample.seen
 
     def row(self, statistic: str) -> Comparison | None:
-        """The comparison of a quantile, if there is one."""
-        return next((x for x in self.rows if x.metric == f"election_ms.{statistic}"), None)
+        """The comparison of a quantile, of "mean" or of "censored", if there is one."""
+        return next((x for x in self.rows if x.metric.partition(".")[2] == statistic), None)
 
     def to_dict(self) -> dict[str, Any]:
         """As a dict that strict JSON can hold."""
@@ -62,7 +64,8 @@ class Measured:
 class FilesReport(Report):
     """How the elections in other files differ from those in the first one."""
 
-    def __init__(self, compared: Compared) -> None:
+    def __init__(self, compared: Compared, are_means: bool = False) -> None:
+        self.are_means = are_means
         rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
         self.first, *self.others = (
             Measured(side.name, side.times, rows.get(side.name, ()))
@@ -78,12 +81,13 @@ class FilesReport(Report):
             sections += [
                 [Strong(self._finding(one)), *self._advice(one)],
                 [Table(header, [_change(row) for row in one.rows])],
-                [_histograms((self.first, one), names)],
+                [] if self.are_means else [_histograms((self.first, one), names)],
             ]
         return Document([*sections, self.repeat()], [self._sizes()])
 
-    def json(self) -> object:
-        return {"reference": self.first.to_dict(), "others": [one.to_dict() for one in self.others]}
+    def json(self) -> dict[str, Any]:
+        others = [one.to_dict() for one in self.others]
+        return {"reference": self.first.to_dict(), "others": others, "are_means": self.are_means}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = [[one.path, *row.cells().values()] for one in self.others for row in one.rows]
@@ -98,14 +102,32 @@ class FilesReport(Report):
 
     def _sizes(self) -> str:
         return "; ".join(
-            f"{one.path}: {one.sample.size:,} elections"
+            f"{one.path}: {one.sample.size:,} {'runs' if self.are_means else 'elections'}"
             + (f", {one.without_leader:,} without a leader" if one.without_leader else "")
             for one in (self.first, *self.others)
         )
 
+    def main_row(self, other: Measured) -> Comparison | None:
+        """The comparison of the times that decides: that of the medians, or of the means."""
+        return other.row("mean" if self.are_means else "p50")
+
     def _finding(self, other: Measured) -> str:
-        """The result: "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12 %."."""
-        median, p99 = other.row("p50"), other.row("p99")
+        """The result, beginning with a clear change of the share without a leader."""
+        failures = other.row("censored")
+        if failures is None or failures.verdict not in ("lower", "higher"):
+            return self._speed(other)
+        counts = [f"{x.without_leader:,} of {x.sample.size:,}" for x in (other, self.first)]
+        often = "more" if failures.verdict == "higher" else "less"
+        return (
+            f"{other.path} elects no leader {often} often than {self.first.path}: {counts[0]} "
+            f"against {counts[1]}. {self._speed(other)}"
+        )
+
+    def _speed(self, other: Measured) -> str:
+        """Such as "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12 %."."""
+        median, p99 = self.main_row(other), other.row("p99")
+        if median is not None and median.reference == 0:
+            return f"The times in {self.first.path} are mostly 0, so they give no ratio."
         if median is None or median.ratio is None:
             most = [one.path for one in (self.first, other) if one.sample.quantile(0.5) is None]
             return f"At least half of the elections in {' and in '.join(most)} elected nobody."
@@ -123,7 +145,7 @@ class FilesReport(Report):
 
     def _advice(self, other: Measured) -> list[str]:
         """Whether more elections are needed, and what else one must know."""
-        median, p99 = other.row("p50"), other.row("p99")
+        median, p99 = self.main_row(other), other.row("p99")
         texts = ["There are too few elections to tell."]
         if median is not None and median.verdict != "undecided":
             texts = ["No more elections are needed to know that."]
@@ -135,6 +157,11 @@ class FilesReport(Report):
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
             # `raftfast check` looks at both.
             texts.insert(0, f"On average, it is {_slower(mean.ratio)}{_range(mean)}.")
+        if self.are_means:
+            texts.append(
+                "Some times are means of several iterations, so their means are compared. For "
+                "the tails, measure one iteration in each run (Go: -benchtime 1x)."
+            )
         if self.first.without_leader or other.without_leader:
             texts.append("Elections without a leader count as longer than all others.")
         needed = trials_for(PERCENTILES["p99"])
@@ -146,7 +173,7 @@ class FilesReport(Report):
 
 def _order(row: Comparison) -> int:
     """The place of a statistic; a comparison begins with the median, which decides."""
-    return (*QUANTILES, "mean").index(row.metric.partition(".")[2])
+    return (*QUANTILES, "mean", "censored").index(row.metric.partition(".")[2])
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
@@ -162,12 +189,31 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
     return Chart("Share of elections by time (ms)", edges.tolist(), counts, names)
 
 
-def _change(row: Comparison) -> list[str]:
+def change_cells(row: Comparison) -> list[str]:
+    """Both values of a row, the change, and its interval."""
+    if row.metric == CENSORED:
+        shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
+        low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
+        return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
     low, high = ("?" if end is None else f"{100 * (end - 1):+.1f}" for end in row.ratio_ci95)
     change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
     within = "too few" if low == high == "?" else f"{low} to {high} %"
-    values = numbers([row.reference, row.value], 1, 10)
-    return [Code(row.metric.partition(".")[2]), *values, change, within]
+    return [
+        *numbers([row.reference, row.value], _places(row.reference, row.value), 12),
+        change,
+        within,
+    ]
+
+
+def _places(*times_ms: float | None) -> int:
+    """The decimals that show three digits of the shortest time, and at least one."""
+    shortest_ms = min(filter(None, times_ms), default=100.0)
+    return max(1, 2 - math.floor(math.log10(shortest_ms)))
+
+
+def _change(row: Comparison) -> list[str]:
+    name = "no leader" if row.metric == CENSORED else Code(row.metric.partition(".")[2])
+    return [name, *change_cells(row)]
 
 
 def _slower(ratio: float) -> str:
@@ -264,7 +310,8 @@ class FitReport(Report):
         return Document([*(x for fit in self.fits for x in fit.sections(width)), self.repeat()])
 
     def json(self) -> object:
-        documents = [fit.to_dict() for fit in self.fits]
+        read = {reading.file: [reading.json()] for reading in readings()}
+        documents = [{**fit.to_dict(), "read": read.get(fit.path, [])} for fit in self.fits]
         return documents if len(documents) > 1 else documents[0]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:

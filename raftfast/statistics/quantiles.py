@@ -18,7 +18,7 @@ import numpy as np
 
 from .complete import quantiles
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
-from .intervals import Z, quantile_ranks
+from .intervals import quantile_ranks
 from .summary import SURVIVAL_SLACK, Floats, Ordered
 
 _POINTS, _STEP = 4181, 2584
@@ -131,33 +131,6 @@ def quantile_difference(
     ratio = quotient(estimates[1], estimates[0])
     ends = UNKNOWN if is_open else _middle(lows, highs, alpha)
     return Difference(*estimates, difference, ends, p, ratio, ratios)
-
-
-def median_difference(reference: Sample, other: Sample) -> Difference | None:
-    """The difference of the medians of two independent samples, with the interval of their ratio.
-
-    Its width is that of the intervals of both medians, on a logarithmic scale. With fifty values it
-    covers the truth as often as it should, where `quantile_difference` covers it too often. That of
-    the difference is the same, times the reference. Returns what `quantile_difference` does if a
-    median or an end of its interval is 0 or unknown.
-    """
-    sides = reference, other
-    medians = [side.quantile(0.5) for side in sides]
-    if None in medians:
-        return quantile_difference(reference, other, 0.5, paired=False)
-    ends = [_confidence_bounds(side, 0.5, np.array([-Z, Z])) for side in sides]
-    lows, highs = ([float(low[0]) for low, _ in ends], [float(high[1]) for _, high in ends])
-    if min(lows) <= 0 or max(highs) == math.inf:
-        return quantile_difference(reference, other, 0.5, paired=False)
-    before, after = (median or 0.0 for median in medians)
-    widths = [math.log(high / low) / 2 for low, high in zip(lows, highs, strict=True)]
-    error, middle = math.hypot(*widths) / Z, math.log(after / before)
-    if not error:  # All values near the medians are equal.
-        return quantile_difference(reference, other, 0.5, paired=False)
-    ratios = math.exp(middle - Z * error), math.exp(middle + Z * error)
-    p = math.erfc(abs(middle) / error / math.sqrt(2))
-    differences = before * (ratios[0] - 1), before * (ratios[1] - 1)
-    return Difference(before, after, after - before, differences, p, after / before, ratios)
 
 
 def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:

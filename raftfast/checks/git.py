@@ -1,0 +1,101 @@
+"""Reads earlier versions of a file from git."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ..errors import InputError
+
+_NO_BLOB = "0" * 40
+
+
+class Commit(NamedTuple):
+    """A commit that changed a file. path: its name in that commit. blob: the id of its content."""
+
+    id: str
+    date: str
+    subject: str
+    path: str
+    blob: str
+
+
+def _git(folder: str, *words: str, source: str, given: bytes = b"") -> bytes:
+    """Return the output of git. Raises InputError with the first line of its error."""
+    try:
+        done = subprocess.run(
+            ["git", "--literal-pathspecs", "-C", folder or ".", *words],
+            input=given, capture_output=True, check=False, env={**os.environ, "LC_ALL": "C"},
+        )  # fmt: skip
+    except OSError:
+        raise InputError("needs git, which is not installed", source=source) from None
+    if done.returncode:
+        line = done.stderr.decode(errors="replace").partition("\n")[0]
+        raise InputError(f"git: {line.removeprefix('fatal: ')}", source=source)
+    return done.stdout
+
+
+def is_revision(name: str) -> bool:
+    """Return whether a name is REVISION:PATH, and not that of a file."""
+    is_drive = bool(os.path.splitdrive(name)[0])
+    return ":" in name and not (is_drive or name.startswith("-") or os.path.exists(name))
+
+
+def content(name: str, most_mib: int) -> bytes:
+    """Return the content of REVISION:PATH. Raises InputError if it is missing or too large."""
+    try:
+        size = int(_git(".", "cat-file", "-s", name, source=name))
+    except InputError as error:
+        if "not a git repository" in error.problem or not is_shallow("."):
+            raise
+        remedy = "this clone is shallow, so fetch that revision first"
+        raise InputError(f"{error.problem.rstrip('.')}; {remedy}", source=name) from None
+    if size > most_mib * 2**20:
+        raise InputError(f"is over {most_mib} MiB", source=name)
+    return _git(".", "cat-file", "blob", name, source=name)
+
+
+def is_shallow(folder: str) -> bool:
+    """Return whether the clone that has a folder lacks its earlier commits."""
+    return _git(folder, "rev-parse", "--is-shallow-repository", source=folder).startswith(b"true")
+
+
+def commits(path: str) -> list[Commit]:
+    """Return the commits on the first-parent line that wrote a file, the oldest first.
+
+    They follow the file through renames. Raises InputError if git does not track it.
+    """
+    folder, name = os.path.split(os.path.realpath(path))
+    words = ["log", "--follow", "--first-parent", "-m", "--raw", "--no-abbrev", "-z"]
+    form = ["--no-show-signature", "--format=%x01%H%x00%cs%x00%s"]
+    try:
+        output = _git(folder, *words, *form, "--", name, source=path)
+    except InputError as error:
+        if "not a git repository" not in error.problem and "any commits" not in error.problem:
+            raise
+        output = b""
+    found = []
+    for entry in output.decode(errors="replace").split("\1")[1:]:
+        fields = entry.rstrip("\0\n").split("\0")
+        if len(fields) > 4 and not (blob := fields[3].split()[3]).startswith(_NO_BLOB):
+            found.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
+    if not found:
+        remedy = "commit it, or give several files in their order"
+        raise InputError(f"git does not track this file; {remedy}", source=path)
+    return found[::-1]
+
+
+def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
+    """Yield the content of a file in each of its commits."""
+    folder = os.path.dirname(os.path.realpath(path))
+    for start in range(0, len(versions), 100):
+        blobs = [commit.blob for commit in versions[start : start + 100]]
+        output = _git(folder, "cat-file", "--batch", source=path, given="\n".join(blobs).encode())
+        at = 0
+        for _ in blobs:
+            end = output.index(b"\n", at)
+            size = output[at:end].rpartition(b" ")[2]
+            at = end + 1 + (int(size) + 1 if size.isdigit() else 0)  # A blob may be missing.
+            yield output[end + 1 : max(end + 1, at - 1)]

@@ -1,0 +1,313 @@
+"""How the results in the versions of a baseline, or in a series of files, changed over time."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache, partial
+from itertools import pairwise
+from typing import NamedTuple
+
+import numpy as np
+
+from ..comparisons.measured import CENSORED, Elections, election_difference, election_estimate
+from ..comparisons.metrics import AGAINST
+from ..comparisons.sides import TwoSides
+from ..errors import InputError
+from ..printable import counted
+from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
+from ..statistics.intervals import Z
+from ..statistics.steps import find_steps, with_noise
+from ..statistics.summary import Floats
+from . import git
+from .baseline import Baseline, Record
+from .checklist import Checklist
+from .thresholds import ALL, DIGEST, MEASURED_METRICS, THROUGHPUT, part_name
+
+_ALPHA = 0.05
+_ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
+"""The shares of false alarms for the bulk of measured times, and for their mean and failures."""
+_BODY = 0.7
+"""The share of the shortest elections that show a change of the timeout best."""
+_ABRUPT = 0.75
+_OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
+_OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
+_OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
+
+
+@dataclass(frozen=True)
+class Version:
+    """A version of a baseline, or a file of measured times.
+
+    name: the short id of its commit, or the name of its file. records: they are not verified, and
+    have no distributions; `whole` returns the baseline with them.
+    """
+
+    name: str
+    subject: str = ""
+    date: str = ""
+    records: Mapping[str, Record] = field(default_factory=dict)
+    measured: Mapping[str, Elections] = field(default_factory=dict)
+    whole: Callable[[], Baseline] | None = None
+
+
+class Point(NamedTuple):
+    """The value of a metric in the version with an index, and its 95 % interval."""
+
+    version: int
+    value: float
+    ends: Ends
+
+
+class Step(NamedTuple):
+    """A change at the version with an index.
+
+    before, after: for a scenario, the values of the previous version and of this one. For measured
+    elections, which are noisy, the means up to the steps on both sides.
+    """
+
+    version: int
+    before: float
+    after: float
+
+
+@dataclass(frozen=True)
+class Trend:
+    """A metric of a scenario or of measured elections over time.
+
+    total: the difference of the last value from the first one; None if it is not known.
+    is_drift: whether the value moved gradually, so that no single version explains a step.
+    """
+
+    name: str
+    metric: str
+    points: Sequence[Point]
+    total: Difference | None
+    steps: Sequence[Step]
+    is_drift: bool
+
+    @property
+    def has_changed(self) -> bool:
+        """Whether the interval of the total change leaves out 0."""
+        low, high = UNKNOWN if self.total is None else self.total.ci95
+        return (low is not None and low > 0) or (high is not None and high < 0)
+
+
+@dataclass(frozen=True)
+class History:
+    """The trends in some versions, and notes about where these are from."""
+
+    source: str
+    versions: Sequence[Version]
+    trends: Sequence[Trend]
+    notes: Sequence[str]
+
+
+def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
+    """Return every version of a baseline, the oldest first, and notes about them.
+
+    Raises InputError if git does not track the file, or none of its versions is a baseline.
+    """
+    commits = git.commits(path)
+    versions, notes, problems = [], [], []
+    latest = b""
+
+    def load(commit: git.Commit, content: bytes | None, whole: bool) -> Baseline:
+        data = next(git.contents(path, [commit])) if content is None or whole else content
+        return Baseline.parse(data, f"{commit.id[:7]}:{commit.path}", whole=whole)
+
+    for commit, latest in zip(commits, git.contents(path, commits), strict=True):
+        try:
+            baseline = load(commit, latest, False)
+        except InputError as error:
+            problems.append(error)
+            continue
+        whole = cache(partial(load, commit, None, True))
+        about = commit.id[:7], commit.subject, commit.date
+        versions.append(Version(*about, baseline.scenarios, baseline.elections(), whole))
+    if not versions:
+        raise problems[-1]
+    if problems:
+        notes.append(f"Left out: {counted(len(problems), 'version')}, such as {problems[0]}.")
+    for before, commit in pairwise(commits):
+        if before.path != commit.path:
+            notes.append(f"Before {commit.id[:7]}, the file was called {before.path}.")
+    if git.is_shallow(os.path.dirname(os.path.realpath(path))):
+        notes.append(
+            "This clone is shallow, so earlier versions are missing. Run `git fetch --unshallow`, "
+            "or set fetch-depth: 0 in a GitHub workflow."
+        )
+    if os.path.isfile(path) and _text(path) != latest.replace(b"\r\n", b"\n"):
+        versions.append(of_file(path, "now", "not committed"))
+    return versions, notes
+
+
+def _text(path: str) -> bytes:
+    with open(path, "rb") as file:
+        return file.read(2**26).replace(b"\r\n", b"\n")
+
+
+def of_file(path: str, name: str, subject: str = "") -> Version:
+    """Return the baseline in a file as a version. Raises InputError if it is none."""
+    baseline = Baseline.load(path)
+    return Version(name, subject, "", baseline.scenarios, baseline.elections(), lambda: baseline)
+
+
+def trends(
+    versions: Sequence[Version], checklist: Checklist | None, metrics: Sequence[str] = ()
+) -> list[Trend]:
+    """Return the trend of each scenario and benchmark in some `metrics`.
+
+    By default, these are the metrics that the checklist gates, or else the main ones.
+    """
+    gated = {entry.name: entry.thresholds for entry in checklist.entries} if checklist else {}
+    found: list[Trend] = []
+    for name in dict.fromkeys(name for version in versions for name in version.records):
+        records = {i: x.records[name] for i, x in enumerate(versions) if name in x.records}
+        is_lasting = records[max(records)].scenario.get("stop.on") == "duration"
+        own = [x.metric for x in gated.get(name, ()) if x.metric not in _UNTRACKED]
+        chosen = [*dict.fromkeys(metrics or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
+        found += _of_scenario(name, versions, records, chosen)
+
+    measured = [version.measured for version in versions]
+    if all(len(series) < 2 for series in measured):  # A single benchmark may have been renamed.
+        measured = [dict.fromkeys([""], *series.values()) if series else {} for series in measured]
+    own = [threshold.metric for threshold in checklist.measured] if checklist else []
+    chosen = [x for x in dict.fromkeys(metrics or own or _OF_MEASURED) if x in MEASURED_METRICS]
+    for name in dict.fromkeys(name for series in measured for name in series):
+        runs = {i: series[name] for i, series in enumerate(measured) if name in series}
+        found += _of_measured(part_name(name), runs, chosen)
+    return found
+
+
+_UNTRACKED = {ALL, DIGEST, THROUGHPUT, *AGAINST}
+
+
+def _of_scenario(
+    name: str, versions: Sequence[Version], records: Mapping[int, Record], metrics: Sequence[str]
+) -> Iterator[Trend]:
+    for metric in metrics:
+        points = [x for i, record in records.items() if (x := _point(i, record, metric))]
+        if not points:
+            continue
+        first, last = points[0].version, points[-1].version
+        total: Difference | None = unchanged(points[0].value)
+        if not records[last].repeats(records[first]):
+            wholes = (versions[i].whole for i in (first, last))
+            sides = [whole().scenarios[name].side() for whole in wholes if whole is not None]
+            total = TwoSides(sides[0], sides[1], paired=False).find(metric)
+        # The same trials again are no new evidence.
+        new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
+        values = np.array([point.value for point in new])
+        places = find_steps(values, _variances(new), _ALPHA / len(metrics))
+        levels = _steps(new, [new[i].version for i in places])
+        jumps = [Step(b.version, a.value, b.value) for a, b in pairwise(new)]
+        own = [jumps[i - 1] for i in places]
+        # If the steps explain little of the levels, every version has had its share.
+        explained, moved = (sum(abs(x.after - x.before) for x in part) for part in (own, levels))
+        is_drift = explained < _ABRUPT * moved
+        yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
+
+
+def _point(version: int, record: Record, metric: str) -> Point | None:
+    column, _, statistic = metric.partition(".")
+    if column == "rate":
+        entry = record.rates.get(statistic) or {}
+        value, ends = entry.get("value"), entry.get("ci95")
+    else:
+        entry = record.metrics.get(column) or {}
+        if statistic == "mean" and entry.get("mean") is None:
+            statistic = "restricted_mean"
+        value, ends = entry.get(statistic), (entry.get("ci95") or {}).get(statistic)
+    if not isinstance(value, int | float):
+        return None
+    pair = ends if isinstance(ends, list) and len(ends) == 2 else UNKNOWN
+    low, high = (end if isinstance(end, int | float) else None for end in pair)
+    return Point(version, value, (low, high))
+
+
+def _variances(points: Sequence[Point]) -> Floats:
+    """Return the variances that the intervals imply. Without an interval, no step is found."""
+    reaches = [
+        max((abs(end - point.value) for end in point.ends if end is not None), default=math.nan)
+        for point in points
+    ]
+    unknown = 1e3 * max(abs(point.value) for point in points)
+    return (np.nan_to_num(reaches, nan=unknown) / Z) ** 2
+
+
+def _steps(points: Sequence[Point], versions: Sequence[int]) -> list[Step]:
+    places = np.searchsorted([point.version for point in points], versions)
+    parts = np.split(np.array([point.value for point in points]), places)
+    return [
+        Step(version, float(before.mean()), float(after.mean()))
+        for version, (before, after) in zip(versions, pairwise(parts), strict=True)
+        if before.size and after.size
+    ]
+
+
+def _of_measured(
+    name: str, runs: Mapping[int, Elections], metrics: Sequence[str]
+) -> Iterator[Trend]:
+    versions = [min(runs)]
+    times = {i: run.sample.by_trial for i, run in runs.items()}
+    versions += (i for before, i in pairwise(runs) if not np.array_equal(times[before], times[i]))
+    are_means = any(run.are_means for run in runs.values())
+    has_failures = any(run.sample.seen < run.sample.size for run in runs.values())
+
+    # All times step together. The shortest ones show best when, and the mean adds what is left.
+    places: list[int] = []
+    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
+        values, variances = np.array([_log_mean(runs[i], share) for i in versions]).T
+        variances, degrees = with_noise(values, variances)
+        places = find_steps(values, variances, alpha, degrees, places)
+
+    for metric in metrics:
+        is_rate = metric == CENSORED
+        if (is_rate and not has_failures) or (are_means and ".p" in metric):
+            continue
+        estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
+        points = [
+            Point(i, value, ends) for i, (value, ends) in estimates.items() if value is not None
+        ]
+        if not points:
+            continue
+        own = places
+        if is_rate:
+            # The arcsine gives a share the same variance at any level.
+            sizes = np.array([runs[i].sample.size for i in versions])
+            shares = np.array([estimates[i][0] for i in versions], dtype=np.float64)
+            values = np.arcsin(np.sqrt((shares * sizes + 3 / 8) / (sizes + 3 / 4)))
+            variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
+            own = find_steps(values, variances, _ALPHA_OTHERS, degrees)
+        first, last = (runs[points[i].version].sample for i in (0, -1))
+        total = (
+            unchanged(points[0].value)
+            if len(versions) == 1
+            else election_difference(metric, first, last)
+        )
+        steps = _steps(points, [versions[i] for i in own])
+        yield Trend(name, metric, points, total, steps, _is_line(points, steps))
+
+
+def _is_line(points: Sequence[Point], steps: Sequence[Step]) -> bool:
+    """Return whether a straight line fits the values better than the levels between the steps."""
+    if not steps or len(points) < 2 * len(steps) + 4:
+        return False
+    versions, values = np.array([point[:2] for point in points], dtype=np.float64).T
+    parts = np.split(values, np.searchsorted(versions, [step.version for step in steps]))
+    of_line = values - np.polyval(np.polyfit(versions, values, 1), versions)
+    return len(steps) > 1 and of_line @ of_line < sum(part.size * part.var() for part in parts)
+
+
+def _log_mean(run: Elections, share: float) -> tuple[float, float]:
+    """Return the mean logarithm of the times, capped at a quantile, and its variance."""
+    times_ms = run.sample.ascending[: run.sample.seen]
+    cap_ms = times_ms[math.ceil(share * times_ms.size) - 1]
+    logarithms = np.log(np.clip(times_ms, 1e-3 * cap_ms + 1e-9, cap_ms + 1e-9))
+    if times_ms.size < 2:
+        return float(logarithms[0]), 1.0
+    # The cap is itself an estimate, which adds to the variance.
+    return float(logarithms.mean()), float(logarithms.var(ddof=1)) / times_ms.size / share**3

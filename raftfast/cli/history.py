@@ -1,0 +1,97 @@
+"""`raftfast history`: how the results of a baseline or of measured runs changed over time."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+import click
+
+from .. import formats
+from ..errors import InputError
+from .options import column_options, examples, format_option, option, refuse_column_options
+from .output import picture_options, show
+
+if TYPE_CHECKING:
+    from ..checks.checklist import Checklist
+    from ..checks.history import Version
+
+_CHECKS = "raftfast.toml"
+
+
+@click.command(
+    "history",
+    short_help="Show how the results in a baseline changed over time.",
+    epilog=examples(
+        "raftfast history baseline.json --plot drift.svg", "raftfast history runs/*.csv"
+    ),
+)
+@click.argument("paths", nargs=-1, metavar="[FILE]...")
+@option("--checks FILE", f"Show the metrics that this file gates.  [default: {_CHECKS}]")
+@option("--metrics A,B,...", "Show these metrics instead, such as election_ms.p99.")
+@column_options
+@picture_options
+@format_option(*formats.FORMATS)
+def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
+    """Show the first and the last value of each gated metric, and where the value stepped.
+
+    Given one baseline, by default baseline.json, this reads all its versions from git. Given
+    several baselines or files of measured elections, it takes them in the given order.
+
+    A step is a change of level that neither the number of trials nor the noise between measured
+    runs explains.
+    """
+    from ..checks import history, thresholds
+    from ..reports.history import HistoryReport
+
+    paths = paths or ("baseline.json",)
+    names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
+    for name in names:
+        if name not in thresholds.metrics():
+            raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
+    notes: list[str] = []
+    if len(paths) > 1:
+        versions = [*map(_version, paths, _short_names(paths))]
+    elif os.path.isfile(paths[0]) and not _is_baseline(paths[0]):
+        problem = "is no baseline; give one that git tracks, or several files of measured times"
+        raise InputError(problem, source=paths[0])
+    else:
+        versions, notes = history.versions_in_git(paths[0])
+    if all(version.whole for version in versions):
+        refuse_column_options("needs files of measured times")
+    checklist = _checklist(checks, paths[0]) if checks or versions[-1].whole else None
+    trends = history.trends(versions, checklist, names)
+    if not trends:
+        raise InputError("no version has a value of the metrics; choose others with --metrics")
+    source = paths[0] if len(paths) == 1 else "Files"
+    show(HistoryReport(history.History(source, versions, trends, notes)))
+
+
+def _short_names(paths: tuple[str, ...]) -> list[str]:
+    """The names of the files, with their folders if these tell them apart."""
+    names = [*map(os.path.basename, paths)]
+    return names if len({*names}) == len(names) else [*paths]
+
+
+def _is_baseline(path: str) -> bool:
+    with open(path, "rb") as file:
+        start = file.read(2**24).replace(b"\0", b"")
+    return all(key in start for key in (b'"format"', b'"raftfast"', b'"scenarios"'))
+
+
+def _version(path: str, name: str) -> Version:
+    from ..checks import git, history
+    from .measured import read
+
+    if git.is_revision(path) or (os.path.isfile(path) and _is_baseline(path)):
+        return history.of_file(path, name)
+    return history.Version(name, measured=read([path], "history")[path])
+
+
+def _checklist(path: str | None, baseline: str) -> Checklist | None:
+    """The file of --checks, or else the usual one beside the baseline or in this folder."""
+    from ..checks.checklist import Checklist
+
+    usual = (os.path.join(folder, _CHECKS) for folder in (os.path.dirname(baseline), ""))
+    path = path or next(filter(os.path.isfile, usual), None)
+    return None if path is None else Checklist.load(path, is_measured=True)

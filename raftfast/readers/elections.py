@@ -1,0 +1,191 @@
+"""Reads measured elections: those of each benchmark in a file, or of each setting in a table."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from itertools import groupby
+from pathlib import Path
+from typing import NamedTuple
+
+from ..messages import Origin
+from ..printable import counted, joined
+from ..units import MS_MAX, time_symbol
+from .benchmarks import Benchmark, Output
+from .columns import ELECTIONS, Wanted
+from .formats import contents_of
+from .reading import Reading, announce
+from .samples import Samples, samples_in
+
+POOLED = "none"
+"""The value of --per that takes all rows together."""
+
+_OF_RESULTS = re.compile(
+    r"#|n|no|i|id|index|run|trial|test|iter\w*|attempt|rounds?|step|seed|(?:\w+_)?(?:terms?|leader"
+    r"|node|server|host)|date|day|time\w*p|when|note|status|result|ok|success|unit",
+    re.IGNORECASE,
+)
+"""Headings of columns that describe a run, rather than the setting under which it ran."""
+_OF_SETTINGS = re.compile(
+    r"timeout|heartbeat|interval|nodes|servers|size|config|setting|scenario|bench|variant|version"
+    r"|strategy|mode|name|case|param|loss",
+    re.IGNORECASE,
+)
+
+
+class Series(NamedTuple):
+    """The times of some elections in ms: inf if nobody was elected, and nan for an empty cell.
+
+    are_means: whether each time is the mean of several elections.
+    """
+
+    times_ms: Sequence[float]
+    are_means: bool = False
+
+
+def read_elections(
+    path: object, at: Origin, wanted: Wanted, per: str | None = None
+) -> dict[str, Series]:
+    """Return the elections in a file by the name of their benchmark or group, and announce them.
+
+    per: the headings, separated by commas, by which the rows of a table are grouped, or POOLED. A
+    table without groups has the name "". Raises InputError for a file that cannot be read, if the
+    column or the unit is ambiguous, and for a table whose rows seem to be of several settings.
+    """
+    contents = contents_of(path, at, Path(), spaces=False)
+    if isinstance(contents, Output):
+        if per not in (None, POOLED):
+            raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")
+        return _of_benchmarks(contents, wanted)
+    samples = samples_in(contents, wanted)
+    groups = _groups(samples, per)
+    notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
+    notes += _pooled(samples) if per is None else []
+    announce(samples.reading._replace(notes=(*samples.reading.notes, *notes)))
+    return {name: Series(times_ms) for name, times_ms in groups.items()}
+
+
+def default_name(names: Sequence[str]) -> str | None:
+    """Return the only name, or the only one that speaks of elections; None if there is none."""
+    words = [heading.removesuffix("_ms") for heading in ELECTIONS]
+    found = [name for name in names if len(names) == 1 or any(x in name.lower() for x in words)]
+    return found[0] if len(found) == 1 else None
+
+
+def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
+    if per is None or per == POOLED:
+        return {"": [*samples.times_ms]}
+    names = [name.lower() for name in samples.names]
+    columns = []
+    for heading in map(str.strip, per.split(",")):
+        known = [*names, *(str(i + 1) for i in range(len(names)))]
+        if heading.lower() not in known:
+            problem = f"has no column {heading} for --per, only {', '.join(samples.names)[:80]}"
+            raise samples.file.fail(problem)
+        columns.append(known.index(heading.lower()) % len(names))
+    groups = defaultdict(list)
+    for row, time_ms in zip(samples.rows, samples.times_ms, strict=True):
+        groups[", ".join(f"{samples.names[i]}={row.cell(i)}" for i in columns)].append(time_ms)
+    return groups
+
+
+def _pooled(samples: Samples) -> list[str]:
+    """Return a note for each column of settings. Raises InputError if the times depend on one."""
+    notes = []
+    for i, name in enumerate(samples.names):
+        if i == samples.column or _OF_RESULTS.fullmatch(name):
+            continue
+        cells = [row.cell(i) for row in samples.rows]
+        count = len({*cells})
+        if not 1 < count <= len(cells) / 3:
+            continue
+        # A harness runs its settings one after another, or in turns.
+        is_regular = sum(1 for _ in groupby(cells)) == count or cells[count:] == cells[:-count]
+        if is_regular or _OF_SETTINGS.search(name):
+            if _differ(cells, samples.times_ms):
+                problem = f"its rows could be of {count} settings, as the times depend on {name}"
+                remedy = f"compare each with --per {name}, or pool them with --per {POOLED}"
+                raise samples.file.fail(f"{problem}; {remedy}")
+            notes.append(name)
+    return [f"all values of {joined(notes)} are pooled, which --per separates"] if notes else []
+
+
+def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
+    """Return whether the times differ between groups, by Kruskal and Wallis at p of about 0.001."""
+    pairs = sorted(
+        (math.inf if math.isnan(x) else x, y) for x, y in zip(times_ms, cells, strict=True)
+    )
+    ranks = defaultdict(list)
+    below = 0
+    for _, equal in groupby(pairs, key=lambda pair: pair[0]):
+        tied = [cell for _, cell in equal]
+        for cell in tied:
+            ranks[cell].append(below + (len(tied) - len(pairs)) / 2)
+        below += len(tied)
+    between = sum(sum(group) ** 2 / len(group) for group in ranks.values())
+    degrees = len(ranks) - 1
+    return 12 * between / (below * (below + 1)) > degrees + 7 * math.sqrt(2 * degrees)
+
+
+def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
+    chosen, metric = _choose(output, wanted.column)
+    series, units = {}, set()
+    others: dict[str, None] = {}
+    for benchmark in chosen:
+        name = metric or next(iter(benchmark.values), "")
+        unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
+        values = benchmark.values.get(name, [])
+        if not any(map(math.isfinite, values)):
+            raise output.file.fail(f"no run of {benchmark.name} has a time")
+        if unit_ms is None:
+            raise output.file.fail(f"the metric {name} names no unit of time; give it with --unit")
+        times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
+        if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
+            raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
+        series[benchmark.name] = Series(times_ms, benchmark.are_means)
+        units.add(unit_ms)
+        others |= dict.fromkeys(other for other in benchmark.values if other != name)
+
+    times_ms = [time_ms for one in series.values() for time_ms in one.times_ms]
+    failures = times_ms.count(math.inf)
+    what = (
+        (chosen[0].name or "a benchmark") if len(chosen) == 1 else counted(len(chosen), "benchmark")
+    )
+    notes = [f"{what} of {output.tool}"]
+    notes += [f"{counted(failures, 'more run')} failed"] if failures else []
+    if any(benchmark.are_means for benchmark in chosen):
+        notes.append("times are means of several iterations")
+    unused = [name for name in output.benchmarks if name not in series]
+    left_out = {**output.left_out, "benchmark": unused, "other metric": [*others]}
+    column, unit = (
+        metric or next(iter(chosen[0].values)),
+        joined([*map(time_symbol, sorted(units))]),
+    )
+    used = {"time": len(times_ms) - failures}
+    announce(Reading(output.file.name, used, column, unit, tuple(notes), left_out))
+    return series
+
+
+def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | None]:
+    """Return the benchmarks and the metric that --column names: either, or both as NAME.METRIC."""
+    benchmarks = [*output.benchmarks.values()]
+    if column is None:
+        timed = [
+            x for x in benchmarks if any(map(math.isfinite, next(iter(x.values.values()), ())))
+        ]
+        output.left_out["failed benchmark"] += [x.name for x in benchmarks if x not in timed]
+        return timed or benchmarks, None
+    metrics = dict.fromkeys(metric for benchmark in benchmarks for metric in benchmark.values)
+    sought = column.lower()
+    metric = next((x for x in metrics if f".{sought}".endswith(f".{x.lower()}")), None)
+    if metric is not None:
+        benchmarks = [benchmark for benchmark in benchmarks if metric in benchmark.values]
+        sought = sought[: -len(metric)].removesuffix(".")
+    chosen = [benchmark for benchmark in benchmarks if benchmark.name.lower() == sought]
+    chosen = chosen or [x for x in benchmarks if sought.removesuffix("_ms") in x.name.lower()]
+    if not chosen:
+        known = ", ".join([*metrics, *output.benchmarks])[:200]
+        raise output.file.fail(f"has no benchmark or metric {column}, only {known}")
+    return chosen, metric

@@ -329,13 +329,13 @@ def test_two_files_of_measured_elections(two_files, capsys):
 def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     lines = Path("after.csv").read_text().splitlines()
     lines[3] = "3,,timeout"
-    Path("few.csv").write_text("\n".join(lines[:20]))
+    Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
     assert "Undecided: few.csv is " in out
     assert "more elections on each side would settle it." in out
-    assert "few.csv: 19 elections, 1 without a leader " in out
+    assert "few.csv: 10 elections, 1 without a leader " in out
     assert "Elections without a leader count as longer than all others." in out
-    assert re.search(r" over [\d.]+ 0.00 % █+ 5.26 %", out)
+    assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
 
 
 def test_several_files_against_a_scenario_are_all_used(two_files, capsys):

@@ -31,7 +31,6 @@ _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
 """The shares of false alarms for the bulk of measured times, and for their mean and failures."""
 _BODY = 0.7
 """The share of the shortest elections that show a change of the timeout best."""
-_ABRUPT = 0.75
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
@@ -202,12 +201,11 @@ def _of_scenario(
         new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
         values = np.array([point.value for point in new])
         places = find_steps(values, _variances(new), _ALPHA / len(metrics))
-        levels = _steps(new, [new[i].version for i in places])
         jumps = [Step(b.version, a.value, b.value) for a, b in pairwise(new)]
         own = [jumps[i - 1] for i in places]
-        # If the steps explain little of the levels, every version has had its share.
-        explained, moved = (sum(abs(x.after - x.before) for x in part) for part in (own, levels))
-        is_drift = explained < _ABRUPT * moved
+        # In a drift, the versions that differ little from the one before add up, too.
+        rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
+        is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * _variances(new).mean())
         yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
 
 

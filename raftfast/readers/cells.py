@@ -42,6 +42,7 @@ _LATENCY_MAX_MS = 5000
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
 _CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")
+_SIMPLE = re.compile(r"\d+(?:\.\d+)?")
 _DECORATION = "~≈ *†‡"
 
 _WORD = re.compile(r"[^\W\d_]+")
@@ -130,6 +131,8 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
 @lru_cache(maxsize=2**16)
 def _parts(cell: str) -> tuple[str, str]:
     """Return the number and the unit as they are written; both are empty for other cells."""
+    if _SIMPLE.fullmatch(cell):
+        return cell, ""
     text = cell.strip(_DECORATION)
     if "_" in text or _ADDRESS.fullmatch(text):
         return "", ""

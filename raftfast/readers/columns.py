@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from itertools import takewhile
+from itertools import chain, islice, takewhile
 from typing import NamedTuple
 
 from ..printable import joined
@@ -93,10 +93,10 @@ def find_column(table: Table, wanted: Wanted) -> Column:
             problem = f"has no column {wanted.column}, {known}"
             raise table.file.fail(f"{problem}; a number from 1 to {len(names)} works, too", line)
         return Column(named[0], heading, True)
-    candidates = _candidates(table, names)
     if named:
-        _check_named(table, wanted, names, named[0], candidates)
+        _check_named(table, wanted, names, named[0])
         return Column(named[0], heading, True)
+    candidates = _candidates(table, names)
     if heading is None:
         if not wanted.is_latency and candidates == [1] and _counts_rows(table.rows):
             return Column(1, None, False)
@@ -209,13 +209,12 @@ def _candidates(table: Table, names: Sequence[str]) -> list[int]:
 
 
 def _is_constant(table: Table, column: int) -> bool:
-    cells = [cell for cell in _cells(table, column) if is_number(cell)]
-    return len(cells) > 2 and len({*cells}) == 1
+    numbers = filter(is_number, (row.cell(column) for row in table.rows))
+    first = [*islice(numbers, 3)]
+    return len(first) > 2 and all(number == first[0] for number in chain(first, numbers))
 
 
-def _check_named(
-    table: Table, wanted: Wanted, names: Sequence[str], column: int, candidates: Sequence[int]
-) -> None:
+def _check_named(table: Table, wanted: Wanted, names: Sequence[str], column: int) -> None:
     """Raise InputError if a documented heading probably means something else in this table."""
     if wanted.is_latency:
         if (
@@ -227,8 +226,9 @@ def _check_named(
             )
             raise table.file.fail(f"{problem}, or to one_way_ms if it is not")
         return
+    candidates = _candidates(table, names) if _is_constant(table, column) else []
     varying = [i for i in candidates if not _is_constant(table, i) and _is_time(table, names, i)]
-    if varying and _is_constant(table, column):
+    if varying:
         others = joined([names[i] for i in varying], "or")
         problem = f"{names[column]} is the same in all rows, as a setting would be"
         raise table.file.fail(f"{problem}; choose it, or {others}, with --column")

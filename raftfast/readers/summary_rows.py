@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 from statistics import median
 
 from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
@@ -78,10 +79,13 @@ class _Rows:
 
     def __init__(self, rows: Sequence[Row], column: int) -> None:
         self._cells = [row.cell(column) for row in rows]
-        self._numbers = numbers_in(self._cells)
         self._labels = [_label(row, column) for row in rows]
         self._counts = Counter(self._labels)
         self._counters = [row.cell(0 if column else 1) for row in rows]
+
+    @cached_property
+    def _numbers(self) -> list[tuple[float, int] | None]:
+        return numbers_in(self._cells)
 
     def summaries(self) -> set[int]:
         """Return the rows that summarise others. An election without a leader is never one."""

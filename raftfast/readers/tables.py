@@ -320,6 +320,8 @@ def _has_decimal_commas(texts: list[str]) -> bool:
 
 def plain(cell: str) -> str:
     """Return a cell without quotes, emphasis and unusual spaces."""
+    if cell.isascii() and cell.replace(".", "").isalnum():
+        return cell
     if not cell.isascii():
         cell = cell.translate(_WIDE)
     cell = " ".join(cell.split())

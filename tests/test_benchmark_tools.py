@@ -203,3 +203,13 @@ def test_short_times_have_enough_digits(tmp_path):
     (tmp_path / "a.txt").write_text(go(factor=1e-4))
     (tmp_path / "b.txt").write_text(go(factor=1.5e-4))
     assert "0.0221  0.0331" in raftfast("compare", "a.txt", "b.txt", cwd=tmp_path).stdout
+
+
+def test_a_benchmark_whose_runs_all_failed_never_passes(tmp_path):
+    (tmp_path / "a.txt").write_text(go() + go("BenchmarkB-8"))
+    (tmp_path / "b.txt").write_text(go() + "--- FAIL: BenchmarkB\n")
+    shown = raftfast("compare", "a.txt", "b.txt", cwd=tmp_path).stdout
+    assert "BenchmarkB (every run failed) of b.txt" in shown
+    raftfast("check", "--measured", "a.txt", "--save", "b.json", cwd=tmp_path)
+    done = raftfast("check", "--measured", "b.txt", "--against", "b.json", cwd=tmp_path)
+    assert done.returncode == 2 and "every run of BenchmarkB failed" in done.stderr

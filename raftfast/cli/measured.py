@@ -74,16 +74,24 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     from ..reports.benchmarks import BenchmarksReport
     from ..reports.measured import FilesReport
 
-    files = read(paths, "compare")
+    every = read_series(paths, "compare")
+    files = {
+        path: joined_elections([{name: one for name, one in series.items() if one.has_times}])
+        for path, series in every.items()
+    }
     first, *others = paths
     common = [name for name in files[first] if any(name in files[path] for path in others)]
-    if not common or all(len(series) == 1 for series in files.values()):
-        mains = {path: default_name([*series]) for path, series in files.items()}
+    if not common or all(len(series) == 1 for series in every.values()):
+        mains = {path: default_name([*series]) for path, series in every.items()}
         if several := [path for path, name in mains.items() if name is None]:
             names = ", ".join(files[several[0]])[:200]
             problem = f"no other file has one of its benchmarks; choose one with --column: {names}"
             raise InputError(f"{several[0]}: {problem}", key="compare")
-        sides = {path: files[path][name or ""] for path, name in mains.items()}
+        sides = {
+            path: joined_elections([{name: every[path][name]}])[name]
+            for path, name in mains.items()
+            if name is not None
+        }
         (compared,) = compare_benchmarks([sides], [first], band)
         show(FilesReport(compared, any(side.are_means for side in sides.values())))
         return
@@ -98,7 +106,12 @@ def compare_files(paths: Sequence[str], band: float) -> None:
         )
     }
     unmatched = {
-        path: [name for name in series if name not in common] for path, series in files.items()
+        path: [
+            name if one.has_times else f"{name} (every run failed)"
+            for name, one in series.items()
+            if name not in common or not one.has_times
+        ]
+        for path, series in every.items()
     }
     show(BenchmarksReport(reports, {path: names for path, names in unmatched.items() if names}))
 

@@ -104,6 +104,8 @@ def single_times(path: str, key: str, series: Mapping[str, Series]) -> Floats:
     if name is None:
         problem = f"has several benchmarks or groups; choose one with --column: {', '.join(series)}"
         raise InputError(f"{path}: {problem[:300]}", key=key)
+    if not series[name].has_times:
+        raise InputError(f"{path}: every run of {name} failed", key=key)
     if series[name].are_means:
         problem = "has means of several iterations, whose spread is not that of elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)
@@ -116,7 +118,10 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
 
 
 def joined_elections(files: Iterable[Mapping[str, Series]]) -> dict[str, Elections]:
-    """Return the elections of some files together, by name. Files with one series each form one."""
+    """Return the elections of some files together, by name. Files with one series each form one.
+
+    Raises InputError for a name without any time.
+    """
     files = [*files]
     if all(len(series) == 1 for series in files):
         names = {name for series in files for name in series}
@@ -126,8 +131,8 @@ def joined_elections(files: Iterable[Mapping[str, Series]]) -> dict[str, Electio
     for name in dict.fromkeys(name for series in files for name in series):
         parts = [series[name] for series in files if name in series]
         times_ms = np.concatenate([part.times_ms for part in parts])
-        if not np.isfinite(times_ms).any():
-            raise InputError(f"no election of {name} has a time", key="--per")
+        if not any(part.has_times for part in parts):
+            raise InputError(f"every run of {name} failed, so it has no times to compare")
         joined[name] = Elections(elections(times_ms), any(part.are_means for part in parts))
     return joined
 

@@ -44,6 +44,11 @@ class Series(NamedTuple):
     times_ms: Sequence[float]
     are_means: bool = False
 
+    @property
+    def has_times(self) -> bool:
+        """Whether any election has a time."""
+        return any(map(math.isfinite, self.times_ms))
+
 
 def read_elections(
     path: object, at: Origin, wanted: Wanted, per: str | None = None
@@ -137,8 +142,9 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
         name = metric or next(iter(benchmark.values), "")
         unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
         values = benchmark.values.get(name, [])
-        if not any(map(math.isfinite, values)):
-            raise output.file.fail(f"no run of {benchmark.name} has a time")
+        if not values:
+            series[benchmark.name] = Series([math.inf] * benchmark.failures)
+            continue
         if unit_ms is None:
             raise output.file.fail(f"the metric {name} names no unit of time; give it with --unit")
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
@@ -150,6 +156,8 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
 
     times_ms = [time_ms for one in series.values() for time_ms in one.times_ms]
     failures = times_ms.count(math.inf)
+    if failures == len(times_ms):
+        raise output.file.fail(f"every run of {', '.join(series)[:200]} failed")
     what = (
         (chosen[0].name or "a benchmark") if len(chosen) == 1 else counted(len(chosen), "benchmark")
     )
@@ -159,10 +167,8 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
         notes.append("times are means of several iterations")
     unused = [name for name in output.benchmarks if name not in series]
     left_out = {**output.left_out, "benchmark": unused, "other metric": [*others]}
-    column, unit = (
-        metric or next(iter(chosen[0].values)),
-        joined([*map(time_symbol, sorted(units))]),
-    )
+    column = metric or next(name for benchmark in chosen for name in benchmark.values)
+    unit = joined([*map(time_symbol, sorted(units))])
     used = {"time": len(times_ms) - failures}
     announce(Reading(output.file.name, used, column, unit, tuple(notes), left_out))
     return series
@@ -172,11 +178,7 @@ def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | 
     """Return the benchmarks and the metric that --column names: either, or both as NAME.METRIC."""
     benchmarks = [*output.benchmarks.values()]
     if column is None:
-        timed = [
-            x for x in benchmarks if any(map(math.isfinite, next(iter(x.values.values()), ())))
-        ]
-        output.left_out["failed benchmark"] += [x.name for x in benchmarks if x not in timed]
-        return timed or benchmarks, None
+        return benchmarks, None
     metrics = dict.fromkeys(metric for benchmark in benchmarks for metric in benchmark.values)
     sought = column.lower()
     metric = next((x for x in metrics if f".{sought}".endswith(f".{x.lower()}")), None)

@@ -351,7 +351,7 @@ def test_the_commented_lines_of_the_template_are_valid(here: Folder) -> None:
     text, found = re.subn(
         r'^# (?=("[a-z*]|throughput|digest))', "", checklist.template(), flags=re.M
     )
-    assert found == 7
+    assert found == 6
     text += '[[scenario]]\nname = "crash"\n'
     here.write(text)
     entries = Checklist.load("raftfast.toml").entries

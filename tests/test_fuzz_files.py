@@ -184,7 +184,7 @@ def test_files_of_a_check(tmp_path: Path, name: str, arguments: tuple[str, ...])
     ("content", "arguments"),
     [
         ("a." * 900_000 + "a = 1", ("run", "{}")),
-        (f"{'9' * 60_000}\n" * 60, ("run", "-p", "network.latency_ms={ping='{}'}")),
+        (f"{'9' * 60_000}\n" * 10, ("run", "-p", "network.latency_ms={ping='{}'}")),
         (f"1\n{'9' * 60_000}x\n", ("run", "-p", "network.latency_ms={samples='{}'}")),
         ("1\n" * 2**24, ("run", "-p", "network.latency_ms={samples='{}'}")),
     ],

@@ -237,3 +237,10 @@ def test_every_command_says_once_what_it_read(tmp_path, arguments):
             "took",
         )
         assert {"what": "row", "count": 1, "examples": ["Mean"]} in reading["left_out"]
+
+
+def test_a_row_without_a_date_below_dated_rows_is_left_out(tmp_path):
+    rows = "".join(f"2026-01-0{day},{1200 + 10 * day}\n" for day in (1, 2, 3))
+    (tmp_path / "a.csv").write_text(f"date,failover_ms\n{rows}Odchylka,55\n")
+    done = command("compare", str(tmp_path / "a.csv"), "default", "-n", "20")
+    assert "3 times from column failover_ms, in ms; 1 row left out (Odchylka)" in done.stderr

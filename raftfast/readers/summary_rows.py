@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import cached_property
@@ -15,6 +16,7 @@ from .tables import Row, Table, counts_up
 _SUMMARY_MAX = 30
 _SAMPLES_MIN = 3
 _DIGITS = "0123456789"
+_DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 
 
 def sample_rows(table: Table, column: Column) -> list[Row]:
@@ -112,12 +114,14 @@ class _Rows:
         return {i for i in found if self._labels[i] not in others}
 
     def _unnumbered(self) -> set[int] | None:
-        """Return the rows without a number in a column that counts; None if there is none."""
+        """Return the rows that lack the count or the date of the others; None without either."""
         cells = self._counters
         numbers = [cell for cell in cells if cell.isdecimal()]
         if 3 * len(numbers) <= len(cells) or not (counts_up(numbers) or counts_up(numbers[-3:])):
-            return None
-        last = max(i for i, cell in enumerate(cells) if cell.isdecimal())
+            numbers = [cell for cell in cells if _DATE.match(cell)]
+            if 2 * len(numbers) <= len(cells):
+                return None
+        last = len(cells) - 1 - cells[::-1].index(numbers[-1])
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
 
     def _last_block(self, labelled: set[int]) -> set[int]:

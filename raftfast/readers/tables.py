@@ -17,7 +17,7 @@ _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
 _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
 """A heading whose first column is called "#"."""
-_MARKDOWN_RULE = re.compile(r"[\s|:+-]*-[\s|:+-]*")
+_MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
 _EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
 _CELL_LINES_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}

@@ -33,6 +33,10 @@ class InputError(RaftfastError):
         super().__init__(" ".join(": ".join(part for part in parts if part).split()))
 
 
+class UnknownKeyError(InputError):
+    """A key is neither a key of a scenario nor close to one, and no known setting of a system."""
+
+
 class BaselineError(RaftfastError):
     """There is no baseline, or it cannot be compared with the results. Exit code 4."""
 

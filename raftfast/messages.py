@@ -42,7 +42,7 @@ class Origin(NamedTuple):
         try:
             yield
         except InputError as error:
-            raise self.error(error.problem) from None
+            raise type(error)(error.problem, key=self.key, source=self.source) from None
 
     def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
         """Return a value that must be a table, with no other keys than `keys` if these are given.

@@ -58,6 +58,7 @@ def tables(rng: random.Random) -> dict:
         for i, j in itertools.combinations(range(nodes), 2)
     ]
     quirks = ["restart-on-response", "deaf-to-responses", "pre-vote-own-term", "vote-for-leader"]
+    quirks += ["pre-vote-any-log", "ignore-shorter-log"]
     ranges = [[150, 155], [150, 300], [500, 1000], [200, 3000], [3000, 9000], [200, 200.00001]]
     # The chance that a key is set, and its value.
     keys = {
@@ -80,6 +81,7 @@ def tables(rng: random.Random) -> dict:
         "protocol.redraw_on_precandidate": (0.2, choice([True, False])),
         "protocol.quirks": (0.2, rng.sample(quirks, choice([1, 2]))),
         "protocol.repoll_ms": (0.1, choice([10, 40, 500])),
+        "protocol.outdated_wait_ms": (0.05, 300),
         "protocol.catch_up_ms": (0.05, 2000),
         "timeouts.timer": (
             0.4,

@@ -110,6 +110,8 @@ def timers(draw: st.DrawFn, nodes: int, ticks: bool) -> dict[str, Any]:
         timeouts["start_factor"] = 2.5
     if draw(st.integers(0, 3)) == 0 and not ticks:
         timeouts["poll_ms"] = draw(st.sampled_from([9.0, [5.0, 40.0]]))
+        timeouts["polled_by"] = draw(st.sampled_from(["server", "loop"]))
+        timeouts["poll_step_ms"] = draw(st.sampled_from([0.0, 4.0]))
     if draw(st.integers(0, 2)) == 0:
         kinds = ["rejections", "failures", "lost-elections", "kafka-2024"]
         timeouts["backoff"] = draw(st.sampled_from(kinds))
@@ -153,9 +155,11 @@ def protocols(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
                     ["deaf-to-responses"],
                     ["pre-vote-own-term"],
                     ["vote-for-leader", "persist-pre-vote"],
+                    ["ignore-shorter-log", "pre-vote-any-log"],
                 ]
             )
         ),
+        "outdated_wait_ms": draw(st.sampled_from([0.0, 0.0, 0.0, 70.0])),
     }
     if draw(often):
         protocol["repoll_ms"] = draw(st.sampled_from([8.0, 60.0]))
@@ -243,7 +247,7 @@ def nodes_tables(draw: st.DrawFn, ticks: bool) -> dict[str, Any]:
         )
     waits = ["everything", "nothing"] + ["sending", "sending"] * ticks
     node["writes_block"] = draw(st.sampled_from(waits))
-    node["candidacy"] = draw(st.sampled_from(["before", "overlapped"]))
+    node["candidacy"] = draw(st.sampled_from(["before", "timer-first", "overlapped"]))
     persist = draw(st.integers(0, 3))
     if persist == 0:
         node["persist_ms"] = draw(st.sampled_from([1.0, 15.0, {"normal": [2.0, 1.5]}]))

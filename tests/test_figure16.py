@@ -37,13 +37,14 @@ def test_a_line(case: Case):
 )
 @pytest.mark.parametrize("line", LINES)
 def test_the_published_disk_times_fit_all_lines(line: tuple[int, int]):
-    """With these write times the distance is below 0.06 on all lines. This requires that a server
-    starts its timer after a write; otherwise the distance of 150-155 is 0.08."""
+    """With these write times, the default rules are within a distance of 0.06 of these lines."""
     means = {"candidate": 1.93, "term": 0.98, "vote": 0.98, "lead": 2.73}
     scenario = Scenario.preset("figure16").replace(
         **{
             "timeouts.election_ms": list(line),
             "timeouts.heartbeat_ms": line[0] / 2,
+            "node.candidacy": "before",
+            "node.process_ms": 0,
             "node.persist": {
                 name: {"normal": [mean, 1.34], "below": "clamp"} for name, mean in means.items()
             },

@@ -40,7 +40,7 @@ WRITES = ("candidacy", "term", "vote", "lead")
 TIMER_EVENTS = (
     "start", "contact", "vote granted", "new term", "candidate step-down", "leader step-down",
     "follow leader", "pre-campaign", "campaign", "heartbeat sent", "timer expired",
-    "election lost", "campaign transfer", "campaign skipped", "quorum missed",
+    "election lost", "campaign transfer", "campaign skipped", "quorum missed", "log outdated",
 )  # fmt: skip
 NS_PER_MS = 1_000_000
 

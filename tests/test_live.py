@@ -197,12 +197,14 @@ def test_every_key_is_followed_or_refused() -> None:
         "timeouts.candidate_ms", "timeouts.heartbeat_ms", "network.latency_ms", "network.loss",
         "network.duplicate", "network.ordered", "network.matrix_ms", "network.matrix_rtt_ms",
         "network.places", "network.link", "network.matrix", "scenario.crash_phase",
+        "timeouts.first_ms", "timeouts.poll_ms", "timeouts.polled_by", "timeouts.poll_step_ms",
+        "protocol.repoll_ms", "protocol.repoll_denied",
     }  # fmt: skip
     # They matter only with the value of another key that is refused.
     dependent = {
         "timeouts.backoff_factor", "timeouts.backoff_ms", "timeouts.backoff_max_ms",
         "timeouts.tick_phase", "protocol.check_quorum_ms", "protocol.check_quorum_factor",
-        "protocol.recheck_ms", "protocol.repoll_denied",
+        "protocol.recheck_ms",
         "protocol.priorities", "node.writes_block", "timeouts.parameters", "timeouts.code",
     }  # fmt: skip
     refused = {*live_cluster._SUPPORTED, *(f"node.{name}" for name in live_cluster._COSTS)}

@@ -49,6 +49,7 @@ def test_servers_have_the_settings_of_the_scenario(
         "nodes": 4, "quorum": 3, "election_ms": (60, 120), "candidate_ms": (30, 40),
         "heartbeat_ms": 20, "timer": "keep", "pre_vote": True, "step_down_timer": "redraw",
         "term": 0, "voted_for": None, "seed": 5, "engine": engine, "now_ns": 5_000_000_000,
+        "first_ms": None,
     }  # fmt: skip
     # Logs are only compared, so their ranks are enough.
     assert made == [{"server": i, "log": log, **alike} for i, log in ((0, 1), (2, 2), (3, 0))]
@@ -155,3 +156,18 @@ def test_the_seed_and_the_clock_determine_the_run(
         result, lines = run(quick("cluster.log=distinct"), engine, 5, 0.5, seed=seed)
         runs.append((result, [line.split("  ", 1)[1] for line in lines]))
     assert runs[0] == runs[1] != runs[2]
+
+
+def test_the_main_program_of_the_gist(engine, clock):
+    result, lines = run(Scenario.preset("gist-2015"), engine, 36_000)
+    assert result["leaders"][0][0] == 1 and said(lines[:6], "elected with 2 of 3 votes") == 1
+    assert result["elections"] == pytest.approx(470, rel=0.15)
+    assert result["violations"] == 0
+
+
+def test_candidates_repeat_their_requests(engine, clock):
+    """Without repeated requests, most of these campaigns would fail."""
+    keys = {"cluster.nodes": 3, "network.loss": 0.7, "timeouts.election_ms": [1000, 2000]}
+    scenario = Scenario.from_dict({**keys, "protocol.repoll_ms": 5})
+    terms = [run(scenario, engine, 3, seed=seed)[0]["leaders"][0][0] for seed in range(10)]
+    assert terms.count(1) >= 8

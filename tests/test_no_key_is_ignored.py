@@ -129,6 +129,8 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "timeouts.tick_ms": [({}, [10, 30]), ({**CRASH, "timeouts.timer": "keep"}, [10, 30])],
     "timeouts.tick_phase": [(TICKS, ["aligned"]), ({**CRASH, **TICKS}, ["aligned"])],
     "timeouts.poll_ms": [({}, [10, [5, 20], [5, 40]])],
+    "timeouts.polled_by": [({"timeouts.poll_ms": [5, 20]}, ["loop"])],
+    "timeouts.poll_step_ms": [({"timeouts.poll_ms": [5, 40], "timeouts.polled_by": "loop"}, [9])],
     "timeouts.server": [({}, [[{"id": 0, "election_ms": 100}]])],
     "timeouts.server.id": [({"timeouts.server": [OWN]}, [1])],
     "timeouts.server.election_ms": [({"timeouts.server": [OWN]}, [50, [50, 200], [100, 150]])],
@@ -205,7 +207,10 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
             [["vote-for-leader"]],
         ),
         ({**ASKED, "node.persist_ms": 5}, [["persist-pre-vote"]]),
+        ({**ASKED, **DISTINCT}, [["pre-vote-any-log"]]),
+        (DISTINCT, [["ignore-shorter-log"]]),
     ],
+    "protocol.outdated_wait_ms": [({**DISTINCT, "timeouts.timer": "keep"}, [20, 500])],
     "network.latency_ms": [({}, [2, 3, {"uniform": [1, 6]}])],
     "network.loss": [({}, [0.1, 0.2])],
     "network.duplicate": [(LOSSY, [0.5, 1])],
@@ -224,7 +229,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "network.link.duplicate": [(link(loss=0), [0.5, 1])],
     "node.process_ms": [({}, [1, 5])],
     "node.persist_ms": [({}, [1, 5])],
-    "node.candidacy": [({"node.persist_ms": 10}, ["overlapped"])],
+    "node.candidacy": [({**CONTESTED, "node.persist_ms": 10}, ["timer-first", "overlapped"])],
     "node.writes_block": [
         (
             {

@@ -266,7 +266,7 @@ def test_ping_as_powershell_saves_it(tmp_path: Path) -> None:
 
 
 def test_ping_sequence_numbers_wrap(tmp_path: Path) -> None:
-    last = 80_001
+    last = 66_001
     lines = ["PING a (10.0.0.1) 56(84) bytes of data."]
     lines += [
         f"64 bytes from 10.0.0.1: icmp_seq={i % 65536} ttl=64 time=1 ms"

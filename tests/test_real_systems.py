@@ -29,7 +29,7 @@ from .conftest import HAS_COMPILED
 MEASURED = Path(__file__).parent / "data" / "measured"
 CRASHES: dict[str, dict[str, Any]] = {
     "consul": {}, "etcd": {}, "mongodb": {}, "mongodb-writes": {"scenario.writes_per_s": 20},
-    "nomad": {}, "rabbitmq": {}, "vault": {},
+    "mongodb-2000": {"electionTimeoutMillis": 2000}, "nomad": {}, "rabbitmq": {}, "vault": {},
 }  # fmt: skip
 """The files with crashes of leaders, and what was special about the cluster."""
 

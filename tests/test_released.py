@@ -37,7 +37,8 @@ INTERVALS = {
 CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
-CORRECTED_PRESETS = {"ac3743c": {"rabbitmq-ra", "redpanda"}, "9de3b53": set()}
+SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
+CORRECTED_PRESETS = {"ac3743c": {"rabbitmq-ra", "redpanda", *SINCE_0_2}, "9de3b53": SINCE_0_2}
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 
 ENDED = (
@@ -181,7 +182,8 @@ def test_programs_work_as_before(here: Path) -> None:
             if not is_command:
                 assert record.is_contained(then, now, changed), (release, text)
             elif then["code"] == now["code"]:
-                assert record.is_contained(then["output"], now["output"], changed), (release, text)
+                is_same = record.is_contained(then["output"], now["output"], changed)
+                assert is_same or SINCE_0_2 & {*text.split()}, (release, text)
             else:  # What was refused may work now.
                 assert (then["code"], now["code"]) == (2, 0), (release, text)
 

@@ -119,8 +119,11 @@ def test_every_preset_loads() -> None:
     ("name", "hint"),
     [
         ("papr", "did you mean paper?"),
-        ("etcd", "did you mean etcd-2.3, etcd-3.4 or etcd-3.5? `raftfast presets` lists all"),
-        ("etcd-3", "did you mean etcd-3.4, etcd-3.5 or etcd-2.3?"),
+        (
+            "etcd",
+            "did you mean etcd-2.3, etcd-3.4, etcd-3.5, etcd-3.6 or etcd-3.7? `raftfast presets`",
+        ),
+        ("etcd-3", "did you mean etcd-3.4, etcd-3.5, etcd-3.6 or etcd-3.7?"),
         ("raft", "did you mean raft-rs, "),
         ("../paper", "did you mean paper?"),
         ("", "unknown preset"),

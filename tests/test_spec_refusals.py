@@ -144,7 +144,8 @@ BAD_SPECS = {
     "= 0)",
     "[base]\nscenario.kind = 'leader-crash'\n[sweep]\ntimeouts.heartbeat_ms = [50, 150]": "wan.toml"
     ": timeouts.heartbeat_ms: value 150: heartbeat_ms (150) must be below the shortest election "
-    "timeout (150) if a trial begins with a leader (point 1: timeouts.heartbeat_ms = 150)",
+    "timeout (150) if a trial begins with a leader, or followers time out between two heartbeats "
+    "and no leader lasts (point 1: timeouts.heartbeat_ms = 150)",
     f"[sweep]\nseed = {{ start = 0, stop = {POINTS_MAX}, step = 1 }}": "wan.toml: sweep.seed: val",
     "[sweep]\nseed = { start = 1, stop = 4000, step = 1 }\nnetwork.loss = { start = 0, stop = 1, "
     "num = 4000 }": "wan.toml: sweep: 4,000 x 4,000 combinations are 16,000,000 points; at most "

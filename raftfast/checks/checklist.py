@@ -14,6 +14,7 @@ from ..messages import Origin, show, unknown_key
 from ..scenarios.layers import Layer, from_keys, read_toml
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
+from ..scenarios.settings import of_preset
 from ..specs.axes import BASE_KEYS
 from ..specs.base import Base, BaseSources
 from ..statistics.columns import stop_rule_of
@@ -139,7 +140,8 @@ class _Reader:
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:
         """The scenario of a table: its keys on top of its file and preset."""
         keys = {key: value for key, value in table.items() if key not in (*_OWN, *BASE_KEYS)}
-        layer = from_keys(keys, source=at, folder=self.folder)
+        with of_preset(table.get("preset")):
+            layer = from_keys(keys, source=at, folder=self.folder)
         base = Base(BaseSources(None, None, None), layer, (), at, self.folder)
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
         top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}

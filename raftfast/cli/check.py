@@ -126,6 +126,11 @@ def command(
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
         advise_once(entry.scenario.strategy_note for entry in wanted.entries)
+        advise_once(
+            f"{entry.name}: {text}"
+            for entry in wanted.entries
+            for text in (*entry.scenario.late_events, *entry.scenario.caveats)
+        )
         if save is None and against is None:
             _suggest_baseline(wanted, bool(elections))
         baseline = None if against is None else Baseline.load(against)

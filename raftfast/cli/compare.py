@@ -199,7 +199,8 @@ def command(
     options |= {"metrics": _names(metrics), "band": band / 100}
     from .variants import named, variants, with_strategies
 
-    common, axes = with_strategies(strategy, words, common, _axes(ranges, lists))
+    axes = _axes(ranges, lists, preset or next(iter(words), None))
+    common, axes = with_strategies(strategy, words, common, axes)
     if measured:
         compare_with_measured(words, common, axes, measured, settings)
     elif by is not None:
@@ -213,12 +214,14 @@ def command(
         _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
 
 
-def _axes(ranges: Sequence[str], lists: Sequence[str]) -> list[Axis]:
+def _axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
     if not ranges and not lists:
         return []
+    from ..scenarios.settings import of_preset
     from ..specs.axes import parse_list, parse_range
 
-    return [*map(parse_range, ranges), *map(parse_list, lists)]
+    with of_preset(preset):
+        return [*map(parse_range, ranges), *map(parse_list, lists)]
 
 
 def _names(metrics: str | None) -> list[str]:

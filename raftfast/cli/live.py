@@ -7,14 +7,45 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ..errors import RunError
-from .options import Source, option, scenario_options, seconds, seed_option
+from ..printable import joined
+from .options import (
+    Source,
+    builtin_option,
+    combined,
+    examples,
+    keys_option,
+    option,
+    point_option,
+    preset_option,
+    seconds,
+    seed_option,
+    strategy_option,
+)
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
 
 
-@click.command("live", short_help="Run servers in real time and log their elections.")
-@scenario_options
+PRESETS = ("availsim", "default", "gist-2015", "paper")
+"""The presets that run on the real clock. Finding them out would make --help slow."""
+
+
+@click.command(
+    "live",
+    short_help="Run servers in real time and log their elections.",
+    epilog=examples("raftfast live --kill-leader-every 2s", "raftfast live --preset gist-2015"),
+)
+@combined(
+    "source",
+    Source,
+    click.argument("path", required=False, metavar="[SCENARIO.toml]"),
+    preset_option(f"Start from a preset: {joined(PRESETS, 'or')}."),
+    builtin_option("leader-crash starts with the crash of a leader."),
+    # No strategy runs on the real clock, but whoever gives one is told so.
+    strategy_option(hidden=True),
+    keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
+    point_option,
+)
 @option(
     "--for TIME", "Stop after this time, such as 500ms, 30s or 2m.  [default: run until Ctrl-C]",
     seconds, to="duration_s",
@@ -34,6 +65,9 @@ def command(
 
     Default: three servers, election timeouts of 150 to 300 ms, and a heartbeat interval of a third
     of the lowest timeout. -p changes them.
+
+    The real clock supports the rules of the Raft paper, pre-votes, and networks with latency and
+    loss. Ticks, disks, faults and the rules of most real systems can only be simulated.
     """
     is_default = source == Source(None, None, source.overrides)
     scenario = _default(source) if is_default else source.load()

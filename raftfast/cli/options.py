@@ -103,6 +103,8 @@ class Source:
         if warns and self.builtin is None and not asked("quiet"):
             for error in scenario.without_effect():
                 tell(str(error))
+        if warns:
+            advise_once(scenario.late_events)
         return scenario
 
     def _scenario(self, defaults: Mapping[str, Any] | None) -> Scenario:
@@ -344,6 +346,10 @@ def combined(
     return add
 
 
+point_option = option(
+    "--point N", "Replay this point of a sweep; give its results file instead of a scenario.",
+    whole(0, INT64_MAX),
+)  # fmt: skip
 scenario_options = combined(
     "source",
     Source,
@@ -352,11 +358,8 @@ scenario_options = combined(
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
     strategy_option(),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
-    option(
-        "--point N", "Replay this point of a sweep; give its results file instead of a scenario.",
-        whole(0, INT64_MAX),
-    ),
-)  # fmt: skip
+    point_option,
+)
 """[SCENARIO.toml] --preset --scenario --strategy -p --point, passed on as `source`, a Source."""
 
 

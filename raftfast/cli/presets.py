@@ -3,32 +3,51 @@
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Mapping
+from functools import partial
 from itertools import chain
+from typing import TYPE_CHECKING
 
 import click
 
 from .. import formats
 from ..reports.document import Aside, Code, Heading, Item, Lines, Listing, Table
 from ..reports.words import WIDTH
-from .options import complete_preset, format_option
+from .options import complete_preset, format_option, option
 from .output import show
+
+if TYPE_CHECKING:
+    from ..scenarios.preset import About
+
+_HEADINGS = {
+    "systems": "Systems",
+    "libraries": "Libraries",
+    "papers": "Papers and examples",
+    None: "To start from",
+}
 
 
 @click.command("presets", short_help="List the presets, or show one.")
 @click.argument("name", required=False, shell_complete=complete_preset)
+@option("--all", "Also list the presets of older versions. JSON and CSV always do.", to="lists_all")
 @format_option(*formats.FORMATS)
-def command(name: str | None) -> None:
+def command(name: str | None, lists_all: bool) -> None:
     """List the presets, or show NAME: its source, what it leaves out, and its TOML."""
     from ..scenarios import preset
 
     if name is None:
-        _list({x: preset.describe(x).summary for x in preset.names()})
+        _list({x: preset.describe(x) for x in preset.names()}, lists_all)
         return
     toml = preset.text(name)
     about = preset.describe(name)
-    fields = {"name": name, **about._asdict(), "toml": toml}
-    fields["note"] = fields.pop("note")  # After the columns of earlier versions.
+    # Fields stay in the order in which they were added.
+    fields = {
+        "name": name, "description": about.description, "source": about.source,
+        "left_out": about.left_out, "toml": toml, "note": about.note, "group": about.group,
+        "newer": about.newer,
+    }  # fmt: skip
     titles = {"Source": about.source, "Left out": about.left_out, "Note": about.note}
+    titles |= {f"Note if {condition}": text for condition, text in about.caveats.items()}
     texts: list[list[Item]] = [
         [Heading(title, 3), text] for title, text in titles.items() if text is not None
     ]
@@ -36,22 +55,31 @@ def command(name: str | None) -> None:
     lines = Lines(toml.splitlines(), "toml", indent=0)
     page: list[Item] = [Heading(name), about.description, *chain(*texts), lines]
     csv = [*fields], [[*fields.values()]]
-    show(Listing(lambda width: [lines] if width else page, fields, csv))
-
-
-def _list(summaries: dict[str, str]) -> None:
-    most = WIDTH - max(map(len, summaries)) - 2
-    rows = [[name, text] for name, text in summaries.items()]
-    short = [
-        [name, textwrap.shorten(text, most, placeholder=" ...", break_on_hyphens=False)]
-        for name, text in rows
-    ]
-    hint = Aside("Details: raftfast presets NAME. To use one: raftfast run --preset NAME")
-    header = ["preset", "description"]
-    page: list[Item] = [Table(header, [[Code(name), text] for name, text in rows], (0, 1))]
-    report = Listing(
-        lambda width: [Table([], short, (0, 1)), hint] if width else page,
-        {"presets": [{"name": name, "description": text} for name, text in rows]},
-        (["name", "description"], rows),
+    show(
+        Listing(lambda width: [lines] if width else page, {**fields, "caveats": about.caveats}, csv)
     )
-    show(report)
+
+
+def _list(presets: Mapping[str, About], lists_all: bool) -> None:
+    shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
+    name_width = max(map(len, shown))
+    shorten = partial(
+        textwrap.shorten, width=WIDTH - name_width - 2, placeholder=" ...", break_on_hyphens=False
+    )
+    terminal: list[Item] = []
+    cells: list[list[str]] = []
+    for group, heading in _HEADINGS.items():
+        texts = {name: about.summary for name, about in shown.items() if about.group == group}
+        rows = [[name.ljust(name_width), shorten(text)] for name, text in texts.items()]
+        terminal += [Heading(heading), Table([], rows, (0, 1))]
+        cells += [[Code(name), text] for name, text in texts.items()]
+    if older := len(presets) - len(shown):
+        terminal.append(Aside(f"For {older} presets of older versions: raftfast presets --all"))
+    page: list[Item] = [Table(["preset", "description"], cells, (0, 1))]
+    terminal.append(Aside("Details: raftfast presets NAME. To use one: raftfast run --preset NAME"))
+    entries = [
+        {"name": name, "description": about.summary, "group": about.group, "newer": about.newer}
+        for name, about in presets.items()
+    ]
+    csv = [*entries[0]], [[*entry.values()] for entry in entries]
+    show(Listing(lambda width: terminal if width else page, {"presets": entries}, csv))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from .options import (
     Settings,
     Source,
     advise,
+    advise_once,
     clients_option,
     examples,
     option,
@@ -83,6 +85,7 @@ def command(source: Source, settings: Settings, samples: str | None, clients: st
         wanted = settings.trials or scenario.trials
         show(RunReport(error.result, wanted), wanted, error.result.seed)
         raise
+    _warn_missed_events(result)
     try:
         if samples is not None:
             result.write_samples(samples)
@@ -100,6 +103,19 @@ def simulate(scenario: Scenario, settings: Settings) -> Result:
 
     with reporting(settings.trials or scenario.trials) as progress:
         return run(scenario, settings.trials, settings.seed, settings.jobs, progress)
+
+
+def _warn_missed_events(result: Result) -> None:
+    """Warn of events that did not happen because every trial had its leader before them."""
+    from ..scenarios.caveats import late_events
+
+    start, stop = result.scenario.scenario, result.scenario.stop
+    if not start.event or stop.on == "duration" or result.censored or result.scenario.late_events:
+        return
+    end_ms = result.samples["followed_ms" if stop.on == "followed" else "election_ms"].max()
+    end_ms += stop.stable_ms if stop.on == "stable" else 0
+    # An event at the very end of a trial has happened.
+    advise_once(late_events(start, stop, math.nextafter(end_ms, math.inf)))
 
 
 def report_violations(result: Result, source: Source, name: str | None = None) -> None:
@@ -127,7 +143,9 @@ def equal_timeouts(timeouts: Timeouts) -> str | None:
         return None
     return (
         f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
-        f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]"
+        f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]. How soon "
+        "such a tie ends depends on small delays, so real elections can take far longer than "
+        "simulated ones"
     )
 
 

@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from .strategy_options import Loader
 
 _SHOWN = 5
+_CAVEAT_POINTS = 20
 _FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
@@ -126,6 +127,7 @@ def command(
     `raftfast export`, json that of `raftfast status`.
     """
     from ..reports.ranking import SweepReport
+    from ..scenarios.settings import of_preset
     from ..specs.spec import parse_list, parse_range
     from ..sweeps.database import is_database
     from ..sweeps.sweeping import check_code, shard_of, sweep
@@ -133,7 +135,8 @@ def command(
     from .strategy_options import Loader
 
     loader = Loader(strategy)
-    axes = loader.axes([*map(parse_range, ranges), *map(parse_list, lists)])
+    with of_preset(preset):
+        axes = loader.axes([*map(parse_range, ranges), *map(parse_list, lists)])
     keys, path = loader.overrides(overrides), out
     with loader.blaming_option():
         if file is not None and is_database(file):
@@ -152,6 +155,8 @@ def command(
     advise_once(resolved.scenario(point).strategy_note for point in resolved.strategy_points())
     points = shard_of(resolved.size, shard)
     _warn_equal_timeouts(resolved)
+    _warn_late_events(resolved)
+    advise_once(text for point in _telling(resolved) for text in resolved.scenario(point).caveats)
     if dry_run:
         _estimate_duration(resolved, points, settings.jobs)
         return
@@ -228,6 +233,22 @@ def _warn_equal_timeouts(spec: Spec) -> None:
         if warning := equal_timeouts(spec.table("timeouts", point)):
             remedy = "to move the whole range, vary timeouts.election_ms.low"
             advise(f"point {point}: {warning}; {remedy}")
+            return
+
+
+def _telling(spec: Spec) -> list[int]:
+    """Return the first and the last point, and a few with other clusters or events."""
+    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
+    return sorted({0, spec.size - 1}.union(*others))
+
+
+def _warn_late_events(spec: Spec) -> None:
+    """Warn once if the trials of some points end before one of their events."""
+    from ..scenarios.caveats import late_events
+
+    for point in sorted({*spec.distinct_points("scenario"), *spec.distinct_points("stop")}):
+        for warning in late_events(spec.table("scenario", point), spec.table("stop", point)):
+            advise(f"point {point}: {warning}")
             return
 
 

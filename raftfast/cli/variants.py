@@ -18,7 +18,7 @@ from ..scenarios.named_strategies import named as named_strategies
 from ..scenarios.preset import is_file
 from ..sweeps.database import is_database
 from ..toml import inline
-from .options import Source, advise
+from .options import Source, advise, advise_once
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -70,6 +70,8 @@ def load_all(sides: Sequence[Variant]) -> list[Scenario]:
     for (key, message), count in errors.items():
         if not is_parameter(key) or count == len(sides):
             advise(message)
+    for scenario, side in zip(scenarios, sides, strict=True):
+        advise_once(f"{side.name}: {warning}" for warning in scenario.late_events)
     return scenarios
 
 

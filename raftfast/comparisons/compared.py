@@ -244,7 +244,8 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
             mine, other = getattr(first, key), getattr(scenario.stop, key)
             if mine != other:
                 # The events of the longer trials may be later than the end of the shorter ones.
-                same = _plain(mine if isinstance(mine, str) else max(mine, other))
+                values = (getattr(one.stop, key) for one in scenarios)
+                same = _plain(mine if isinstance(mine, str) else max(values))
                 problem = (
                     f"{_plain(mine)} in {names[0]} but {_plain(other)} in {name}; must be equal to "
                     f"be compared, for example by -p stop.{key}={same}"

@@ -75,7 +75,6 @@ class Availability:
         if former == NONE or self.lease_holder.back_at < now:
             return
         self.lease_holder.back_at = self.ready_at(former, now)
-        self.lease_holder.hands_over = self.is_running(former) and self.raft.is_transferring(former)
         if not self.network.alive[former]:
             self.lease_holder.former = NONE
 

@@ -28,9 +28,14 @@ class Backoff:
 
     `decay` is 0, or a PRIORITY_DECAY constant: how the priority needed falls
     (`lower_target_priority`).
+
+    A server that a longer log has refused waits `outdated_wait_ns` longer for its next campaign
+    (openraft, `smaller_log_timeout`).
     """
 
-    def __init__(self, timeouts: Timeouts, raft: RaftServers, settings: BackoffConfig) -> None:
+    def __init__(
+        self, timeouts: Timeouts, raft: RaftServers, settings: BackoffConfig, logs_can_differ: int
+    ) -> None:
         nodes = raft.nodes
         self.timeouts = timeouts
         self.rng = self.timeouts.rng
@@ -49,7 +54,10 @@ class Backoff:
         self.target_priority = integers(nodes)  # needed to campaign
         self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
         self.passive = integers(settings.passive)  # 1 for witnesses and learners
-        self.enabled = int(self.kind > 0 or self.decay > 0 or max(settings.passive) > 0)
+        self.outdated_wait_ns = settings.outdated_wait_ns if logs_can_differ else 0
+        self.is_outdated = integers(nodes)  # 1 from such a refusal until the wait begins
+        has_rule = self.kind > 0 or self.decay > 0 or self.outdated_wait_ns > 0
+        self.enabled = int(has_rule or max(settings.passive) > 0)
 
     def clear(self) -> None:
         """Begin a trial: no server has lost an election."""
@@ -59,6 +67,7 @@ class Backoff:
             self.backoff_count[i] = 0
             self.target_priority[i] = self.top_priority
             self.skipped[i] = 0
+            self.is_outdated[i] = 0
             self.timeouts.set_backoff(i, 1.0, 0)
 
     def should_campaign(self, server: int, now: int) -> int:
@@ -66,9 +75,7 @@ class Backoff:
         role = self.raft.role[server]
         if role == LEADER:
             return 1
-        if self.passive[server]:
-            # A witness has no data to lead with, and a learner is not a voter.
-            self.skip_campaign(server, now)
+        if self.must_wait(server, now):
             return 0
 
         # A pre-candidate has not lost an election: it did not start one.
@@ -96,6 +103,18 @@ class Backoff:
             return 0
         return 1
 
+    def must_wait(self, server: int, now: int) -> int:
+        """Return whether `server` is passive or outdated, and if so, restart its timer."""
+        if self.passive[server]:
+            # A witness has no data to lead with, and a learner is not a voter.
+            self.skip_campaign(server, now)
+            return 1
+        if self.is_outdated[server]:
+            self.is_outdated[server] = 0
+            self.timeouts.start_fixed(server, self.outdated_wait_ns, now)
+            return 1
+        return 0
+
     def skip_campaign(self, server: int, now: int) -> None:
         """Restart the timer of `server` without a campaign."""
         self.raft.forget_leader(server)
@@ -106,6 +125,8 @@ class Backoff:
 
         The count of lost elections ends when the server wins, steps down or hears from a leader.
         """
+        if timer_events & LOG_OUTDATED:
+            self.is_outdated[server] = 1
         if timer_events & (
             CANDIDATE_STEP_DOWN | LEADER_STEP_DOWN | FOLLOW_LEADER | HEARTBEAT_SENT | CONTACT
         ):

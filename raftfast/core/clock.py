@@ -30,6 +30,8 @@ class Clock:
         self.drift = 0.0
         self.poll_low = 0
         self.poll_high = 0
+        self.poll_step = 1
+        self.has_loop = 0
         self.end_ns = NEVER
         self.tick = integers(nodes)  # its length with drift, in ns
         self.phase = integers(nodes)  # when one of the ticks is
@@ -46,12 +48,16 @@ class Clock:
 
         With `aligned`, the ticks of all servers coincide but for drift, and so do their polls. Each
         clock is fast or slow by up to `drift`, at random. Servers look at their timers only at
-        intervals in [poll_low, poll_high); 0, 0: always. A trial ends at `end_ns` at the latest.
+        intervals in [poll_low, poll_high); 0, 0: always. With `has_loop`, one loop looks at the
+        timers of all servers in each pass, and its intervals differ by multiples of `poll_step`.
+        A trial ends at `end_ns` at the latest.
         """
         self.tick_ns = config.tick_ns
-        self.aligned = config.tick_aligned
+        self.aligned = config.tick_aligned or config.polled_by_loop
         self.drift = config.drift_ppm * 1e-6
         self.poll_low, self.poll_high = config.poll_range
+        self.poll_step = max(1, config.poll_step_ns)
+        self.has_loop = config.polled_by_loop
         self.end_ns = config.limit_ns
         self.exact = int(not (self.tick_ns > 0 or self.drift > 0.0 or self.poll_high > 0))
 
@@ -76,9 +82,40 @@ class Clock:
                 self.looked_at[i] = NEVER
             if self.poll_high > 0:
                 self.poll_count[i] = 0
-                self.next_poll_at[i] = self.residual(
-                    random_key(DRAW_POLL_PHASE, phase_of), self.poll_low, self.poll_high
-                )
+                self.next_poll_at[i] = self.first_poll(phase_of, broadcast_ns)
+
+    def first_poll(self, phase_of: int, broadcast_ns: int) -> int:
+        """Return the time of the first poll of a trial. `broadcast_ns` is as for `start`."""
+        if not self.has_loop:
+            key = random_key(DRAW_POLL_PHASE, phase_of)
+            return self.residual(key, self.poll_low, self.poll_high)
+        if broadcast_ns == 0:
+            return FIRST_PASS_NS
+        return self.last_pass() + self.current_sleep()
+
+    def last_pass(self) -> int:
+        """Return the time of the loop's last pass before a trial that starts with a leader."""
+        return -1 - self.rng.below(random_key(DRAW_POLL_PHASE, 0), 0, self.current_sleep())
+
+    def current_sleep(self) -> int:
+        """Return the length of the loop's interval that contains time 0, in ns.
+
+        A random moment is more likely to be in a long interval. Intervals are therefore drawn until
+        one is accepted, with a probability in proportion to its length.
+        """
+        key = random_key(DRAW_POLL_PHASE, 1)
+        ordinal = 0
+        while self.rng.below(key, ordinal + 1, self.poll_high) >= self.poll_interval(key, ordinal):
+            ordinal += 2
+        return self.poll_interval(key, ordinal)
+
+    @inline
+    def poll_interval(self, key: int, ordinal: int) -> int:
+        """Return a random interval between two polls, in ns."""
+        steps = self.poll_high - self.poll_low
+        if unlikely(self.poll_step > 1):
+            steps = (steps + self.poll_step - 1) // self.poll_step
+        return self.poll_low + self.poll_step * self.rng.below(key, ordinal, steps)
 
     def align_ticks(self, server: int, at: int) -> None:
         """Shift all ticks alike, so that `server` has one at `at`, when it sent a heartbeat."""
@@ -196,9 +233,7 @@ class Clock:
         # Polls after the end of the trial do not matter, and there may be billions.
         at = min(at, self.end_ns)
         while poll < at:
-            poll += self.poll_low + self.rng.below(
-                random_key(DRAW_POLL, phase_of), polls, self.poll_high - self.poll_low
-            )
+            poll += self.poll_interval(random_key(DRAW_POLL, phase_of), polls)
             polls += 1
             # Polls after `now` are not stored: the next call draws the same ones again.
             if poll <= now:

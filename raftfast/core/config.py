@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from .constants import INPUTS_SIZE
+from .constants import INPUTS_SIZE, STOP_ON_DURATION
 
 DistributionRow = tuple[int, int, float, float, float, int, int, int]
 """kind, base_ns, a, b, c, first component's row, start in the pool, count: see distributions.py."""
@@ -45,6 +45,9 @@ class VotingConfig(Struct, frozen=True):
     steps_down_on_rejection: int = 0  # a candidate that cannot win any more becomes a follower
     wait_for: int = 0  # whose answers a candidate needs besides a quorum: has_won
     pre_votes_own_term: int = 0  # pre-votes are granted for the voter's own term, too
+    pre_votes_any_log: int = 0  # pre-votes are granted without comparing logs
+    ignores_shorter_logs: int = 0  # a voter does not adopt the term of a candidate that is behind
+    reports_outdated_log: int = 0  # a refusal by a longer log is the event LOG_OUTDATED
     checks_quorum: int = 0
     check_quorum_ns: Sequence[int] = ()
     heartbeats_per_check: Sequence[int] = ()
@@ -108,7 +111,8 @@ class BackoffConfig(Struct, frozen=True):
     """How long a server waits before it campaigns again, for `core.backoff.Backoff`.
 
     `step` is in the unit of the timeouts; `passive` is 1 for servers that never campaign;
-    `top_priority` is the highest priority of a voter.
+    `top_priority` is the highest priority of a voter; `outdated_wait_ns` is the additional wait of
+    a server that a longer log has refused.
     """
 
     kind: int
@@ -119,6 +123,7 @@ class BackoffConfig(Struct, frozen=True):
     step: int
     step_ns: int
     wait_max_ns: int
+    outdated_wait_ns: int
 
 
 class LeaseConfig(Struct, frozen=True):
@@ -195,6 +200,8 @@ class EngineConfig(Struct, frozen=True):
     timers: TimersConfig
     detector: int
     poll_range: tuple[int, int]
+    poll_step_ns: int
+    polled_by_loop: int
     tick_ns: int
     tick_aligned: int
     drift_ppm: float
@@ -219,6 +226,7 @@ class EngineConfig(Struct, frozen=True):
     groups: list[int]
     can_be_busy: int
     overlapped_writes: int
+    timer_before_write: int
     loses_state: int
     synchronised: int
     stop_on: int
@@ -233,6 +241,13 @@ class EngineConfig(Struct, frozen=True):
     link_losses: array[float] | None = None
     link_duplicates: array[float] | None = None
     every_event: int = 0
+
+    @property
+    def logs_can_differ(self) -> bool:
+        """Whether two servers can have logs of different lengths at any time of a trial."""
+        return bool(
+            self.distinct_logs or max(self.logs) or self.faults or self.stop_on == STOP_ON_DURATION
+        )
 
 
 class LaneConfig(Struct, frozen=True):

@@ -47,6 +47,7 @@ TIMER_EXPIRED = 1024  # its timer expired
 CAMPAIGN_TRANSFER = 4096  # it campaigns because the leader requested it
 CAMPAIGN_SKIPPED = 8192  # its timer expired, but it may not campaign, or not yet
 QUORUM_MISSED = 16384  # as a leader, it found no quorum, and will look again before it steps down
+LOG_OUTDATED = 32768  # as a candidate, it was refused by a server with a longer log
 
 CANDIDACY_CHANGED = 16 + 32 + 64 + 128 + 256 + 512  # a candidacy began or ended
 
@@ -90,6 +91,7 @@ DRAW_RECHECK = 29
 DRAW_RENEWAL = 30
 DRAW_TAKEOVER = 31
 DRAW_FAULT_PEER = 32
+DRAW_TURN = 33
 
 # Kinds of distribution (distributions.py).
 CONSTANT = 0
@@ -294,6 +296,7 @@ TO_GROUP = 1 << 62  # the same bit in a packet TO_SEND: its receiver is a group,
 WINDOW = 16  # more deliveries than this are kept in a heap (queue.py)
 NEVER = 0x3FFFFFFFFFFFFFFF  # later than every event
 DURATION_MAX_NS = 10**15
+FIRST_PASS_NS = 1_000_000  # in a cold start, the time at which a polling loop begins
 # How long TCP waits at least before it sends a message again, in addition to the round trip. Linux
 # sets its timer to 200 ms (TCP_RTO_MIN), and it fires after 213 (measured with Linux 6.18).
 RETRANSMIT_MIN_NS = 213_000_000

@@ -303,14 +303,19 @@ class Ensemble(TrialStart):
     def schedule_repoll(self, server: int, now: int) -> None:
         """Schedule the next repoll of a candidate, `repoll_ns` after `now` by its clock."""
         at = now + to_int(self.repoll_ns * self.clock.rate[server])
+        if self.clock.has_loop:
+            at = self.clock.next_poll(server, at, now)
         ballot = self.server_queue.candidacy_numbers[server]
         self.queue.push(at, make_packet(REPOLL, 0, server, ballot), 0)
 
     def fire_timer(self, server: int) -> int:
         """Handle an expired timer. Return `server`, or NONE if the state machine did not run.
 
-        That is so if the server is busy and the timer waits, or if a heartbeat changes nothing.
+        That is so if the server is busy and the timer waits, or if a heartbeat changes nothing. A
+        polling loop may find another server's timer first; then that server is returned.
         """
+        if unlikely(self.clock.has_loop):
+            server = self.timeouts.next_in_turn(self.now)
         if self.can_be_busy:
             self.last_server = server
             if self.clock.tick_ns > 0 and self.server_queue.paused[server]:
@@ -399,12 +404,14 @@ class Ensemble(TrialStart):
     def timer_start(self, timer_events: int, now: int, written_at: int) -> int:
         """Return when a server starts its timer that writes from `now` until `written_at` (ns).
 
-        A server that is blocked starts it afterwards (LogCabin, hashicorp/raft). If only its ticks
-        stop, they delay the timer themselves (disks.py).
+        A server that is blocked starts it afterwards (hashicorp/raft), unless a candidate starts it
+        first (LogCabin, `startNewElection`). If only its ticks stop, they delay the timer
+        themselves (disks.py).
         """
         if self.server_queue.writes_block == WRITES_BLOCK_SENDING:
             return now
-        return now if self.sends_before_write(timer_events) else written_at
+        is_candidate = timer_events & CAMPAIGN and not timer_events & HEARTBEAT_SENT
+        return now if self.timer_before_write and is_candidate else written_at
 
     def sends_before_write(self, timer_events: int) -> int:
         """Return whether a candidate requests votes while it persists its own.

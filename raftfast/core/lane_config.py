@@ -32,6 +32,9 @@ _ANY_VALUE = {
     "backoff.factor", "backoff.step", "backoff.step_ns", "backoff.wait_max_ns",
     "voting.counts_refusals", "voting.restart_on_response", "voting.ignores_responses",
     "voting.pre_votes_own_term",
+    # These matter only if logs differ.
+    "voting.pre_votes_any_log", "voting.ignores_shorter_logs", "voting.reports_outdated_log",
+    "backoff.outdated_wait_ns",
     # These matter only while a leader is alive.
     "recheck", "catch_up_ns", "stable_ns", "duration_ns", "voting.votes_for_leader",
     "voting.checks_quorum", "voting.checks_again", "voting.check_quorum_ns",
@@ -39,7 +42,7 @@ _ANY_VALUE = {
     # These matter only together with a setting that must be off.
     "groups", "voting.sticky_factor", "voting.priorities", "backoff.top_priority",
     "writes.slow_interval", "writes.slow_write", "strategy.name", "strategy.has_history",
-    "strategy.formula", "strategy.function",
+    "strategy.formula", "strategy.function", "poll_step_ns",
 }  # fmt: skip
 
 _OFF = {
@@ -47,6 +50,7 @@ _OFF = {
     "faults", "overlapped_writes", "loses_state", "strategy.kind", "terms", "timers.each_tick",
     "timers.rank_delay", "backoff.decay", "voting.refuses_new_term", "voting.persists_pre_votes",
     "voting.wait_for", "voting.own_intervals", "voting.transfers", "voting.tie_break",
+    "polled_by_loop", "timer_before_write",
     *(f"lease.{field}" for field in LeaseConfig.__struct_fields__),
 }  # fmt: skip
 

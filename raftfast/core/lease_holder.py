@@ -49,7 +49,6 @@ class LeaseHolder:
         self.elected_at = NEVER  # the last new leader
         self.former = self.leader  # NONE once it has crashed
         self.back_at = NEVER  # from when on that one is in touch with a quorum again
-        self.hands_over = 0  # it transfers its leadership
         key = random_key(DRAW_RENEWAL, 0)
         self.renewal_at = now + self.rng.below(key, self.outages, self.renew_ns)
 
@@ -94,7 +93,8 @@ class LeaseHolder:
         if self.holder == HOLDER_REPLICA:
             return self.back_at > self.renewal_at + self.deadline_ns
         if self.elected_at != NEVER:
-            if self.holder == HOLDER_LEADER and not self.hands_over:
+            # PD also resigns after a transfer of leadership (server.go, `campaignLeader`).
+            if self.holder == HOLDER_LEADER:
                 return 1
             # Nobody answers a request that went to the old leader.
             if not self.retries and self.until > self.renewal_at:

@@ -62,7 +62,7 @@ class Parts:
         self.leases = Leases(self.clock, self.dynatune, self.raft)
         self.leases.configure(config)
         self.uses_leases = self.leases.enabled
-        self.backoff = Backoff(self.timeouts, self.raft, config.backoff)
+        self.backoff = Backoff(self.timeouts, self.raft, config.backoff, config.logs_can_differ)
         self.network = Network(
             self.queue, self.distributions, self.raft, self.trace_buffer, self.dynatune, config
         )
@@ -70,6 +70,7 @@ class Parts:
         self.recheck = config.recheck
         self.catch_up_ns = config.catch_up_ns
         self.overlapped_writes = config.overlapped_writes
+        self.timer_before_write = config.timer_before_write
         # Whether `continue_candidacy` has anything to do.
         self.has_candidacy_rules = int(
             self.repoll_ns > 0 or self.backoff.enabled > 0 or self.recheck != NONE

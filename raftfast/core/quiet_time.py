@@ -62,6 +62,7 @@ class QuietTime:
             # Each message takes a random time, or may close a connection.
             and self.server_queue.process < 0
             and config.poll_range[0] == config.poll_range[1]
+            and not config.polled_by_loop
             and config.idle_timeout_ns == 0
             # Otherwise a trial could count more messages than `Network` has numbers for.
             and config.limit_ns // SENDS_MAX < config.heartbeat_ns

@@ -71,12 +71,16 @@ class RaftServers:
         self.checks_quorum = voting.checks_quorum
         self.checks_again = voting.checks_again
         self.pre_votes_own_term = voting.pre_votes_own_term
+        self.pre_votes_any_log = voting.pre_votes_any_log
+        self.ignores_shorter_logs = voting.ignores_shorter_logs
+        self.reports_outdated_log = voting.reports_outdated_log
         # Whether on_vote_request has more to check than the paper's rules.
         self.extra_vote_rules = int(
             self.tie_break > 0
             or self.refuses_new_term > 0
             or self.sticky > 0
             or self.silent_refusals > 0
+            or self.ignores_shorter_logs > 0
             or voting.transfers > 0
         )
         self.priority = integers(voting.priorities)
@@ -298,6 +302,10 @@ class RaftServers:
                 return
             if term < self.term[server] and self.silent_refusals:
                 return
+            if self.ignores_shorter_logs and log < self.log[server]:
+                # openraft compares logs before terms (`handle_vote_req`).
+                self.send(VOTE_RESPONSE, server, sender, self.term[server], 0)
+                return
         # Before `step_down`: one of the rules applies to candidates only.
         granted = self.grants_vote(server, sender, term, log)
         if term > self.term[server]:
@@ -309,6 +317,8 @@ class RaftServers:
     def on_vote_response(self, server: int, sender: int, term: int, granted: int, now: int) -> None:
         """Count a vote for the current term, once per sender, and become leader with a quorum."""
         self.clear_outputs(now)
+        if unlikely(not granted and self.reports_outdated_log):
+            self.compare_logs(server, sender)
         if unlikely(term > self.term[server]):
             self.on_higher_term(server, term)
         elif self.role[server] != CANDIDATE:
@@ -321,7 +331,7 @@ class RaftServers:
             unlikely(self.counts_refusals)
             and not granted
             # A voter that protects its leader does not adopt the term and responds with its own.
-            and (term == self.term[server] or self.sticky)
+            and (term == self.term[server] or self.sticky or self.ignores_shorter_logs)
         ):
             self.count_refusal(server, sender)
 
@@ -420,7 +430,7 @@ class RaftServers:
             return SILENT if self.silent_refusals else REFUSED
         if (
             (term > self.term[server] or (self.pre_votes_own_term and term == self.term[server]))
-            and log >= self.log[server]
+            and (log >= self.log[server] or self.pre_votes_any_log)
             and not (self.tie_break and self.outranks(server, sender, log))
         ):
             return GRANTED
@@ -491,6 +501,15 @@ class RaftServers:
             self.timer_events |= LEADER_STEP_DOWN
 
     # Options of candidates and leaders.
+
+    def compare_logs(self, server: int, voter: int) -> None:
+        """Report LOG_OUTDATED if a candidate was refused by a voter with a longer log.
+
+        A real response carries the voter's last entry. Packets have no room for it, so this reads
+        the voter's current log.
+        """
+        if self.role[server] == CANDIDATE and self.log[voter] > self.log[server]:
+            self.timer_events |= LOG_OUTDATED
 
     def has_won(self, server: int) -> int:
         """Return whether a candidate has a quorum of votes and needs no further answers.

@@ -530,6 +530,21 @@ class Timeouts(TimerSettings):
         self.first = first
         self.first_at = earliest
 
+    def next_in_turn(self, now: int) -> int:
+        """Return which of the timers that are due at `now` the polling loop finds first.
+
+        Each pass visits the servers in a new random order.
+        """
+        first = NONE
+        earliest_turn = NEVER
+        for i in range(self.nodes):
+            if self.due[i] == now:
+                turn = self.rng.below(random_key(DRAW_TURN, i), now, SHORT_SPAN - 1)
+                if turn < earliest_turn:
+                    first = i
+                    earliest_turn = turn
+        return first
+
     def deadline(self, server: int) -> int:
         """Return when the timer of `server` expires, in ns, or NEVER. Draws a pending timeout."""
         if self.draw_pending[server]:

@@ -119,6 +119,10 @@ class TrialStart(Parts):
         if self.uses_dynatune:
             return self.warm_up_dynatune(leader)
         at = -self.rng.below(random_key(DRAW_CRASH, 0), 0, self.timeouts.heartbeat_ns)
+        if self.clock.has_loop:
+            # Heartbeats leave in a pass: in every one, unless their interval spans several.
+            is_in_every_pass = self.timeouts.heartbeat_ns <= self.clock.poll_low
+            at = self.clock.last_pass() if is_in_every_pass else min(at, self.clock.last_pass())
         if self.crash and self.clients_write:
             # A client's entry may have been sent after the last heartbeat.
             key = random_key(DRAW_CLIENT_APPEND, SERVERS_SIZE)

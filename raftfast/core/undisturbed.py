@@ -76,6 +76,10 @@ class Undisturbed:
             and self.raft.quorum > 1
             and not config.voting.wait_for
             and not config.terms
+            and not config.polled_by_loop
+            # A refusal by a longer log then has other effects than those of the paper.
+            and not (config.logs_can_differ and config.voting.ignores_shorter_logs)
+            and not (config.logs_can_differ and config.voting.reports_outdated_log)
             # They can draw timeouts of any length.
             and not config.strategy.kind
             and not config.detector

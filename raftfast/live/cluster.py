@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from heapq import heappop, heappush
@@ -26,7 +26,15 @@ from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Persist
 from ..scenarios.timer_policies import SIMPLE_POLICIES
 from .machine import Raft, Ready, Role
-from .messages import AppendRequest, AppendResponse, Message, PreVoteRequest, VoteResponse
+from .messages import (
+    AppendRequest,
+    AppendResponse,
+    Message,
+    PreVoteRequest,
+    PreVoteResponse,
+    VoteRequest,
+    VoteResponse,
+)
 
 _NS_PER_S = 1_000_000_000
 _REPORT_NS = _NS_PER_S
@@ -43,9 +51,7 @@ _SUPPORTED: dict[str, tuple[object, ...]] = {
     "timeouts.timer": SIMPLE_POLICIES,
     "timeouts.backoff": ("none",),
     "timeouts.tick_ms": (0,),
-    "timeouts.poll_ms": ((0.0, 0.0),),
     "timeouts.detector": ("none",),
-    "timeouts.first_ms": (None,),
     "timeouts.fast_forward_ms": (0,),
     "timeouts.start_factor": (1,),
     "timeouts.rank_ms": (0,),
@@ -56,11 +62,11 @@ _SUPPORTED: dict[str, tuple[object, ...]] = {
     "protocol.catch_up_ms": (0,),
     "protocol.sticky": ("off",),
     "protocol.refusals": ("explicit",),
-    "protocol.repoll_ms": (0,),
     "protocol.step_down_timer": ("keep", "redraw"),
+    "protocol.outdated_wait_ms": (0,),
     "protocol.on_rejection": ("wait",),
     "protocol.wait_for": ("quorum",),
-    "protocol.quirks": ((),),
+    "protocol.quirks": ((), ("deaf-to-responses",)),
     "protocol.redraw_on_precandidate": (None,),
     "protocol.priority": ("none",),
     "network.transport": ("datagram",),
@@ -114,9 +120,12 @@ def live(
     "violations" (second leaders in a term, which a quorum below a majority allows) and
     "duration_s".
 
-    Raises InputError with the key of an unsupported value: ticks, polling, clock drift, processing
-    and persist times, and rules that `Raft` does not have. `trials`, `seed` and [stop] of the
-    scenario have no effect.
+    With `timeouts.polled_by = "loop"`, timers are checked only in the passes of one loop, as in the
+    main program of the preset gist-2015.
+
+    Raises InputError with the key of an unsupported value: ticks, clock drift, processing and
+    persist times, and rules that `Raft` does not have. `trials`, `seed` and [stop] of the scenario
+    have no effect.
     """
     _check_supported(scenario)
     for key, value in (("duration_s", duration_s), ("kill_leader_every_s", kill_leader_every_s)):
@@ -139,6 +148,9 @@ def _check_supported(scenario: Scenario) -> None:
             right = " or ".join(map(show, supported))
             problem = f"value {show(value)}: not supported on the real clock; must be {right}"
             raise InputError(problem, key=key)
+    if scenario.timeouts.poll_ms[1] and scenario.timeouts.polled_by != "loop":
+        problem = 'not supported on the real clock; must be 0, or have polled_by = "loop"'
+        raise InputError(problem, key="timeouts.poll_ms")
     for name in _COSTS:
         cost = getattr(scenario.node, name)
         parts = msgspec.structs.asdict(cost) if isinstance(cost, Persist) else {"": cost}
@@ -196,18 +208,21 @@ class _Server:
     """A server. While it is crashed, `raft` is None and `persisted` has its term and vote.
 
     followed: heartbeats of its current leadership that followers accepted. reported: those already
-    reported by a line. following: the term and leader that it follows.
+    reported by a line. following: the term and leader that it follows. requests: those of its
+    current campaign that it may have to repeat, by their receivers.
     """
 
     id: int
     raft: Raft | None = None
     persisted: tuple[int, int | None] = (0, None)
+    has_crashed: bool = False
     starts: int = 0
     campaign_ns: int = 0
     elected_ns: int = 0
     followed: int = 0
     reported: int = 0
     following: tuple[int, int] | None = None
+    requests: dict[int, Message] = field(default_factory=dict)
 
     def leads(self, term: int) -> bool:
         """Return whether it is the leader of this term."""
@@ -225,7 +240,9 @@ class _Cluster:
         self.seed = seed
         self.engine = engine
         self.kill_ns: int | None = None
-        config = engine_config(scenario)
+        self.config = config = engine_config(scenario)
+        self.passes = 0
+        self.next_pass_ns = 0
         self.links = Links(config, seed, engine)
         nodes = config.nodes
         self.logs = config.logs
@@ -270,11 +287,30 @@ class _Cluster:
                 heappop(self.agenda)[2](now)
                 continue
             deadline, server = self.next_timer()
+            if self.config.polled_by_loop:
+                deadline = self.next_pass_ns
             if deadline <= now:
-                self.expire(server, now)
+                if self.config.polled_by_loop:
+                    self.run_pass()
+                else:
+                    self.expire(server, now)
                 continue
             next_ns = self.agenda[0][0] if self.agenda else until
             time.sleep(min(next_ns - now, deadline - now, until - now, _SLEEP_MAX_NS) / _NS_PER_S)
+
+    def run_pass(self) -> None:
+        """Check the timers of all servers in random order, and draw the time of the next pass."""
+        self.passes += 1
+        turn = partial(self.links.random, constants.DRAW_TURN, ordinal=self.passes)
+        for server in sorted(self.servers.values(), key=lambda server: turn(server.id)):
+            if server.raft is not None:
+                self.expire(server, time.monotonic_ns())
+            # Messages without latency arrive before the next server has its turn.
+            while self.agenda and self.agenda[0][0] <= (now := time.monotonic_ns()):
+                heappop(self.agenda)[2](now)
+        (low_ns, high_ns), step_ns = self.config.poll_range, max(1, self.config.poll_step_ns)
+        extra_ns = int(self.links.random(constants.DRAW_POLL, 0, self.passes) * (high_ns - low_ns))
+        self.next_pass_ns = time.monotonic_ns() + low_ns + extra_ns // step_ns * step_ns
 
     def next_timer(self) -> tuple[int, _Server]:
         """Return the earliest deadline and its server; NEVER if no timer is running."""
@@ -300,10 +336,15 @@ class _Cluster:
         """Start all servers as followers, except the one that crashes in a leader crash."""
         low, high = self.scenario.timeouts.election_ms
         timeout = f"{low:g}" if low == high else f"{low:g} to {high:g}"
+        rhythm = f"heartbeat every {self.scenario.timeouts.heartbeat_ms:g} ms"
+        if self.config.polled_by_loop:
+            low, high = self.scenario.timeouts.poll_ms
+            rhythm = f"one loop checks their timers every {low:g} to {high:g} ms"
+            self.next_pass_ns = now + constants.FIRST_PASS_NS
         self.log(
             None,
             f"{len(self.servers)} of {self.scenario.cluster.nodes} servers run, election timeout "
-            f"{timeout} ms, heartbeat every {self.scenario.timeouts.heartbeat_ms:g} ms",
+            f"{timeout} ms, {rhythm}",
         )
         crashing = None
         if self.scenario.scenario.kind == "leader-crash":
@@ -338,6 +379,8 @@ class _Cluster:
             nodes=self.scenario.cluster.nodes,
             election_ms=timeouts.election_ms,
             candidate_ms=timeouts.candidate_ms,
+            # A server that sees the crash of its leader at the start has been running for long.
+            first_ms=None if server.persisted[0] and not server.has_crashed else timeouts.first_ms,
             heartbeat_ms=timeouts.heartbeat_ms,
             pre_vote=protocol.pre_vote == "on",
             timer=timeouts.timer,
@@ -363,7 +406,7 @@ class _Cluster:
     def crash(self, server: _Server, line: str, now: int) -> None:
         if server.raft is not None:
             server.persisted = (server.raft.term, server.raft.voted_for)
-        server.raft = None
+        server.raft, server.has_crashed = None, True
         self.log(server, line)
         self.schedule(now + self.absence_ns, partial(self.restart, server, server.starts))
 
@@ -388,6 +431,11 @@ class _Cluster:
         if server is None or server.raft is None:
             return
         raft = server.raft
+        if isinstance(message, VoteResponse | PreVoteResponse | AppendResponse):
+            if message.term > raft.term and self.config.voting.ignores_responses:
+                return
+            if getattr(message, "granted", False) or not self.config.repoll_denied:
+                server.requests.pop(message.sender, None)
         before = (raft.role, raft.term)
         ready = raft.receive(message, now)
         self.apply_ready(server, raft, before, ready, now)
@@ -415,9 +463,29 @@ class _Cluster:
             self.log(server, f"timed out, asks for pre-votes for term {raft.term + 1}")
         if ready.became is Role.LEADER:
             self.on_elected(server, raft, now)
-        for message in ready.messages:
+        requests = {x.to: x for x in ready.messages if isinstance(x, VoteRequest | PreVoteRequest)}
+        if requests or ready.became is not None:
+            server.requests = {**requests}
+        if requests and self.config.repoll_ns:
+            self.schedule(
+                now + self.config.repoll_ns, partial(self.repoll, server, server.requests)
+            )
+        self.send(ready.messages, now)
+
+    def send(self, messages: Iterable[Message], now: int) -> None:
+        for message in messages:
             for arrival in self.links.arrivals(message.sender, message.to, now):
                 self.schedule(arrival, partial(self.deliver, message))
+
+    def repoll(self, server: _Server, requests: dict[int, Message], now: int) -> None:
+        """Repeat the open requests of a campaign, unless it is over. A loop does so in a pass."""
+        if server.raft is None or server.requests is not requests:
+            return
+        at_ns = self.next_pass_ns
+        if now >= at_ns:
+            self.send(requests.values(), now)
+            at_ns = now + self.config.repoll_ns
+        self.schedule(at_ns, partial(self.repoll, server, requests))
 
     def on_elected(self, server: _Server, raft: Raft, now: int) -> None:
         term = raft.term
@@ -452,5 +520,7 @@ class _Cluster:
         if server.leads(term):
             fresh = server.followed - server.reported
             server.reported = server.followed
-            self.log(server, f"leads term {term}, {fresh} heartbeats followed in the last second")
+            if fresh or not self.config.polled_by_loop:  # A loop sleeps for seconds.
+                line = f"leads term {term}, {fresh} heartbeats followed in the last second"
+                self.log(server, line)
             self.schedule(now + _REPORT_NS, partial(self.report, server, term))

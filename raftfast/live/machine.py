@@ -101,6 +101,7 @@ class Raft:
     election_ms, candidate_ms: the timeouts of followers, and those of candidates waiting for votes:
         random in [low, high) milliseconds, or one number. None for `candidate_ms` means as
         followers. Random timeouts make split votes rare (the paper, section 5.2).
+    first_ms: the first timeout after the start, in the same form. None means `election_ms`.
     heartbeat_ms: the interval between the heartbeats of a leader.
     pre_vote: ask whether a campaign could succeed before it begins (Ongaro's dissertation, section
         9.6).
@@ -130,6 +131,7 @@ class Raft:
         nodes: int,
         election_ms: float | Sequence[float] = (150, 300),
         candidate_ms: float | Sequence[float] | None = None,
+        first_ms: float | Sequence[float] | None = None,
         heartbeat_ms: float = 50,
         pre_vote: bool = False,
         timer: str = "redraw",
@@ -158,6 +160,9 @@ class Raft:
         heartbeat_ns = ns(milliseconds("heartbeat_ms", heartbeat_ms))
         asks = flag("pre_vote", pre_vote)
         options = replace(policy(timer, step_down_timer), own_candidate_range=int(bool(candidate)))
+        if first_ms is not None:
+            first_ns = [*map(ns, bounds("first_ms", first_ms))]
+            options = replace(options, first_ranges=first_ns * self._nodes)
         if timer not in SIMPLE_POLICIES:
             raise ValueError(f"timer: must be one of {', '.join(SIMPLE_POLICIES)}, not {timer!r}")
         drawn = [ns(end) for pair in ranges(timer, election, candidate) for end in pair]

@@ -151,7 +151,9 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[Link], Rea
         unnamed = lines_of.pop("")
         next(iter(lines_of.values()))[:0] = unnamed
     links = [x for name, lines in lines_of.items() if (x := _link(file, name, lines)).sent]
-    left_out = {"line": [x.strip() for x in file.lines if x.strip() and not is_ping_line(x)]}
+    replied = {number for link in links for number, _ in link.replies}
+    others = (line for number, line in enumerate(file.lines, 1) if number not in replied)
+    left_out = {"line": [x.strip() for x in others if x.strip() and not is_ping_line(x)]}
     if host is not None:
         if addresses.get(host, host) not in (hosts := [link.host for link in links]):
             raise file.fail(f"has no pings to {host}, only to {', '.join(hosts)[:200]}")

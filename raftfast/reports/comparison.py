@@ -67,6 +67,10 @@ class ComparisonReport(Report):
         if found := self.compared.prices:
             # Who asks for prices wants to choose, and that needs both halves.
             sections.insert(0, _price_section(found, self.compared.stalls, self._label))
+        if names := [name for name, x in self.results.items() if x.scenario.late_events]:
+            # A scenario that is spared its fault looks best, so this must come before the verdict.
+            text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
+            sections.insert(0, [Strong(f"{text} what that fault costs.")])
         sections += [self._left_out(width), self._notes(), self.repeat()]
         return Document(sections, [*self.about, self._pairing()])
 
@@ -256,6 +260,7 @@ class ComparisonReport(Report):
         notes = ["; ".join(parts)]
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
+        notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)
         if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
             notes.append(
                 "The scenarios differ in their network as well as in their strategy. For a verdict "

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..printable import counted
 from ..runs.result import Result
+from ..scenarios.caveats import begins_too_late
 from ..scenarios.clients import LEASES
 from ..statistics.summary import rate
 from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
@@ -187,7 +188,9 @@ class RunReport(Report):
                 f"The longest time without a leader: {usual} (median), at most {most} in "
                 f"{self.result.trials:,} trials."
             )
-        faults = {event.do for event in self.result.scenario.scenario.event}
+        scenario = self.result.scenario
+        events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
+        faults = {event.do for event in events if not begins_too_late(event, end_ms)}
         return texts + [text for do, text in _WAITS.items() if do in faults and self.is_steady]
 
     def _leases(self) -> list[Item]:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..printable import joined
+from ..scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -117,7 +118,8 @@ def describe(scenario: Scenario) -> list[str]:
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"
     facts = [f"{scenario.cluster.nodes} server{'s' * (scenario.cluster.nodes != 1)}", situation]
-    faults: list[str] = [event.do for event in scenario.scenario.event]
+    events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
+    faults: list[str] = [event.do for event in events if not begins_too_late(event, end_ms)]
     if scenario.network.loss or any(link.loss for link in scenario.network.link):
         faults.append("lost messages")
     if faults:

@@ -166,6 +166,7 @@ def environment_fields(
             or any(event.do in _BLOCKING for event in start.event)
         ),
         "overlapped_writes": int(node.candidacy == "overlapped"),
+        "timer_before_write": int(node.candidacy != "before"),
         # Without events no server restarts.
         "loses_state": int(node.persistence == "none" and len(faults) > 0),
         "stop_on": _constant("STOP_ON", stop.on),
@@ -188,6 +189,7 @@ def server_fields(
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
     leader = None if start.kind == "cold-start" else cluster.leader
+    has_loop = timeouts.polled_by == "loop" and timeouts.poll_ms[1] > 0
     return {
         "nodes": nodes,
         "up": [int(i not in down) for i in range(nodes)],
@@ -199,6 +201,8 @@ def server_fields(
         "timers": _timers(timeouts, protocol, nodes),
         "detector": _constant("DETECTOR", timeouts.detector),
         "poll_range": (ns(timeouts.poll_ms[0]), ns(timeouts.poll_ms[1])),
+        "poll_step_ns": ns(timeouts.poll_step_ms) if has_loop else 0,
+        "polled_by_loop": int(has_loop),
         "tick_ns": ns(timeouts.tick_ms),
         "tick_aligned": int(timeouts.tick_phase == "aligned"),
         "voting": _voting(timeouts, protocol, cluster, start.event),
@@ -286,6 +290,9 @@ def _voting(
             protocol.wait_for
         ],
         pre_votes_own_term=int("pre-vote-own-term" in protocol.quirks),
+        pre_votes_any_log=int("pre-vote-any-log" in protocol.quirks),
+        ignores_shorter_logs=int("ignore-shorter-log" in protocol.quirks),
+        reports_outdated_log=int(protocol.outdated_wait_ms > 0),
         checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],
         check_quorum_ns=checks_ns,
         heartbeats_per_check=[-(-time // _heartbeat_ns(timeouts)) for time in checks_ns],
@@ -309,6 +316,7 @@ def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> Backof
         step=_in_timer_units(timeouts.backoff_ms, timeouts),
         step_ns=ns(timeouts.backoff_ms),
         wait_max_ns=ns(timeouts.backoff_max_ms),
+        outdated_wait_ns=ns(protocol.outdated_wait_ms),
     )
 
 

@@ -29,6 +29,7 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "stop.duration_ms": ("stop.on", ("duration",)),
     "stop.stable_ms": ("stop.on", ("stable",)),
     "protocol.check_quorum_ms": ("protocol.check_quorum", (True, "periodic")),
+    "timeouts.poll_step_ms": ("timeouts.polled_by", ("loop",)),
     "timeouts.start_factor": ("timeouts.timer", _FREE_RUNNING),
     "protocol.check_quorum_factor": ("protocol.check_quorum", (True, "periodic")),
     "protocol.recheck_ms": ("protocol.check_quorum", (True,)),
@@ -294,6 +295,8 @@ def _check_heartbeat(given: Given, structs: Mapping[str, Any]) -> None:
             f": with tick_ms = {_number(timeouts.tick_ms)}, a timeout of {_number(shortest_ms)} ms "
             "can expire one tick early; reduce tick_ms"
         )
+    else:
+        problem += ", or followers time out between two heartbeats and no leader lasts"
     raise given.error(problem, *keys)
 
 

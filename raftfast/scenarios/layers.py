@@ -11,7 +11,7 @@ from functools import lru_cache, reduce
 from pathlib import Path, PurePath
 from typing import Any
 
-from ..errors import InputError
+from ..errors import InputError, UnknownKeyError
 from ..files import read_text
 from ..messages import Origin, show, suggestion, unknown_key
 from ..units import ambiguous
@@ -46,6 +46,7 @@ _MISPLACED: Mapping[str, str] = {
 }
 """Advice for names that belong elsewhere."""
 
+_TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
 _POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
 _TOKEN = re.compile(r""" "(?:\\.|[^"\\])*" | '[^']*' | [^\s,\[\]{}="']+ """, re.VERBOSE)
 _POSITION = re.compile(r" ?\(at (?:line (\d+), column (\d+)|end of document)\)$")
@@ -77,13 +78,15 @@ class Given:
 
     `rank` has the index of that layer in `layers`. Layer 0 has the defaults that are distributions;
     the others are in the structs. Of keys that exclude each other, only the highest is left.
-    `replaced` has the values that a strategy or a detector had to replace.
+    `replaced` has the values that a strategy or a detector had to replace, and `set_by` the
+    setting that the user gave for a key.
     """
 
     layers: tuple[Layer, ...]
     values: Mapping[str, object]
     rank: Mapping[str, int]
     replaced: Mapping[str, object] = field(default_factory=dict)
+    set_by: Mapping[str, str] = field(default_factory=dict)
 
     def __contains__(self, key: str) -> bool:
         """Return whether a file, a preset or an option gives the key."""
@@ -169,7 +172,7 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
     try:
         pairs = [*_walk(tables, "", source)]
     except InputError as error:
-        raise InputError(error.problem, key=error.key, source=error.source or source) from None
+        raise type(error)(error.problem, key=error.key, source=error.source or source) from None
     values: dict[str, object] = {}
     for key, value in pairs:
         before = values.get(key)
@@ -200,7 +203,26 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
         elif 0 < str(name).count(".") < _KEY_PARTS_MAX:
             yield from _walk(nested({str(name): value}), table, source)
         else:
-            raise InputError(_unknown(table, str(name), value), key=key, source=source)
+            problem = _unknown(table, str(name), value)
+            if table or _is_close_to_a_key(key):
+                raise InputError(problem, key=key, source=source)
+            raise UnknownKeyError(problem, key=_whole_name(key, value), source=source)
+
+
+def _whole_name(key: str, value: object) -> str:
+    """Return a key as it was typed. The dots in some systems' settings begin tables."""
+    while isinstance(value, Mapping) and len(value) == 1:
+        ((part, value),) = value.items()
+        key = dotted(key, str(part))
+    return key
+
+
+def _is_close_to_a_key(name: str) -> bool:
+    """Return whether a name before the first table is probably a misplaced or mistyped key."""
+    from difflib import get_close_matches
+
+    known = [*(key.rpartition(".")[2] for key in KEYS), *_TOP_NAMES, *_MISPLACED]
+    return bool(get_close_matches(name, known, cutoff=0.8))
 
 
 def _has_parts(key: str, value: object) -> bool:

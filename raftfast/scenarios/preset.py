@@ -6,6 +6,8 @@ As any scenario file, one can start from another preset. Then it has only what d
 from __future__ import annotations
 
 import os
+import re
+from collections.abc import Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -16,22 +18,34 @@ from ..printable import joined
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
 
+SOURCE_PREFIX = "preset "
+"""The source of a preset's layer is this prefix and its name."""
+
 _SUFFIX = ".toml"
-_LABELS = ("Source:", "Left out:", "Note:")
+_LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer):")
+_CONDITIONAL = "Note if "
+GROUPS = ("systems", "libraries", "papers")
 
 
 class About(NamedTuple):
     """The comments of a preset: its description, the source of its values, what it leaves out of
     the system it describes, and a note for everybody who uses it, which is shown under results.
 
+    `group` is one of GROUPS, and `newer` names the preset of the system's current version.
+    `caveats` are notes that apply only under a condition, by the conditions of `caveats.py`.
+
     Without a source of its own, it has the source and what is left out from the preset that it
-    starts from. What nobody says is None.
+    starts from. It always has that preset's caveats, and by default its group. What nobody says is
+    None.
     """
 
     description: str
     source: str | None
     left_out: str | None
     note: str | None
+    group: str | None
+    newer: str | None
+    caveats: Mapping[str, str]
 
     @property
     def summary(self) -> str:
@@ -58,6 +72,11 @@ def text(name: str) -> str:
     if name in names():
         return (_folder() / f"{name}{_SUFFIX}").read_text(encoding="utf-8")
     raise Origin("preset").wrong(name, f"unknown preset; {suggest(str(name))}")
+
+
+def is_preset(source: str | None) -> bool:
+    """Return whether the source of a layer is a preset."""
+    return source is not None and source.startswith(SOURCE_PREFIX)
 
 
 def is_file(word: str) -> bool:
@@ -95,23 +114,26 @@ def load(name: str) -> dict[str, Any]:
 
 def earlier_values(name: str) -> list[dict[str, Any]]:
     """Return what was replaced each time when a preset was corrected, the latest first: dotted keys
-    with the values from before, None for those that were unset."""
+    with the values from before, None for those that were unset, and "settings" with the earlier
+    declarations if these have changed."""
     import tomllib
     from importlib import resources
 
     source = resources.files(__package__) / "earlier_presets.toml"
-    changes = [
-        {
+    changes = []
+    for corrected in tomllib.loads(source.read_text(encoding="utf-8"))["corrected"]:
+        declarations = [x for x in corrected.pop("settings", ()) if name in x.pop("presets")]
+        values = {
             key: None if value == "unset" else value
             for key, replaced in corrected.items()
             for value, *presets in replaced
             if name in presets
         }
-        for corrected in tomllib.loads(source.read_text(encoding="utf-8"))["corrected"]
-    ]
+        changes.append(values | ({"settings": declarations[0]} if declarations else {}))
     return [values for values in changes if values]
 
 
+@cache
 def describe(name: str) -> About:
     """Return the comment block at the top of a preset's file. Raises InputError as `text` does.
 
@@ -125,14 +147,25 @@ def describe(name: str) -> About:
         if not line.startswith("#"):
             break
         words = line.lstrip("#").strip()
-        if not words or words.startswith(_LABELS):
+        if not words or _LABEL.match(words):
             paragraphs.append("")
         paragraphs[-1] = f"{paragraphs[-1]} {words}".strip()
-    description = [part for part in paragraphs if part and not part.startswith(_LABELS)]
-    source, left_out, note = (
-        next((p.removeprefix(label).strip() for p in paragraphs if p.startswith(label)), None)
-        for label in _LABELS
-    )
-    if source is None and (base := tomllib.loads(whole).get("preset")):
-        _, source, left_out, _ = describe(base)
-    return About("\n\n".join(description), source, left_out, note)
+    description = [part for part in paragraphs if part and not _LABEL.match(part)]
+    texts = {
+        label[1]: part[label.end() :].strip()
+        for part in paragraphs
+        if (label := _LABEL.match(part))
+    }
+    source, left_out, group = (texts.get(label) for label in ("Source", "Left out", "Group"))
+    caveats = {
+        label.removeprefix(_CONDITIONAL): text
+        for label, text in texts.items()
+        if label.startswith(_CONDITIONAL)
+    }
+    if base_name := tomllib.loads(whole).get("preset"):
+        base = describe(base_name)
+        group, caveats = group or base.group, {**base.caveats, **caveats}
+        if source is None:
+            source, left_out = base.source, base.left_out
+    note, newer = texts.get("Note"), texts.get("Newer")
+    return About("\n\n".join(description), source, left_out, note, group, newer, caveats)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from ..errors import InputError
 from ..messages import Origin, show, suggestion
 from ..units import MS_MAX
 from . import schema
@@ -18,6 +19,7 @@ from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
 from .layers import Given, Layer, merge_layers, nested, with_derived_keys
 from .notation import integer
+from .preset import is_preset
 from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
 from .values import UNSETTABLE, Key, convert, short_ids
 
@@ -69,6 +71,23 @@ def resolve(
     naming the layer and the key, for an invalid value or combination of values.
     """
     given = with_derived_keys(merge_layers(layers))
+    try:
+        return _resolve(given, parsed_files, like, codes)
+    except InputError as error:
+        # The user has never given such a key, so name the setting that they did give.
+        if (setting := given.set_by.get(error.key or "")) is None:
+            raise
+        value = given.values[error.key or ""]
+        problem = error.problem.removeprefix(f"value {show(value)}: ")
+        raise given.error(f"gives {error.key} = {show(value)}; {problem}", setting) from None
+
+
+def _resolve(
+    given: Given,
+    parsed_files: ParsedFiles | None,
+    like: Resolved | None,
+    codes: Mapping[str, Code] | None,
+) -> Resolved:
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
     changed = _changes(given, before.given)
     parsed = dict(before.parsed)
@@ -80,7 +99,7 @@ def resolve(
             parsed[key] = parse_value(key, given.values[key], given.layer(key), files)
     stale = {*changed, *(_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys())}
     if given.rank != before.given.rank:
-        stale.add("network")  # Its loss depends on which layers give values.
+        stale |= {"network", "stop"}  # The loss and the limit depend on which layers give values.
     stale |= {DEPENDENT[table] for table in stale & DEPENDENT.keys()}
     structs = dict(before.structs)
     for table in _BUILD_ORDER:
@@ -276,8 +295,8 @@ def _default_stop(fields: dict[str, Any], given: Given, start: schema.Start) -> 
     """Set the stop rule of a steady cluster, and a limit that is long enough for the stop rule."""
     if start.kind == "steady":
         fields.setdefault("on", "duration")
-    if "stop.limit_ms" not in given:
-        stop = schema.Stop(**fields)  # With the default limit.
+    if "stop.limit_ms" not in given or is_preset(given.layer("stop.limit_ms").source):
+        stop = schema.Stop(**fields)  # With the default limit, or with the preset's.
         needed = stop.lasting_ms or 0.0
         if stop.on == "stable" and stop.stable_ms >= stop.limit_ms:
             needed = min(stop.stable_ms + stop.limit_ms, MS_MAX)

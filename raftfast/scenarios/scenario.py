@@ -14,9 +14,10 @@ from .. import toml
 from ..errors import InputError
 from ..messages import Origin
 from . import builtin, consistency, named_strategies, rules, schema, settings
+from .caveats import CONDITIONS, late_events
 from .clients import Clients
 from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
-from .preset import describe, earlier_values, is_file
+from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset
 from .preset import load as load_preset
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from .strategy_code import Code
 
 _REPLACED = "replace"
-_PRESET = "preset "
 TOP_TABLES = tuple(table for table in TABLES if table and "." not in table)
 
 
@@ -89,8 +89,9 @@ class Scenario(Simulated):
             tables.pop("preset", None)
             base = preset_layers(preset)
         folder = Path(os.path.abspath(path)).parent
-        layers = (*base, *table_layers(tables, source, folder))
-        return cls.from_layers((*layers, *from_overrides(overrides)))
+        with settings.of_preset(preset):
+            layers = (*base, *table_layers(tables, source, folder))
+        return cls.from_layers(_with_overrides(layers, overrides))
 
     @classmethod
     def from_dict(
@@ -108,7 +109,7 @@ class Scenario(Simulated):
         their defaults. Raises InputError for an invalid scenario.
         """
         layers = table_layers(tables, source, Path(os.path.abspath(folder)))
-        return cls.from_layers((*layers, *from_overrides(overrides)))
+        return cls.from_layers(_with_overrides(layers, overrides))
 
     @classmethod
     def from_layers(
@@ -134,7 +135,7 @@ class Scenario(Simulated):
     def preset(cls, name: str, overrides: Sequence[str] = ()) -> Scenario:
         """Return the scenario of a preset. Raises InputError for an unknown name or a wrong
         override."""
-        return cls.from_layers((*preset_layers(name), *from_overrides(overrides)))
+        return cls.from_layers(_with_overrides(preset_layers(name), overrides))
 
     @classmethod
     def of(cls, given: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None) -> Scenario:
@@ -167,14 +168,16 @@ class Scenario(Simulated):
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:
         """Like `replace`, for "KEY=VALUE" as for -p."""
-        return self._over(from_overrides(overrides))
+        layers = self._resolved.given.layers[1:]
+        return self.from_layers(_with_overrides(layers, overrides), like=self)
 
     def layered(
         self, keys: Mapping[str, Any], *, source: str | None, folder: str | os.PathLike[str]
     ) -> Scenario:
         """Like `replace`, for values from a file: `source` is its name in errors, `folder` the one
         that file names are relative to. The files of this scenario are not read again."""
-        layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
+        with settings.of_preset(_preset_of(self._resolved.given.layers)):
+            layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
         return self._over((layer,))
 
     def with_strategy(self, strategy: object) -> Scenario:
@@ -226,15 +229,14 @@ class Scenario(Simulated):
     def with_earlier_presets(self) -> Iterator[Scenario]:
         """Yield the same scenario with each earlier version of its preset, the latest first."""
         layers = self._resolved.given.layers[1:]
-        for end, layer in enumerate(layers, start=1):
-            if not is_preset(layer.source):
-                continue
-            below = layers[:end]
-            for replaced in earlier_values(str(layer.source).removeprefix(_PRESET)):
-                below = (*below, Layer(layer.source, Path(), replaced))
-                # A value of today's may be impossible with those of then.
-                with suppress(InputError):
-                    yield self.from_layers((*below, *layers[end:]), like=self)
+        name = _preset_of(layers)
+        for replaced in earlier_values(name) if name else ():
+            layers = tuple(
+                _before_correction(x, replaced) if is_preset(x.source) else x for x in layers
+            )
+            # A value of today's may be impossible with those of then.
+            with suppress(InputError):
+                yield self.from_layers(layers, like=self)
 
     def check_effects(self) -> None:
         """Raise InputError if a key was given that has no effect."""
@@ -274,10 +276,23 @@ class Scenario(Simulated):
 
     @property
     def note(self) -> str | None:
-        """What one should know about the results of this preset; None without one or a note."""
-        sources = (layer.source or "" for layer in self._resolved.given.layers)
-        notes = (describe(one.removeprefix(_PRESET)).note for one in sources if is_preset(one))
-        return next(notes, None)
+        """The preset's note on all of its results, followed by `caveats`; None without either."""
+        name = _preset_of(self._resolved.given.layers)
+        general = describe(name).note if name else None
+        return " ".join(filter(None, [general, *self.caveats])) or None
+
+    @property
+    def caveats(self) -> list[str]:
+        """Notes on where the preset may differ from its system in this particular scenario."""
+        name = _preset_of(self._resolved.given.layers)
+        texts = describe(name).caveats if name else {}
+        left_out = (text for condition, text in texts.items() if CONDITIONS[condition](self))
+        return [*left_out, *settings.beyond_documentation(self._resolved.given)]
+
+    @property
+    def late_events(self) -> list[str]:
+        """A warning for each event that begins after the end of every trial."""
+        return [*late_events(self.scenario, self.stop)]
 
     @property
     def declared_settings(self) -> Mapping[str, Setting]:
@@ -312,7 +327,7 @@ class Scenario(Simulated):
         Settings of the system keep their own names, so that `-p` can replace them.
         """
         base, *others = self._resolved.given.layers[1:]
-        name = (base.source or "").removeprefix(_PRESET)
+        name = (base.source or "").removeprefix(SOURCE_PREFIX)
         keys_given = {key for layer in others for key in layer.values}
         depends_on_layers = not keys_given.isdisjoint((SETTINGS, STRATEGY, *PART_KEYS))
         if not is_preset(base.source) or depends_on_layers:
@@ -351,12 +366,7 @@ def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
 
 @cache  # To parse the file takes most of the time of a scenario.
 def _preset_layers(name: str) -> tuple[Layer, ...]:
-    return table_layers(load_preset(name), f"{_PRESET}{name}", Path())
-
-
-def is_preset(source: str | None) -> bool:
-    """Return whether the source of a layer is a preset."""
-    return source is not None and source.startswith(_PRESET)
+    return table_layers(load_preset(name), f"{SOURCE_PREFIX}{name}", Path())
 
 
 def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) -> tuple[Layer, ...]:
@@ -372,7 +382,28 @@ def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) ->
             raise Origin("preset", source).mismatch(name, "the name of a preset, a string")
         base = preset_layers(name, source=source)
     own = {key: value for key, value in tables.items() if key != "preset"}
-    return (*base, Layer(source, folder, flatten(own, source)))
+    with settings.of_preset(tables.get("preset")):
+        return (*base, Layer(source, folder, flatten(own, source)))
+
+
+def _preset_of(layers: Iterable[Layer]) -> str | None:
+    """Return the name of the preset among some layers; None without one."""
+    sources = (layer.source or "" for layer in layers)
+    return next((x.removeprefix(SOURCE_PREFIX) for x in sources if is_preset(x)), None)
+
+
+def _with_overrides(layers: Sequence[Layer], overrides: Sequence[str]) -> tuple[Layer, ...]:
+    with settings.of_preset(_preset_of(layers)):
+        return (*layers, *from_overrides(overrides))
+
+
+def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:
+    """Return the layer of a preset with the values that one of its corrections has replaced."""
+    merged = merge_layers([layer, Layer(layer.source, layer.folder, replaced)])
+    values = {key: value for key, value in merged.values.items() if key in merged}
+    if SETTINGS in replaced:
+        values[SETTINGS] = settings.read(replaced[SETTINGS], layer.source)
+    return Layer(layer.source, layer.folder, {k: v for k, v in values.items() if v is not None})
 
 
 def _sections(table: Mapping[str, Any], name: str = "") -> list[list[str]]:

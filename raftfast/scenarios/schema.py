@@ -169,6 +169,10 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     tick_ms: Length of a tick. If set, timeouts are whole numbers of ticks. 0: no ticks.
     tick_phase: `"aligned"`: all servers tick at the same moments. `"random"`: each at its own.
     poll_ms: Range of the interval at which timers are checked. 0: at once.
+    polled_by: With `poll_ms`, each `"server"` checks its own timer, or one `"loop"` [visits all
+        servers](model.md#timers) in random order and then sleeps.
+    poll_step_ms: The loop sleeps for the lowest interval plus a multiple of this time. 0: for any
+        time in the range.
     first_ms: Range for the first timeout after a start. Unset: `election_ms`.
     fast_forward_ms: How much of the first timeout has already passed when a server starts.
     start_factor: After a start, timeouts are this many times as long, until one has passed or the
@@ -202,6 +206,8 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     tick_ms: MsOrZero = 0.0
     tick_phase: Literal["random", "aligned"] = "random"
     poll_ms: RangeOrZero = (0.0, 0.0)
+    polled_by: Literal["server", "loop"] = "server"
+    poll_step_ms: MsOrZero = 0.0
     server: tuple[Server, ...] = ()
     strategy: Annotated[str, Meta(description='a name or a formula, such as "slots"')] | None = None
     formula: Annotated[str, Meta(description='a formula, such as "low_ms + 50*u"')] | None = None
@@ -227,6 +233,8 @@ Quirk = Literal[
     "pre-vote-own-term",
     "vote-for-leader",
     "persist-pre-vote",
+    "pre-vote-any-log",
+    "ignore-shorter-log",
 ]
 
 
@@ -257,6 +265,8 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
         `timeouts.timer`.
     on_rejection: `"follower"`: a candidate that can no longer win becomes a follower at once.
         `"wait"`: it waits until its timeout ends.
+    outdated_wait_ms: A candidate that is refused by a server with a longer log waits this much
+        longer before its next campaign.
     wait_for: Answers a candidate waits for, until its timeout ends: a `"quorum"`, `"all"`, or those
         of `"higher"` priority, which can veto.
     priority: Prefer some servers as leaders.
@@ -283,6 +293,7 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     step_down_timer: Literal["keep", "redraw"] = "keep"
     redraw_on_precandidate: Flag | None = None
     on_rejection: Literal["wait", "follower"] = "wait"
+    outdated_wait_ms: MsOrZero = 0.0
     wait_for: Literal["quorum", "all", "higher"] = "quorum"
     priority: Literal["none", "tie-break", "decay", "decay-fixed", "decay-skip", "escape"] = "none"
     priorities: Annotated[
@@ -384,8 +395,9 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
     persist_ms: Time to write a term, a vote or a client's entry to disk, a distribution.
     writes_block: What [waits](model.md#logs-and-clients) while clients' entries are written:
         `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
-    candidacy: `"before"`: a candidate writes its own vote before it asks for others.
-        `"overlapped"`: it asks while it writes.
+    candidacy: `"before"`: a candidate writes its own vote before it starts its timer and asks for
+        votes. `"timer-first"`: it starts its timer, writes, and then asks. `"overlapped"`: it asks
+        while it writes.
     persistence: `"none"`: nothing is written, and a restarted server has forgotten its term and
         vote. This is unsafe; the safety check reports what it breaks. `"durable"`: both are kept.
     drift_ppm: Each server's clock is fast or slow by up to this many parts per million.
@@ -393,7 +405,7 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     process_ms: Distribution
     persist_ms: Distribution | None = None
-    candidacy: Literal["before", "overlapped"] = "before"
+    candidacy: Literal["before", "timer-first", "overlapped"] = "before"
     writes_block: Literal["everything", "sending", "nothing"] = "everything"
     persistence: Literal["durable", "none"] = "durable"
     drift_ppm: Annotated[float, Meta(ge=0, lt=1e6)] = 0.0

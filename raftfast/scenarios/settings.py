@@ -11,18 +11,20 @@ import math
 import operator
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 from msgspec import Struct
 
-from ..errors import InputError
+from ..errors import InputError, UnknownKeyError
 from ..messages import Origin, unknown_key
 from ..printable import joined
+from ..units import MS_MAX
 from . import notation, preset
-from .range_parts import PART_KEYS
+from .range_parts import PART_KEYS, RANGES
 from .schema import KEYS, STRATEGY, TABLES, checked
 
 if TYPE_CHECKING:
@@ -40,6 +42,7 @@ _TIMES = frozenset(
     key for key in KEYS if key.startswith(("timeouts.", "protocol.")) and key.endswith("_ms")
 ) | {"protocol.sticky"}
 _VALUE_MAX = 10**9
+_NOT_SIMULATED = "unknown key, or a setting that raftfast does not simulate"
 _EXPECTED = "a whole number from 1 to 1e9"
 _BOUNDS = {"at least": operator.ge, "above": operator.gt, "at most": operator.le}
 _ELECTION, _CANDIDATE = "timeouts.election_ms", "timeouts.candidate_ms"
@@ -53,12 +56,17 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
     sets: the keys that the setting gives, each its value times a factor, or [low, high] times two.
     plus: what the system adds to some of these keys, in ms: a number, or [low, high].
+    part: "high" or "width" if the setting gives only that part of a range, whose lower end is given
+        by a setting above it.
+    caps: keys that are at most the setting's value times a factor.
     unit: the setting that has the unit of this one, such as the length of a tick.
     whole: the value is rounded down to a multiple of this setting.
     zero: the value that 0 stands for; without it, 0 is refused.
     min, above, max: what the system accepts; `above` excludes the limit itself.
     advised_min_ms: `raftfast tune` recommends no shorter election timeout, as the system refuses it
         unless a setting that is not declared changes, too.
+    documented_max: a limit that the system's documentation states but its code does not check.
+        `raftfast tune` respects it, and a larger value is simulated with a note.
     flag, environment, line: how a command line, the environment, and a configuration file or a
         program give the value, which replaces {}; {2} is twice the value.
     apply: how a change takes effect, if not by a restart of one member after the other.
@@ -66,6 +74,8 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
     sets: dict[str, float | tuple[float, float]]
     plus: dict[str, float | tuple[float, float]] = {}
+    part: Literal["", "high", "width"] = ""
+    caps: dict[str, float] = {}
     unit: str = ""
     whole: str = ""
     zero: int = 0
@@ -73,6 +83,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     above: Limit = 0
     max: Limit = _VALUE_MAX
     advised_min_ms: float = 0.0
+    documented_max: int = _VALUE_MAX
     flag: str = ""
     environment: str = ""
     line: str = ""
@@ -145,6 +156,11 @@ def read(tables: object, source: str | None) -> dict[str, Setting]:
         if not setting.sets or not all(map(_is_valid, setting.sets, setting.sets.values())):
             expected = "times of [timeouts] or [protocol], each with a factor above 0, or two"
             raise at.part("sets").wrong(setting.sets, f"must be {expected}")
+        if not all(map(_is_valid, setting.caps, setting.caps.values())):
+            raise at.part("caps").wrong(setting.caps, "must be times, each with a factor above 0")
+        ranges = {key for other in declared.values() for key in other.sets} & {*RANGES}
+        if setting.part and not ranges.issuperset(setting.sets):
+            raise at.part("part").error("needs a setting above it that sets the same range")
         others = {setting.unit, setting.whole, *(other for _, _, other in setting.limits)}
         if missing := others - declared.keys() - {""}:
             raise at.error(f"refers to {min(missing)}, which must be declared above it")
@@ -177,6 +193,7 @@ def apply(given: Given) -> Given:
             raise Origin(key, given.layer(key).source).mismatch(value, _EXPECTED)
     values, rank = dict(given.values), dict(given.rank)
     numbers = _numbers(given)
+    set_by: dict[str, str] = {}
     for name, setting in declared.items():
         at = _rank(given, name)
         keys = [key for key in setting.sets if given.rank.get(key, 0) <= at]
@@ -188,14 +205,42 @@ def apply(given: Given) -> Given:
         for key in keys:
             if _DOT + name in given.values and given.rank.get(key) == at:
                 raise given.error(f"cannot be combined with {name}, which sets it", key)
-            factors, added = _parts(setting.sets[key]), _added(setting, key)
-            if len(added) != len(factors):
-                plus = Origin(f"{_DOT}{name}.plus", given.layer(SETTINGS).source)
-                raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
-            ends = [_tidy(number * part + ms) for part, ms in zip(factors, added, strict=True)]
-            values[key] = ends if len(ends) > 1 else ends[0]
+            values[key] = _value(given, name, key, number, values.get(key))
             rank[key] = at
-    return replace(given, values=values, rank=rank)
+            if _DOT + name in given.values:
+                set_by[key] = _DOT + name
+        for key, factor in setting.caps.items():
+            is_open = given.rank.get(key, 0) < max(at, given.rank[SETTINGS] + 1)
+            if is_open and key in values and number * factor < checked(key, values[key]):
+                values[key] = _tidy(number * factor)
+    return replace(given, values=values, rank=rank, set_by=set_by)
+
+
+def _value(given: Given, name: str, key: str, number: float, before: object) -> object:
+    """Return the value of a key if its setting is `number`. `before` is its value so far."""
+    setting = given.declared[name]
+    factors, added = _parts(setting.sets[key]), _added(setting, key)
+    if len(added) != len(factors):
+        plus = Origin(f"{_DOT}{name}.plus", given.layer(SETTINGS).source)
+        raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
+    ends = [_tidy(number * part + ms) for part, ms in zip(factors, added, strict=True)]
+    if setting.part:
+        low = _tidy(checked(key, before)[0])
+        ends = [low, _tidy(low + ends[0]) if setting.part == "width" else ends[0]]
+    if ends[-1] > MS_MAX:
+        problem = f"raises {key} to {ends[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
+        raise given.error(problem, _DOT + name, _DOT + setting.unit)
+    return ends if len(ends) > 1 else ends[0]
+
+
+def beyond_documentation(given: Given) -> Iterator[str]:
+    """Yield a sentence for each setting whose value its system's documentation does not permit."""
+    for name, value in in_force(given).items():
+        if value > (limit := given.declared[name].documented_max):
+            yield (
+                f"The documentation permits a {name} of at most {limit}. The system does not check "
+                f"that limit, so {value:g} is simulated as given."
+            )
 
 
 def in_force(given: Given) -> dict[str, float]:
@@ -214,14 +259,16 @@ def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
         key: _DOT + name
         for layer in layers
         for name, setting in layer.values.get(SETTINGS, {}).items()  # type: ignore[attr-defined]
-        for key in setting.sets
+        for key in (*setting.sets, *setting.caps)
     }
 
 
 def without_advice(declared: Any) -> dict[str, Setting]:
     """Return the declarations of a layer without what only `raftfast tune` uses."""
     return {
-        name: msgspec.structs.replace(setting, advised_min_ms=0.0, apply="")
+        name: msgspec.structs.replace(
+            setting, advised_min_ms=0.0, documented_max=_VALUE_MAX, apply=""
+        )
         for name, setting in declared.items()
     }
 
@@ -230,6 +277,29 @@ def declared(name: str) -> dict[str, Setting]:
     """Return the settings that a preset declares. Empty for an unknown preset."""
     tables = preset.load(name) if name in preset.names() else {}
     return read(tables.get(SETTINGS, {}), f"preset {name}")
+
+
+@contextmanager
+def of_preset(name: object) -> Iterator[None]:
+    """Let an UnknownKeyError from within list the settings of this preset, if it has any.
+
+    Such a key is probably a real setting of the system, which raftfast does not simulate.
+    """
+    try:
+        yield
+    except UnknownKeyError as error:
+        if not isinstance(name, str) or name not in preset.names():
+            raise
+        names = [*declared(name)]
+        if _is_mistyped(error.key or "", names):
+            raise
+        if names:
+            own = f"of the settings of {name}, it simulates {joined(names)}"
+        elif preset.describe(name).group in ("systems", "libraries"):
+            own = f"{name} has no settings here, only the keys that `raftfast presets {name}` shows"
+        else:
+            raise
+        raise InputError(f"{_NOT_SIMULATED}; {own}", key=error.key, source=error.source) from None
 
 
 def is_time(name: str) -> bool:
@@ -255,12 +325,13 @@ def given(values: Given) -> dict[str, float]:
 
 
 def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str, float]) -> range:
-    """Return the values of a setting that its system accepts, if the others are these."""
+    """Return the values of a setting that its system permits, if the others are these."""
     own = declared[setting]
     limits = {bound: factor * others.get(other, 1) for bound, factor, other in own.limits}
     low = max(math.ceil(limits["at least"]), math.floor(limits["above"]) + 1)
     step = int(others.get(own.whole, 1))
-    return range(-(-low // step) * step, math.floor(limits["at most"]) + 1, step)
+    high = min(math.floor(limits["at most"]), own.documented_max)
+    return range(-(-low // step) * step, high + 1, step)
 
 
 def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, str]:
@@ -287,13 +358,30 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
 def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
     """Return the problem of a setting that the preset of a scenario does not declare."""
     if name in known():
-        return f"is a setting of other systems; start from the preset {joined(known()[name], 'or')}"
-    return unknown_key(name, declared or known(), "the preset" if declared else "some preset")
+        presets = joined(known()[name], "or")
+        own = f"; this preset has {joined([*declared])}" if declared else ""
+        return f"is a setting of other systems; start from the preset {presets}{own}"
+    if declared and not _is_mistyped(name, declared):
+        return f"{_NOT_SIMULATED}; this preset has {joined([*declared])}"
+    return unknown_key(name, declared or known(), "some preset")
+
+
+def _is_mistyped(name: str, names: Iterable[str]) -> bool:
+    """Return whether a name is closer to one of `names` than two real settings are to each other,
+    such as election_timeout_min and election_timeout_max."""
+    from difflib import get_close_matches
+
+    return bool(get_close_matches(name, [*names], cutoff=0.92))
 
 
 def _rank(given: Given, name: str) -> int:
-    """Return the rank of the layer that gives a setting, or else of the one that declares it."""
-    return given.rank.get(_DOT + name, given.rank[SETTINGS])
+    """Return the rank of the layer that gives a setting, or else of the one that declares it.
+
+    Settings that are parts of one range share the highest of their ranks.
+    """
+    keys = given.declared[name].sets.keys()
+    parts = (other for other, setting in given.declared.items() if keys & setting.sets.keys())
+    return max(given.rank.get(_DOT + other, given.rank[SETTINGS]) for other in parts)
 
 
 def _numbers(given: Given) -> dict[str, float]:
@@ -302,23 +390,25 @@ def _numbers(given: Given) -> dict[str, float]:
     implied: dict[str, float] = {}
     for name, setting in declared.items():
         key, factor = next(iter(setting.sets.items()))
-        low = (_low(layer, key, name) - _added(setting, key)[0]) / _parts(factor)[0]
-        implied[name] = _tidy(low / implied.get(setting.unit, 1))
+        low, high = _ends(layer, key, name)
+        time_ms = {"": low, "high": high, "width": high - low}[setting.part]
+        number = (time_ms - _added(setting, key)[0]) / _parts(factor)[0]
+        implied[name] = _tidy(number / implied.get(setting.unit, 1))
     return {
         name: given.values.get(_DOT + name, implied[name]) or setting.zero  # type: ignore[misc]
         for name, setting in declared.items()
     }
 
 
-def _low(layer: Layer, key: str, name: str) -> float:
-    """Return the value of a key in a layer, or the lower end of its range."""
+def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
+    """Return the range of a key in a layer; a single value is both ends."""
     # Without timeouts of their own, candidates have those of followers.
     key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
     if key in layer.values:
         value = checked(key, layer.values[key], layer.source)
-        low: float = value[0] if isinstance(value, tuple) else value
-        if low:
-            return low
+        ends = _parts(value)
+        if ends[0]:
+            return ends[0], ends[-1]
     problem = f"needs {key} above 0 in the same file, for its default"
     raise InputError(problem, key=_DOT + name, source=layer.source)
 

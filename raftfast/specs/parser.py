@@ -18,7 +18,7 @@ from ..scenarios.named_strategies import is_parameter
 from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.rules import ParsedFiles
 from ..scenarios.schema import KEYS, TABLES, Top, checked
-from ..scenarios.settings import SETTINGS, is_setting, keys_behind, whole_key
+from ..scenarios.settings import SETTINGS, is_setting, keys_behind, of_preset, whole_key
 from ..scenarios.values import convert
 from . import contents
 from .adaptive import Adaptive
@@ -99,6 +99,13 @@ class SpecParser:
         self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None = None
     ) -> SpecParts:
         """Read all parts; the arguments are those of `Spec.from_dict`. Raises InputError."""
+        base = self.tables if self.is_scenario else self.tables.get("base")
+        with of_preset(base.get("preset") if isinstance(base, Mapping) else None):
+            return self._parts(overrides, axes, under)
+
+    def _parts(
+        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None
+    ) -> SpecParts:
         given = from_overrides(overrides)
         over = _without_top(given)
         if self.is_scenario:

@@ -23,8 +23,9 @@ from ..scenarios import builtin
 from ..scenarios.consistency import CHECKS, uses_parameter
 from ..scenarios.layers import Layer, read_toml
 from ..scenarios.named_strategies import is_parameter
+from ..scenarios.preset import is_preset
 from ..scenarios.rules import DEPENDENT
-from ..scenarios.scenario import Scenario, Simulated, is_preset
+from ..scenarios.scenario import Scenario, Simulated
 from ..scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts, checked
 from ..scenarios.settings import is_setting
 from . import identity

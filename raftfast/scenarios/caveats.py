@@ -1,0 +1,67 @@
+"""What the reader of a result must know about its scenario: rules left out, and missed events."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .scenario import Simulated
+    from .schema import Event, Start, Stop  # `raftfast --help` imports this module.
+
+_CUTS = ("isolate", "partition", "block")
+_STALLS = ("pause", "disk-stall")
+_NARROW_MS = 2.0
+"""A range of timeouts below this width is hardly wider than the jitter of real timers and disks."""
+
+
+def _has_event(scenario: Simulated, *kinds: str) -> bool:
+    return any(event.do in kinds for event in scenario.scenario.event)
+
+
+def _has_unequal_logs(scenario: Simulated) -> bool:
+    log = scenario.cluster.log
+    return log == "distinct" or (isinstance(log, tuple) and len({*log}) > 1)
+
+
+def _has_narrow_timeouts(scenario: Simulated) -> bool:
+    low_ms, high_ms = scenario.timeouts.election_ms
+    return high_ms - low_ms < _NARROW_MS
+
+
+CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
+    "logs differ": _has_unequal_logs,
+    "all servers start": lambda scenario: (
+        scenario.scenario.kind == "cold-start"
+        and not (scenario.timeouts.fast_forward_ms or scenario.timeouts.first_ms)
+    ),
+    "links are cut": lambda scenario: _has_event(scenario, *_CUTS),
+    "servers stall or are cut off": lambda scenario: _has_event(scenario, *_CUTS, *_STALLS),
+    "leadership is transferred": lambda scenario: _has_event(scenario, "transfer"),
+    "servers have priorities": lambda scenario: scenario.protocol.priority != "none",
+    "timeouts are hardly random": _has_narrow_timeouts,
+}
+"""The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
+
+
+def begins_too_late(event: Event, end_ms: float) -> bool:
+    """Return whether an event cannot begin in a trial that ends at `end_ms`."""
+    return event.at_ms is not None and event.at_ms[0] >= end_ms
+
+
+def late_events(start: Start, stop: Stop, end_ms: float | None = None) -> Iterator[str]:
+    """Yield a warning for each event that never happens because every trial is over before it.
+
+    `end_ms` is when the longest trial of a run has ended; by default the latest possible time.
+    """
+    end_ms = stop.horizon_ms if end_ms is None else end_ms
+    if stop.on == "duration":
+        remedy = "raise stop.duration_ms"
+    elif end_ms < stop.horizon_ms:
+        remedy = 'set stop.on = "duration"'
+    else:
+        remedy = "raise stop.limit_ms"
+    for index, event in enumerate(start.event):
+        if event.at_ms is not None and begins_too_late(event, end_ms):
+            why = f"it begins at {event.at_ms[0] / 1000:g} s, but trials end by {end_ms / 1000:g} s"
+            yield f"scenario.event[{index}] ({event.do}) never happens: {why}; {remedy}"

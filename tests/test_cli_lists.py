@@ -87,7 +87,7 @@ def test_every_preset_of_a_system_says_its_source_and_what_it_leaves_out(name: s
     assert about.left_out
     head = preset.text(name).partition("\nname = ")[0].partition("\npreset = ")[0]
     comment = " ".join(line.removeprefix("#") for line in head.splitlines()).split()
-    words = [about.description]
+    words = about.description.split("\n\n")
     if "Source:" in comment:  # Otherwise it is that of the preset it starts from.
         words += ["Source:", about.source, "Left out:", about.left_out]
     if about.note:

@@ -95,8 +95,9 @@ def test_the_gist_elects_two_leaders_in_one_term_with_an_even_number_of_servers(
     """presets/gist-2015.toml: its quorum is one vote short of a majority with 4 servers, and right
     with 3 and 5. The trials continue after the first leader, so that a second one can follow."""
     overrides = [f"cluster.nodes={nodes}", "stop.on=duration", "stop.duration_ms=300000"]
-    # Without latency, the first candidate has won before the next one campaigns.
-    result = raftfast.run(Scenario.preset("gist-2015", [*overrides, "network.latency_ms=2"]), 300)
+    # The first candidate wins before the next one campaigns, unless a partition separates them.
+    overrides.append("scenario.event=[{do=partition, groups=[[0, 1]], at_ms=0}]")
+    result = raftfast.run(Scenario.preset("gist-2015", overrides), 300)
     assert ("a leader without a majority of votes" in result.broken) == (nodes == 4)
     assert ("two leaders in one term" in result.broken) == (nodes == 4)
 

@@ -125,7 +125,7 @@ def running(preset, lease, *events, **keys):
         # A leader that was replaced gives the lease back when it resumes.
         ("etcd-3.5", "pd", {"do": "pause", "for_ms": 500}, 0, None),
         ("etcd-3.5", "pd", {"do": "pause", "for_ms": 6000}, 1, (6, 6.5)),
-        ("etcd-3.5", "pd", {"do": "transfer"}, 1, None),
+        ("etcd-3.5", "pd", {"do": "transfer"}, 1, (0, 0.6)),
         # A restarted one has forgotten it.
         ("etcd-3.5", "pd", {"do": "crash", "for_ms": 3000}, 1, (6.8, 11)),
         # The lease has 3 to 6 s left, whoever leads meanwhile.

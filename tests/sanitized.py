@@ -51,15 +51,16 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
             builder.clear()
 
 
-@pytest.mark.parametrize("nodes", SERVERS)
-@pytest.mark.parametrize("name", preset.names())
-def test_presets_under_built_in_scenarios(name: str, nodes: int) -> None:
-    # Lists of servers in a preset do not fit another cluster size.
-    sized = [f"cluster.nodes={nodes}", "cluster.down=[]", "cluster.log=equal"]
-    for scenario_name in builtin.names():
+@pytest.mark.parametrize("number", range(len(preset.names())), ids=preset.names())
+def test_presets_under_built_in_scenarios(number: int) -> None:
+    """Each preset takes every third scenario, which keeps this within a minute."""
+    for turn, scenario_name in enumerate(builtin.names()[number % 3 :: 3]):
+        nodes = SERVERS[(number + turn) % len(SERVERS)]
+        # Lists of servers in a preset do not fit another cluster size.
+        sized = [f"cluster.nodes={nodes}", "cluster.down=[]", "cluster.log=equal"]
         # Some presets cannot start with a leader: their shortest timeout is below heartbeat_ms.
         with suppress(InputError):
-            run(Scenario.preset(name, sized).under(scenario_name), 1)
+            run(Scenario.preset(preset.names()[number], sized).under(scenario_name), 1)
 
 
 @pytest.mark.parametrize("nodes", [33, 65, 301])

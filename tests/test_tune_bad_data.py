@@ -97,8 +97,7 @@ NO_LEADER = "refused: no log of a leader; give the logs and /metrics pages of al
 NO_PAGES = (
     "Without the /metrics pages of all members, fast disks and short round trips are assumed."
 )
-WANTED = "must be a log of etcd, the /metrics page of a member, or the output of ping"
-ESTIMATE = "do not tell how long leaders stall; estimate it: --preset"
+WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
 
 CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     # Too little.
@@ -116,8 +115,9 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     "no metrics": (LOGS, f"{HISTORY}0.00024 days. {NO_PAGES}"),
     "an interrupted ping": ([*LOGS, PING.splitlines()[0]], "refused: d: has no ping replies; "),
     "pings instead of metrics": ([*LOGS, PING], "members, fast disks are assumed."),
-    "no start": (
-        [without("starting an etcd", log) for log in LOGS],
+    "no start": ([without("starting an etcd", log) for log in LOGS], HISTORY),
+    "no start and no campaign": (
+        [without("starting an etcd|candidate", log) for log in LOGS],
         "No log has the start of a member. Assumed: etcd 3.5.",
     ),
     "a quiet month without a start": (
@@ -152,10 +152,11 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
         f"{HISTORY}0.00024 days. ",
     ),
     # Of other programs.
-    "Consul": ([hashicorp("agent.server.raft", 8300)], f"a: logs of Consul {ESTIMATE} consul "),
-    "Consul 1.0": ([hashicorp("raft", 8300)], f"refused: a: logs of Consul {ESTIMATE} consul "),
-    "Nomad": ([hashicorp("nomad.raft", 4647)], f"refused: a: logs of Nomad {ESTIMATE} nomad "),
-    "Vault": ([hashicorp("storage.raft", 8201)], f"refused: a: logs of Vault {ESTIMATE} vault "),
+    "Consul 1.0": ([hashicorp("raft", 8300)], NO_LEADER),
+    "Nomad and Vault": (
+        [hashicorp("nomad.raft", 4647), hashicorp("storage.raft", 8201)],
+        "refused: b: is a log of Vault, and other files are not",
+    ),
     "nginx": (
         ['10.0.0.1 - - [17/Dec/2026:19:06:37 +0000] "GET / HTTP/1.1" 200 612 "-" "curl/8.5"\n'],
         f"refused: a: has no lines of etcd; {WANTED}",
@@ -252,7 +253,7 @@ def test_the_command_refuses_in_one_line(tmp_path: Path):
     path.write_text(hashicorp("agent.server.raft", 8300))
     done = command("tune", *map(str, DATA.glob("*.log")), str(path))
     assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr.endswith("--preset consul --stalls 1/day --stall-ms 200..2000\n")
+    assert done.stderr.endswith("give the files of one cluster\n")
     assert done.stderr.count("\n") == 1
 
 
@@ -264,14 +265,7 @@ def test_an_answer_with_all_notes_is_short(tmp_path: Path):
     done = command("tune", *map(str, tmp_path.iterdir()))
     assert done.returncode == 0, done.stderr
     text = " ".join(done.stdout.split())
-    for note in (
-        "cannot vouch",
-        "differ",
-        "Assumed",
-        "1 of 3 members",
-        "/metrics",
-        "Nothing tells",
-    ):
+    for note in ("too early", "differ", "1 of 3 members", "/metrics", "is unknown"):
         assert note in text
     lines = done.stdout.splitlines()
     assert len(lines) <= 25

@@ -234,7 +234,6 @@ def test_a_scenario_of_another_system_is_tuned_by_its_own_setting(tmp_path: Path
         ([], "needs logs and metrics of a cluster, --preset, or --demo"),
         (["--stalls", "1/day"], "need each other"),
         (["--needless", "often"], "must be a rate, such as 1/month"),
-        (["--preset", "paper", "--stalls", "1/day", "--stall-ms", "9"], "must be a system with"),
         ([FILES[0], "--stall-ms", "200"], "need each other"),
         ([str(DATA / "nothing")], "nothing"),
     ],
@@ -249,9 +248,6 @@ def test_mistakes_are_one_line(arguments: list[str], problem: str):
 def test_choices_of_a_timeout_that_the_system_lengthens() -> None:
     """braft adds 1 s to its setting, whose choices are the same whatever it is now."""
     scenario = Scenario.preset("braft")
-    choices = [
-        Choices(scenario.replace(election_timeout_ms=present), 1000, {}) for present in (1000, 3000)
-    ]
-    assert [one.default for one in choices] == [1000, 1000]
-    assert [one.values[-1] for one in choices] == [9000, 9000]
-    assert choices[0].values.step == choices[1].values.step == 100
+    short, long = (Choices(scenario.replace(election_timeout_ms=ms)) for ms in (1000, 3000))
+    assert short.values == long.values
+    assert (short.values[-1], short.values.step) == (9000, 100)

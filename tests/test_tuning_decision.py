@@ -16,7 +16,7 @@ import numpy as np
 import pytest
 
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
-from raftfast.reports.tuning_words import habit
+from raftfast.reports.tuning_findings import habit
 from raftfast.tuning.clusters import evidence_of
 from raftfast.tuning.decision import Evidence, decide
 from raftfast.tuning.stall_rates import of_cluster
@@ -76,14 +76,13 @@ def advice(data: ClusterData, accepted: float) -> int:
 
 
 def decided(
-    needless: Callable[[int], float], present_ms: int | None, accepted: float, evidence: Evidence
+    needless: Callable[[int], float], present_ms: int, accepted: float, evidence: Evidence
 ) -> tuple[int, str]:
-    """What raftfast decides for a cluster whose default is 1000 ms."""
 
     def is_at_most(timeout_ms: int, most: float) -> bool:
         return needless(timeout_ms) <= most
 
-    return decide(TIMEOUTS_MS, needless, is_at_most, present_ms, 1000, accepted, evidence)
+    return decide(TIMEOUTS_MS, needless, is_at_most, present_ms, accepted, evidence)[:2]
 
 
 @pytest.mark.parametrize("law", LAWS)
@@ -117,10 +116,6 @@ def constant(timeout_ms: int) -> float:
 @pytest.mark.parametrize(
     ("present_ms", "evidence", "expected"),
     [
-        (None, Evidence(), (2000, "chosen")),
-        (None, Evidence(days=2, shows_trouble=False), (1100, "chosen")),
-        (None, Evidence(days=1, shows_trouble=False), (1000, "few days")),
-        (None, Evidence(days=30, others=9), (2000, "chosen")),
         (1000, Evidence(), (2000, "longer")),
         (1000, Evidence(days=30, by_stalls=9), (2000, "longer")),
         (1000, Evidence(days=30, others=9, shows_trouble=False), (1000, "unexplained")),
@@ -130,9 +125,16 @@ def constant(timeout_ms: int) -> float:
         (4000, Evidence(), (2000, "shorter")),
         (4000, Evidence(days=30), (2000, "shorter")),
         (4000, Evidence(days=3), (4000, "few days")),
+        (4000, Evidence(days=30, against_shorter="cause"), (4000, "cause")),
+        (3500, Evidence(days=30, is_changed=True), (3500, "changed")),
+        (1500, Evidence(days=60, by_stalls=2, share=0.5, is_changed=True), (1500, "changed")),
+        (1500, Evidence(days=60, by_stalls=5, share=0.5, is_changed=True), (2000, "longer")),
+        (2500, Evidence(days=30, by_stalls=2), (2500, "chance")),
+        (1000, Evidence(days=0.01, by_stalls=2, is_incident=True), (1000, "incident")),
+        (1000, Evidence(days=0), (1000, "no rate")),
     ],
 )
-def test_situations(present_ms: int | None, evidence: Evidence, expected: tuple[int, str]):
+def test_situations(present_ms: int, evidence: Evidence, expected: tuple[int, str]):
     assert decided(constant, present_ms, 1, evidence) == expected
 
 
@@ -148,7 +150,7 @@ def test_stalls_that_no_timeout_survives():
         return 3 + constant(timeout_ms) * 10
 
     value, reason = decided(partly, 1000, 1, Evidence())
-    assert reason == "longer" and partly(value) < 1.5 * partly(10_000) < partly(value - 100)
+    assert reason == "longer" and partly(value) < 1.1 * partly(10_000) < partly(value - 100)
 
 
 @pytest.mark.parametrize(

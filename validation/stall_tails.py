@@ -41,7 +41,6 @@ from raftfast.tuning.stall_rates import StallRate, of_cluster
 from raftfast.units import MONTH_DAYS
 
 HEARTBEAT_MS, THRESHOLD_MS = 100, 200
-DEFAULT_MS = 1000
 PRESENT_MS = (1000, 1500)
 DAYS = (7, 14, 30, 60)
 LOGGED = 0.45
@@ -142,10 +141,7 @@ def advice_ms(data: ClusterData, present_ms: int) -> int:
     def is_at_most(timeout_ms: int, most: float) -> bool:
         return needless(timeout_ms) <= most
 
-    evidence = evidence_of(data)
-    return decide(
-        TIMEOUTS_MS, needless, is_at_most, present_ms, DEFAULT_MS, ACCEPTED, evidence
-    )[0]  # fmt: skip
+    return decide(TIMEOUTS_MS, needless, is_at_most, present_ms, ACCEPTED, evidence_of(data)).value
 
 
 class Outcome(NamedTuple):

@@ -190,7 +190,7 @@ def _best() -> list[Item]:
 
 
 def _cost(cost: Sequence[float]) -> str:
-    from ..reports.tuning_words import time
+    from ..reports.rates import time
 
     return f"{time(cost[0])}, {cost[1]:.0f}/month"
 

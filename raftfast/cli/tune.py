@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import math
 import shlex
-from dataclasses import replace
-from pathlib import Path
 
 import click
 
 from .. import formats
 from ..files import whole_file
 from ..printable import in_line
-from ..reports.tuning_words import DAYS
-from ..units import DAY_S
+from ..tuning.places import PLACES
+from ..units import DAY_S, MONTH_DAYS
 from .options import (
     FILE,
     as_argument,
@@ -28,10 +25,7 @@ from .options import (
     seconds,
 )
 from .output import picture_options, show
-from .values import lengths_ms, rate
-
-PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
-"""Keys of `Recommendation.text`."""
+from .values import lengths_ms, rate, rate_or_zero
 
 
 @click.command(
@@ -45,9 +39,9 @@ PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "op
 )
 @click.argument("files", nargs=-1)
 @option("--prometheus URL", "A Prometheus that scrapes the members, such as http://localhost:9090.")
-@option("--since DURATION", "How far back to ask it.", seconds, "90d")
+@option("--since DURATION", "How much of its history to read.", seconds, "90d")
 @option("--demo", "Use the included sample data.")
-@option("--needless RATE", "How many needless elections you accept.", rate, "1/month")
+@option("--needless RATE", "How many needless elections you accept.", rate_or_zero, "1/month")
 @option(
     "--goal failover|availability", "The shortest failover for --needless, or the least time "
     "without a leader.", default="failover",
@@ -55,21 +49,27 @@ PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "op
 @option("--crashes RATE", "How often the leader crashes.", rate, "1/month")
 @clients_option
 @option(
-    "--lost-leases RATE", "How often it may lose it, such as 1/year; by default of kubernetes.",
+    "--lost-leases RATE", "How often that client may lose its lease, such as 1/year. Without "
+    "--clients, the client is Kubernetes.",
     rate,
 )  # fmt: skip
 @preset_option("The system, instead of that of the files; without files, needs --stalls.")
-@keys_option("Set a key or a setting, such as the present election-timeout=2500. Repeatable.")
+@keys_option("Set a key or a setting, such as the current election-timeout=2500. Repeatable.")
 @option(
     "--stalls RATE", "How often the leader stalls. With five servers, that is a fifth of all "
-    "stalls.", rate,
+    "stalls.", rate_or_zero,
 )  # fmt: skip
 @option("--stall-ms LOW..HIGH", "For how long; all lengths between are equally likely.", lengths_ms)
 @option(
     "--save FILE", "Write the cluster as a scenario, for `raftfast run` and other commands.",
     FILE,
 )  # fmt: skip
-@option("--for", "Where to paste the settings of etcd.", click.Choice(PLACES), to="place")
+@option(
+    "--for",
+    "Where you set the options of etcd, which also tells its defaults.",
+    click.Choice(PLACES),
+    to="place",
+)
 @picture_options
 @format_option(*formats.FORMATS)
 @quiet_option
@@ -90,57 +90,46 @@ def command(
     save: str | None,
     place: str | None,
 ) -> None:
-    """Recommend an election timeout, from the logs and metrics of an etcd cluster.
+    """Recommend an election timeout from a cluster's logs and metrics.
 
-    FILES are logs of the members (from etcd, journalctl, kubectl or log collectors), their /metrics
-    pages, and output of `ping` between them, in any mixture, also in folders and archives; or one
-    scenario file with repeated stalls of the leader. --stalls and --stall-ms replace these.
+    FILES are the members' logs (of etcd, k3s, RKE2, PD, Consul, Nomad or Vault), the /metrics pages
+    of etcd, and output of `ping` or `fio`, in any mixture, also in folders and archives. Or give
+    one scenario file whose leader stalls repeatedly. --stalls and --stall-ms replace the stalls in
+    any of these files.
 
     A shorter timeout replaces a crashed leader faster. But a leader also stalls now and then, and
-    with a short timeout every longer stall costs an election that nobody needed.
+    every stall that outlasts the timeout costs a needless election. If the files show why leaders
+    stall, the answer begins with that cause.
     """
     from ..reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario
-    from ..tuning import clusters, places
-    from ..tuning.recommendation import Objective, recommend
+    from ..tuning.tune import tune
     from .progress import reporting
 
     if demo and files:
         raise click.UsageError("--demo cannot be combined with files")
-    if demo:
-        sample = Path(__file__).parents[1] / "clusters" / "sample"
-        files = tuple(map(str, sorted(sample.iterdir())))
-    if (stalls is None) != (stall_ms is None):
+    if (stalls is None) != (stall_ms is None) and stalls != 0:
         raise click.UsageError("--stalls and --stall-ms need each other")
-    if not files and not prometheus and preset is None:
-        raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")
-    if not files and not prometheus and stalls is None:
-        raise click.UsageError("--preset without files needs --stalls and --stall-ms")
-
-    month = DAYS["month"]
-    accepted = math.inf if lost_leases is None else lost_leases * month
-    objective = Objective(goal, needless * month, crashes * month, accepted)
-    if clients:
-        overrides = (f"clients.lease={clients}", *overrides)
-    given = None if stalls is None or stall_ms is None else (stalls, stall_ms)
-    cluster = clusters.read(files, preset, overrides, given, prometheus, since / DAY_S)
-    if lost_leases is not None and cluster.scenario.clients.lease == "none":
-        cluster = replace(
-            cluster, scenario=cluster.scenario.overridden(["clients.lease=kubernetes"])
-        )
-    if place not in (None, "flags") and places.ETCD not in cluster.scenario.settings:
-        raise click.UsageError(
-            f"--for {place} needs a cluster of etcd, not {cluster.scenario.system}"
-        )
-    toml = cluster.scenario.to_short_toml()
+    if not (files or prometheus or demo):
+        if preset is None and (place is None or stalls is None):
+            raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")
+        if stalls is None:
+            raise click.UsageError("--preset without files needs --stalls and --stall-ms")
+    with reporting(1, "simulations") as progress:
+        advice = tune(
+            files, goal=goal, needless_per_month=needless * MONTH_DAYS,
+            crashes_per_month=crashes * MONTH_DAYS,
+            lost_leases_per_month=None if lost_leases is None else lost_leases * MONTH_DAYS,
+            clients=clients, preset=preset, overrides=overrides, stalls_per_day=stalls,
+            stall_ms=stall_ms, place=place, prometheus=prometheus, since_days=since / DAY_S,
+            demo=demo, progress=progress,
+        )  # fmt: skip
+    scenario = advice.cluster.scenario
     if save:
         with whole_file(save, "--save") as file:
-            file.write(f"# {in_line(shlex.join(repeat()))}\n{toml}".encode())
-    shown = [*places.PROFILES.values()] if place == "openshift" else []
-    with reporting(1, "simulations") as progress:
-        found = recommend(cluster, objective, progress, shown)
-    if not save and preset is None and len(files) == 1 and files[0].endswith(".toml"):
-        # Or the advice to save the cluster would overwrite the file that has it.
-        in_file = Scenario.load(files[0]).replace(trials=cluster.scenario.trials)
-        save = files[0] if in_file == cluster.scenario else None
-    show(TuningReport(found, place, as_argument(save) if save else None))
+            file.write(f"# {in_line(shlex.join(repeat()))}\n{scenario.to_short_toml()}".encode())
+    elif preset is None and len(files) == 1 and files[0].endswith(".toml"):
+        # Reuse the input file, so that we never suggest overwriting it.
+        is_same = Scenario.load(files[0]).replace(trials=scenario.trials) == scenario
+        save = files[0] if is_same else None
+    show(TuningReport(advice, as_argument(save) if save else None))

@@ -23,12 +23,19 @@ def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) ->
 
 def rate(text: str) -> float:
     """The type of an option for a rate such as 1/month: how many a day."""
+    if per_day := rate_or_zero(text):
+        return per_day
+    raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
+
+
+def rate_or_zero(text: str) -> float:
+    """The same as `rate`, but 0/day is valid, too."""
     count, period_ms = split_rate(text) or ("", 0.0)
     if problem := ambiguous(count):
         raise click.BadParameter(f"{text!r} {problem}")
     number = quantity(count, {})
     # "1/m" could be meant as a month.
-    if not number or number < 0 or period_ms < TIMES_MS["hour"]:
+    if number is None or number < 0 or period_ms < TIMES_MS["hour"]:
         raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
     return number / (period_ms / DAY_MS)
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Literal
 
-Cause = Literal["first", "transfer", "restart", "stall", "connection", "unknown"]
+Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "connection", "unknown"]
 HEARTBEAT_MS = 100.0
 """etcd's default."""
+_PERCENTILE_COUNT = 10_000
 
 
 @dataclass(frozen=True)
@@ -22,6 +25,27 @@ class Member:
     """How long its logs are, from the first line to the last, or until its metrics were read.
 
     None: there is no log of it."""
+    hint: str | None = None
+    """Its host or its file, by which people can recognise a member without a name."""
+    leader_days: float | None = None
+    """How long it was seen to lead. None if that is unknown, as from single /metrics pages."""
+    stalls: int = 0
+    """How often it stalled in that time. Stalls in quick succession count once."""
+    slow_syncs_ms: tuple[float, ...] = ()
+    """The syncs that it logged as slow, whether or not it led."""
+    fsyncs: Histogram | None = None
+    """The durations of all its syncs."""
+    leader_losses: int | None = None
+    """How often it lost its leader although that leader did not stall."""
+    watched_days: float | None = None
+    """The time in which `leader_losses` were counted."""
+
+    @property
+    def label(self) -> str:
+        """What to call it in a sentence."""
+        if self.name or not self.hint:
+            return self.name or self.id
+        return self.hint if self.id == self.hint else f"{self.id} ({self.hint})"
 
 
 @dataclass(frozen=True)
@@ -34,7 +58,8 @@ class Stall:
     """If it is known from late heartbeats, the time between two of them."""
     leader: str | None
     """Id of the member."""
-    known_from: Literal["heartbeats", "fsync"]
+    known_from: Literal["heartbeats", "fsync", "lease"]
+    """"lease": a leader of hashicorp/raft has logged for how long it had no contact."""
 
     @property
     def start_s(self) -> float:
@@ -43,7 +68,7 @@ class Stall:
 
     def paused_ms(self, heartbeat_ms: float) -> float:
         """Return for how long the leader stood still, on average, given its heartbeat interval."""
-        if self.known_from == "fsync":
+        if self.known_from != "heartbeats":
             return self.length_ms
         # It began between two heartbeats. The length has two intervals at least, but these may have
         # been shorter than the present one.
@@ -63,17 +88,19 @@ class Election:
     """Why the old leader was replaced.
 
     "first": the cluster is new. "transfer": it was told to hand over, also by its own shutdown.
-    "restart": members had stopped. "stall": a logged stall was long enough. "connection": members
-    lost their connection to a leader that ran on. "unknown": none of these; it may be a stall that
-    left no line, or the network.
+    "restart": members had stopped. "stall": a logged stall was long enough. "rejoin": a follower
+    came back with a higher term. "connection": members lost their connection to a leader that ran
+    on. "unknown": none of these; it may be a stall that left no line, or the network.
     """
     timeout_ms: float
-    """The --election-timeout at that time; ten heartbeat intervals if that is unknown."""
+    """The election timeout at that time; the assumed one if that is unknown."""
+    returned: str | None = None
+    """For the cause "rejoin", the id of that follower."""
 
     @property
     def is_unexplained(self) -> bool:
         """Whether nobody needed it, and no logged stall was its cause."""
-        return self.cause in ("connection", "unknown")
+        return self.cause in ("rejoin", "connection", "unknown")
 
 
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
@@ -90,6 +117,39 @@ class Histogram:
     """Upper limits, ascending; the last one is infinite."""
     counts: tuple[int, ...]
 
+    @classmethod
+    def of_percentiles(cls, percentiles: Sequence[tuple[float, float]]) -> Histogram:
+        """Return a histogram that has some percentiles: shares, ascending, with their times."""
+        totals = [0, *(round(_PERCENTILE_COUNT * share) for share, _ in percentiles)]
+        counts = (b - a for a, b in pairwise([*totals, _PERCENTILE_COUNT]))
+        return cls((*(time_ms for _, time_ms in percentiles), math.inf), tuple(counts))
+
+    def buckets(self) -> list[tuple[int, float, float]]:
+        """Return the count and the ends of each bucket that has values.
+
+        Nothing is known of the last bucket except where it begins, so it ends there, too.
+        """
+        return [
+            (count, low_ms, low_ms if high_ms == math.inf else high_ms)
+            for count, (low_ms, high_ms) in zip(
+                self.counts, pairwise((0.0, *self.limits_ms)), strict=True
+            )
+            if count
+        ]
+
+    def quantile_ms(self, share: float) -> float:
+        """Return a quantile, if the values are spread evenly within each bucket."""
+        left = share * sum(self.counts)
+        for count, low_ms, high_ms in self.buckets():
+            if left <= count:
+                return low_ms + (high_ms - low_ms) * left / count
+            left -= count
+        return math.nan
+
+    def share_above(self, ms: float) -> float:
+        """Return the share of the values that are certainly above a time."""
+        return sum(count for count, low_ms, _ in self.buckets() if low_ms >= ms) / sum(self.counts)
+
 
 @dataclass(frozen=True)
 class ClusterData:
@@ -102,11 +162,11 @@ class ClusterData:
     version: str | None
     """Of etcd, such as "3.5.1"; the latest that was started."""
     preset: str
-    """The preset of raftfast for this version and its pre-vote: "etcd-3.4" or "etcd-3.5"."""
+    """The preset of raftfast for this system, its version and its pre-vote."""
     heartbeat_ms: float | None
-    """The present --heartbeat-interval."""
+    """The current heartbeat interval, if the logs or the user tell it."""
     election_ms: float | None
-    """The present --election-timeout."""
+    """The current election timeout, likewise."""
     rtt_ms: tuple[tuple[float | None, ...], ...]
     """Median round trips; entry [i][j] is between members[i] and members[j]."""
     fsyncs: Histogram | None
@@ -129,11 +189,25 @@ class ClusterData:
     """What tells of stalls and elections. Metrics count stalls, and their lengths are estimated."""
     lack: str | None = None
     """Which series the metrics lack, if that is why they tell of no stalls."""
+    default_heartbeat_ms: float = HEARTBEAT_MS
+    """That of the system or its distribution."""
+    pre_vote: bool | None = None
+    """Whether servers ask for pre-votes."""
+    platform: str | None = None
+    """"kubernetes" or "openshift" if the logs show that the cluster belongs to one."""
+    share_at_timeout: float = 1.0
+    """The share of `leader_days` with the current election timeout or a longer one."""
+    timeout_changed: bool = False
+    """Whether the election timeout was a different one at some time of the data."""
+    lease_ms: float | None = None
+    """The leader lease, for logs of hashicorp/raft. They show stalls of one to three leases."""
+    unmeasured_stalls: int = 0
+    """How often such a leader stepped down without logging for how long it had no contact."""
 
     @property
     def interval_ms(self) -> float:
         """The heartbeat interval, or the default if it is unknown."""
-        return self.heartbeat_ms or HEARTBEAT_MS
+        return self.heartbeat_ms or self.default_heartbeat_ms
 
     @property
     def needless(self) -> tuple[int, int]:

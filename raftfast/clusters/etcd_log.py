@@ -18,6 +18,8 @@ _HEX = rb"([0-9a-f]{1,16})"
 _MARKS = (
     b"raft.node: ",
     b" became leader at term ",
+    b"candidate at term ",
+    b"Resp message with higher term",
     b"newRaft ",
     b"received MsgTimeoutNow",
     b"to transfer leadership to",
@@ -34,6 +36,7 @@ _MARKS = (
     b"etcd Version: ",
     b"heartbeat = ",
     b"election = ",
+    b"etcdserver: name = ",
     b"fast-forwarding ",
     b"{Name:",
     b"switched to configuration voters=",
@@ -68,6 +71,24 @@ _RAFT = re.compile(
     rb"|newRaft %(id)s \[.*term: (\d{1,19}), commit"
     rb"|\b%(id)s \[term (\d{1,19})\] (?:received MsgTimeoutNow|starts to transfer)" % {b"id": _HEX}
 )
+_CAMPAIGN = re.compile(
+    rb"\b%(id)s became (pre-)?candidate at term (\d{1,19})"
+    rb"|Resp message with higher term from %(id)s \[term: (\d{1,19})\]" % {b"id": _HEX}
+)
+# Programs that embed etcd, as the journal names them or by lines of their own.
+_SYSTEMS = {
+    "rke2": re.compile(rb" rke2\[\d+\]: |/rancher/rke2/|_IDENTIFIER\W+rke2"),
+    "k3s": re.compile(rb" k3s\[\d+\]: |/rancher/k3s/|_IDENTIFIER\W+k3s"),
+    "pd": re.compile(rb"Welcome to Placement Driver|\[\w+\.go:\d+\] \[\"[^\]\n]{0,200}\"\]"),
+}
+_PLATFORMS = {
+    "openshift": (b"openshift-etcd", b"/etc/kubernetes/static-pod-certs/"),
+    "kubernetes": (b"/registry/", b"/etc/kubernetes/"),
+}
+_OLD_FORMAT = re.compile(rb"\d [A-Z] \| " + _COMPONENT + rb"[/:]")
+"""Of the logger that etcd 3.5 removed."""
+_HOST = re.compile(rb"\d (\w[\w.-]*) [\w.@-]+\[\d+\]: ")
+_OWN_NAME = re.compile(rb'etcdserver: name = (\S+)|"name":"([^"]+)"|\[name=([^\]]+)\]')
 # BigQuery writes names with underscores.
 # The micro sign is the only character of a duration that encodings and escapes change.
 _ESCAPED = rb"[\x80-\xff?]|\\+(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[0-7]{3})|&#?\w{1,6};|%[\dA-F]{2}"
@@ -118,6 +139,15 @@ class RaftEvent:
 
 
 @dataclass(frozen=True)
+class Campaign:
+    """A member's campaign for a term, from its own log or from a response that it sent."""
+
+    kind: Literal["pre-vote", "vote", "response"]
+    member: str
+    term: int
+
+
+@dataclass(frozen=True)
 class Pause(Stall):
     """A late heartbeat, or a slow write to the disk, of a member that is taken to be the leader."""
 
@@ -147,6 +177,7 @@ class EtcdLog:
     """Members that wrote it."""
     other_ids: set[str] = field(default_factory=set)
     raft: list[RaftEvent] = field(default_factory=list)
+    campaigns: set[Campaign] = field(default_factory=set)
     pauses: list[Pause] = field(default_factory=list)
     lost_peers: list[tuple[float, str]] = field(default_factory=list)
     """Times at which connections to a member broke, with its id."""
@@ -157,6 +188,14 @@ class EtcdLog:
     names: dict[str, str] = field(default_factory=dict)
     settings: dict[str, list[tuple[float, Any]]] = field(default_factory=dict)
     """version, pre_vote, heartbeat_ms, election_ms: the values, each with the time of a line."""
+    system: str | None = None
+    """The preset of a program that embeds etcd and has written this log."""
+    platform: str | None = None
+    has_old_format: bool = False
+    host: str | None = None
+    """Where it was written, if that is one host that the lines name."""
+    own_name: str | None = None
+    """The name with which its member has started."""
     unread: int = 0
     """Lines about stalls or elections that could not be read, and those that may be about them."""
     read: int = 0
@@ -174,6 +213,7 @@ class EtcdLog:
     def add(self, block: bytes) -> None:
         """Read a block of whole lines."""
         self._clock.look_at(block)
+        self._recognise(block[:_SAMPLE])
         for at in range(0, len(block), _SAMPLE):
             self._add_sample(block, _ETCD.search(block, at, at + _LINE_MAX))
         for found in _ETCD.finditer(block, max(0, len(block) - _LINE_MAX)):
@@ -207,6 +247,16 @@ class EtcdLog:
             self.voters = (settled(self.voters[0]), self.voters[1])
         for name, values in self.settings.items():
             self.settings[name] = [(settled(at_s), value) for at_s, value in values]
+
+    def _recognise(self, start: bytes) -> None:
+        """Find out from the start of a block which program wrote it, and where."""
+        systems = (name for name, pattern in _SYSTEMS.items() if pattern.search(start))
+        self.system = self.system or next(systems, None)
+        platforms = (name for name, marks in _PLATFORMS.items() if any(x in start for x in marks))
+        self.platform = self.platform or next(platforms, None)
+        self.has_old_format = self.has_old_format or _OLD_FORMAT.search(start) is not None
+        if self.host is None and len(hosts := {*_HOST.findall(start)}) == 1:
+            self.host = hosts.pop().decode()
 
     def _add_sample(self, block: bytes, found: re.Match[bytes] | None) -> None:
         """Note the time of a line of etcd."""
@@ -260,6 +310,7 @@ class EtcdLog:
                 self.voters = (at_s, voters)
             self.all_voters |= voters
         else:
+            self._add_campaign(line)
             self._add_settings(entry, line, at_s)
             return False
         return True
@@ -291,6 +342,15 @@ class EtcdLog:
                 return
         self.pauses.append(pause)
 
+    def _add_campaign(self, line: bytes) -> None:
+        if not (found := _CAMPAIGN.search(line)):
+            return
+        if found[1]:
+            kind: Literal["pre-vote", "vote"] = "pre-vote" if found[2] else "vote"
+            self.campaigns.add(Campaign(kind, found[1].decode(), int(found[3])))
+        else:
+            self.campaigns.add(Campaign("response", found[4].decode(), int(found[5])))
+
     def _add_settings(self, entry: Entry, line: bytes, at_s: float) -> None:
         if found := _VERSION.search(line):
             self._set("version", at_s, found[1].decode())
@@ -302,6 +362,10 @@ class EtcdLog:
             self._set("election_ms", at_s, election_ms)
         if (found := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
             self.names[member] = found[1].decode(errors="replace")
+        elif (b"an etcd server" in line or b": name = " in line) and (
+            own := _OWN_NAME.search(line)
+        ):
+            self.own_name = own[own.lastindex or 1].decode(errors="replace")
 
     def _set(self, name: str, at_s: float, value: str | float | bool) -> None:
         """Note a setting, unless it is the same as in the line before."""

@@ -133,6 +133,8 @@ class Page:
     """How many writes took up to a limit in seconds."""
     pings: dict[tuple[str, float], list[Point]] = field(default_factory=dict)
     """How often the average of pings to a member was up to a limit in seconds."""
+    file: str | None = None
+    """The file that has it, if no other member's page is there."""
     values: int = 0
     """How many values of metrics were used."""
 

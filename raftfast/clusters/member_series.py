@@ -46,11 +46,19 @@ class Spans:
                 self.spans.append((start_s, end_s))
         self.seconds = sum(end_s - start_s for start_s, end_s in self.spans)
 
+    def between(self, start_s: float, end_s: float) -> Spans:
+        """Return the part of the spans between two times."""
+        parts = ((max(first, start_s), min(last, end_s)) for first, last in self.spans)
+        return Spans((first, last) for first, last in parts if first < last)
+
     def covers(self, step: Step) -> bool:
         """Return whether the middle of a step is in one of the spans."""
-        middle_s = (step.start_s + step.end_s) / 2
-        i = bisect_right(self.spans, (middle_s, math.inf))
-        return i > 0 and middle_s <= self.spans[i - 1][1]
+        return self.has((step.start_s + step.end_s) / 2)
+
+    def has(self, at_s: float) -> bool:
+        """Return whether a time is in one of the spans."""
+        i = bisect_right(self.spans, (at_s, math.inf))
+        return i > 0 and at_s <= self.spans[i - 1][1]
 
 
 class MemberSeries:

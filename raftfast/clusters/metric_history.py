@@ -9,7 +9,7 @@ import math
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from ..units import DAY_S
@@ -24,6 +24,12 @@ _WHOLE = 0.9
 """A member that was watched for this share of the time has seen about all elections."""
 _REMEMBERED_S = 300
 """Stalls that are closer blur in the average of pings."""
+_RESTART_S = DAY_S
+"""Members that all restart within this time have probably got new settings."""
+_UNCHANGED = 0.7
+_UNCHANGED_MIN = 3
+"""If this many elections followed such a restart, at this share of the earlier rate or more, the
+timeout has not been raised."""
 _CLEAR = 4
 """Such an average tells of a stall if it is so many times the usual one."""
 
@@ -42,6 +48,10 @@ class MetricHistory:
     stalls: tuple[Stall, ...]
     elections: tuple[Election, ...]
     """Their terms are not known: they are numbered."""
+    changed_s: float | None = None
+    """When the election timeout is taken to have changed from the default: a Unix time."""
+    share_since: float = 1.0
+    """The share of `days` since then."""
 
 
 Members = Mapping[str, MemberSeries]
@@ -53,11 +63,13 @@ def history_of(
     heartbeat_ms: float,
     election_ms: float,
     removed: Collection[str] = (),
+    default_ms: float | None = None,
 ) -> MetricHistory | None:
     """Return the stalls of leaders and the elections in the time in which a leader was watched.
 
     members: how many there are, without the `removed` ones. If most have no metrics, or none that
     led has, or if these do not tell for how long they were counted, the result is None.
+    default_ms: the election timeout that the members may have had before their last restart.
     """
     series = by_member(pages)
     present = series.keys() - removed
@@ -76,10 +88,53 @@ def history_of(
     if not watched.seconds or not (leader or failures or any(x.is_leader for x in series.values())):
         return None
     elections = _elections(series, watched, failures, election_ms)
-    late = round(failures / max(1, members - 1))
+    changed_s = None
+    if default_ms not in (None, election_ms):
+        changed_s = _changed_at([series[id_] for id_ in present], watched, elections)
+    periods = [(-math.inf, math.inf, election_ms)]
+    if changed_s is not None and default_ms is not None:
+        periods = [(-math.inf, changed_s, default_ms), (changed_s, math.inf, election_ms)]
+    dated: list[Election] = []
+    lengths: list[float] = []
+    for start_s, end_s, timeout_ms in periods:
+        own = [replace(x, timeout_ms=timeout_ms) for x in elections if start_s <= x.at_s < end_s]
+        period = watched.between(start_s, end_s)
+        lengths += lengths_ms(_counts(series, period, own, members, heartbeat_ms, timeout_ms))
+        dated += own
+    stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
+    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
+    share = period.seconds / watched.seconds
+    return MetricHistory(days, missing, leader, silent, stalls, (*dated,), changed_s, share)
+
+
+def _changed_at(
+    members: Sequence[MemberSeries], watched: Spans, elections: Sequence[Election]
+) -> float | None:
+    """Return when all members last restarted, unless needless elections went on as before."""
+    starts = [member.starts[-1] for member in members]
+    at_s = max(starts)
+    before_s = watched.between(-math.inf, min(starts)).seconds
+    if at_s - min(starts) > _RESTART_S or not before_s:
+        return None
+    before = sum(needless([x for x in elections if x.at_s < at_s]))
+    after = sum(needless(elections)) - before
+    expected = before / before_s * watched.between(at_s, math.inf).seconds
+    return None if after >= max(_UNCHANGED_MIN, _UNCHANGED * expected) else at_s
+
+
+def _counts(
+    series: Members,
+    watched: Spans,
+    elections: Sequence[Election],
+    members: int,
+    heartbeat_ms: float,
+    election_ms: float,
+) -> Counts:
+    """Return the traces of the stalls in a time with one election timeout."""
+    late = round(sum(_grown(one.late, watched) for one in series.values()) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
-    counts = Counts(
+    return Counts(
         late=late,
         explained=explained,
         hidden=min(explained, unexplained),
@@ -90,11 +145,6 @@ def history_of(
         pings=_slow_pings(series, late),
         syncs=_slow_syncs(series, watched),
     )
-    stalls = tuple(
-        Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths_ms(counts)
-    )
-    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
-    return MetricHistory(days, missing, leader, silent, stalls, elections)
 
 
 def _grown(steps: Iterable[Step], watched: Spans) -> float:

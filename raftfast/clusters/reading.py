@@ -14,20 +14,21 @@ from statistics import median
 from ..errors import InputError
 from ..messages import Origin
 from ..printable import counted, in_line
-from ..readers import pings
+from ..readers import fio, pings
 from ..readers.reading import Reading, announce
 from ..readers.text_files import TextFile
 from ..units import DAY_S
-from .cluster_data import ClusterData
+from .cluster_data import ClusterData, Histogram
 from .etcd_log import EtcdLog
 from .etcd_metrics import FSYNC, Page, PageReader, pages_of, series_in
+from .hashicorp_log import HashicorpLog, summarise
 from .log_lines import COLOURS
 from .log_times import Clock
 from .mixed_files import MixedFile
 from .sources import LINE_MAX, Source, read_sources
 from .summary import Summary
 
-_WANTED = "must be a log of etcd, the /metrics page of a member, or the output of ping"
+_WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
 _EMPTY = "is empty, or no text"
 _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
 _COUNTED_MAX = 10**6
@@ -36,12 +37,6 @@ SINCE_DAYS = 90
 _SLASHES = re.compile(r"(?<!\d)\d{1,2}/\d{1,2}/\d{4},? \d{1,2}:\d\d:\d\d")
 _FEW = 3
 _FEW_SHARE = 0.05
-# Systems on hashicorp/raft, by the names of their loggers, or by their ports in older versions.
-# They log for how long a follower was not reached, but only if that is longer than the lease.
-_HASHICORP = re.compile(
-    rb"\b(?:(?P<consul>server\.raft\b|raft: .*:8300\b)|(?P<nomad>nomad\.raft\b|raft: .*:4647\b)"
-    rb"|(?P<vault>storage\.raft\b))"
-)
 
 
 class _OtherFileError(InputError):
@@ -58,8 +53,9 @@ def read_cluster(
 
     paths: in any order, and recognised by their content: logs of etcd 2.3 to 3.7, also rotated, and
         as journals, containers and log collectors keep or export them; answers of members to GET
-        /metrics, several ones of a member if you like; output of ping between members. They can be
-        compressed, or in folders and archives, where files of other kinds are left out.
+        /metrics, several ones of a member if you like; output of ping between members, and of
+        fio. Or logs of Consul, Nomad or Vault instead of those of etcd. They can be compressed, or
+        in folders and archives, where files of other kinds are left out.
     prometheus: the address of a Prometheus that scrapes the members, such as
         "http://localhost:9090"; it is asked for the last `since_days`.
     present: the present heartbeat-interval and election-timeout in ms, if they are known. Metrics
@@ -69,7 +65,14 @@ def read_cluster(
     that is of another kind or of another cluster, or has lines about stalls or elections that
     cannot be read. What the data do not tell is None or assumed, and `notes` say so.
     """
-    files = _Files()
+    return read_files(paths, prometheus, since_days).data(present=present)
+
+
+def read_files(
+    paths: Iterable[str | os.PathLike[str]], prometheus: str | None, since_days: float
+) -> Files:
+    """Read the files of a cluster. The arguments and errors are those of `read_cluster`."""
+    files = Files()
     for path in dict.fromkeys(os.fspath(path) for path in paths):
         files.read(path)
     if prometheus is not None:
@@ -79,14 +82,16 @@ def read_cluster(
         announce(Reading("Prometheus", files.add_pages("Prometheus", pages)))
     files.check()
     files.notes += [f"{path} is empty." for path in files.empty]
-    data = Summary(files.logs, files.pages, files.pings_ms, present or {}).data()
-    return replace(data, notes=(*files.notes, *data.notes))
+    return files
 
 
 @dataclass
-class _Files:
+class Files:
     """The contents of all files."""
 
+    hashicorp_logs: list[HashicorpLog] = field(default_factory=list)
+    disks: list[Histogram] = field(default_factory=list)
+    """The durations of syncs from each output of fio."""
     logs: list[EtcdLog] = field(default_factory=list)
     pages: list[Page] = field(default_factory=list)
     pings_ms: list[float] = field(default_factory=list)
@@ -96,6 +101,25 @@ class _Files:
     """Files that know all members of their cluster, with the ids of these."""
     empty: list[str] = field(default_factory=list)
     """Those that the user named."""
+
+    @property
+    def system(self) -> str | None:
+        """The preset of the program that has written the logs; None for etcd itself."""
+        logs = (*self.hashicorp_logs, *self.logs)
+        return next(filter(None, (log.system for log in logs)), None)
+
+    def data(
+        self, system: str | None = None, present: Mapping[str, float] | None = None
+    ) -> ClusterData:
+        """Return what the files tell. `system` replaces theirs; `read_cluster` has `present`."""
+        system, present = system or self.system, present or {}
+        disk = max(self.disks, key=lambda disk: disk.quantile_ms(0.99), default=None)
+        if self.hashicorp_logs and system is not None:
+            rtt_ms, election_ms = max(self.pings_ms, default=None), present.get("election-timeout")
+            data = summarise(self.hashicorp_logs, system, election_ms, rtt_ms, disk)
+        else:
+            data = Summary(self.logs, self.pages, self.pings_ms, present, system, disk).data()
+        return replace(data, notes=(*self.notes, *data.notes))
 
     def read(self, path: str) -> None:
         """Add a file, or all in a folder or an archive."""
@@ -131,10 +155,26 @@ class _Files:
             announce(Reading(path, self.add_pages(path, pages)))
             return True
 
-        metrics, log = PageReader(), EtcdLog(path, Clock(source.written_until_s))
+        if fio.is_fio(file.start.decode(errors="replace")):
+            text = next(file.blocks).decode(errors="replace")
+            self.disks.append(Histogram.of_percentiles(fio.sync_percentiles(text, path)))
+        else:
+            self._read_lines(source, file)
+        return True
+
+    def _read_lines(self, source: Source, file: MixedFile) -> None:
+        """Add the log, the metrics and the pings in a file."""
+        path, metrics = source.name, PageReader()
+        log = EtcdLog(path, Clock(source.written_until_s))
+        other = HashicorpLog(path, Clock(source.written_until_s))
         for part in line_for_each(file.log_blocks(metrics.add), path):
             log.add(part)
+            if not log.is_etcd:
+                other.add(part)
         log.finish()
+        if other.system is not None and not log.is_etcd:
+            self._add_hashicorp_log(other, file.log_lines)
+            return
         used: dict[str, int] = {}
         notes: tuple[str, ...] = ()
         left_out = {"run of NUL bytes": [""] * min(file.nuls, _COUNTED_MAX)}
@@ -151,7 +191,16 @@ class _Files:
         else:
             notes += (f"{counted(file.log_lines, 'other line')} left out",) * bool(file.log_lines)
         announce(Reading(path, used, notes=notes, left_out=left_out))
-        return True
+
+    def _add_hashicorp_log(self, log: HashicorpLog, lines: int) -> None:
+        log.finish()
+        if log.unread > max(_FEW, _FEW_SHARE * len(log.events)):
+            problem = f"{log.unread} lines about contacts or leaders are cut off or lack the time"
+            raise InputError(f"{problem}; give them as the server wrote them", source=log.source)
+        self.hashicorp_logs.append(log)
+        notes = (f"{len(log.events):,} of the lines tell of stalls or elections",)
+        left_out = {"unreadable line": [""] * log.unread}
+        announce(Reading(log.source, {"log line": lines}, notes=notes, left_out=left_out))
 
     def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
         """Add metrics of members; return how much they have, for a `Reading`."""
@@ -164,6 +213,8 @@ class _Files:
         self.pages += useful
         self._clusters += [(source, page.ids) for page in useful if page.ids]
         members = {page.member or page.name for page in useful}
+        for page in useful if len(members) == 1 else ():
+            page.file = source
         return {"metric value": sum(page.values for page in useful), "member": len(members)}
 
     def _add_pings(self, path: str, lines: Sequence[str]) -> Reading:
@@ -188,7 +239,11 @@ class _Files:
 
     def check(self) -> None:
         """Raise InputError if there is nothing to summarise, or if there are several clusters."""
-        if not self.logs and not self.pages:
+        for log in self.hashicorp_logs:
+            if self.logs or self.pages or log.system != self.system:
+                problem = f"is a log of {str(log.system).title()}, and other files are not"
+                raise InputError(f"{problem}; give the files of one cluster", source=log.source)
+        if not self.logs and not self.pages and not self.hashicorp_logs:
             if self.empty:
                 raise InputError(f"{_EMPTY}; {_WANTED}", source=self.empty[0])
             raise InputError("no logs and no metrics; give those of all members")
@@ -220,21 +275,8 @@ def _unread(log: EtcdLog) -> str:
     )
 
 
-def logging_system(path: str) -> str | None:
-    """Return "Consul", "Nomad" or "Vault" if a file is a log of that system."""
-    if not os.path.isfile(path):
-        return None
-    with open(path, "rb") as file:
-        found = _HASHICORP.search(file.read(2**16))
-    return found and (found.lastgroup or "").title()
-
-
 def _other(path: str, block: bytes) -> str:
     """Return the problem of a file of another kind, and what to do."""
-    if found := _HASHICORP.search(block):
-        name = found.lastgroup or ""
-        estimate = f"--preset {name} --stalls 1/day --stall-ms 200..2000"
-        return f"logs of {name.title()} do not tell how long leaders stall; estimate it: {estimate}"
     if path.endswith(".toml"):
         return "a scenario must be the only file"
     if re.match(rb"\s*<[!a-zA-Z]", block):

@@ -8,14 +8,16 @@ from itertools import pairwise
 from statistics import median_low
 
 from ..printable import in_line
+from ..scenarios import settings
+from ..scenarios.scenario import Scenario
 from ..scenarios.values import DURATION_MS_MAX
 from ..toml import file_text, inline
 from ..units import DAY_MS
-from .cluster_data import ClusterData
+from .cluster_data import HEARTBEAT_MS, ClusterData
 
 _GROUPS_MAX = 20
-_HEARTBEAT_MAX_MS = 200
-"""etcd refuses longer intervals with its default election timeout."""
+_HEARTBEATS_MIN = 5
+"""etcd refuses an election timeout of fewer heartbeat intervals."""
 _SAME = 0.1
 """Latencies that differ by a smaller share are written as one."""
 
@@ -30,23 +32,32 @@ def to_scenario(data: ClusterData) -> str:
 
 def _head(data: ClusterData) -> list[str]:
     names = ", ".join(member.name or member.id for member in data.members)
-    version = f"etcd {data.version}" if data.version else "etcd of an unknown version"
+    version = f"etcd {data.version}" if data.version else f"{data.preset}, version unknown"
+    lacks_pre_vote = data.pre_vote is False and data.preset != "etcd-3.4"
     return [
         *(f"# {in_line(text)}" for text in (f"{version}: {names}", *data.notes)),
         f"preset = {inline(data.preset)}",
         *(["", "[cluster]", f"nodes = {len(data.members)}"] if data.members else []),
+        *(["", "[protocol]", 'pre_vote = "off"'] if lacks_pre_vote else []),
     ]
 
 
 def _settings(data: ClusterData) -> list[str]:
-    lines = ["[settings]"] if data.heartbeat_ms or data.election_ms else []
-    if data.heartbeat_ms:
-        lines.append(f"heartbeat-interval = {data.heartbeat_ms:g}")
-    if data.election_ms:
-        lines.append(f"election-timeout = {data.election_ms:g}")
-    elif data.interval_ms > _HEARTBEAT_MAX_MS:
-        lines.append(f"election-timeout = {10 * data.interval_ms:g}    # unknown")
-    return lines
+    """Return the settings that the data tell, by the names that their system has for them."""
+    declared = settings.declared(data.preset)
+    default_ms = Scenario.preset(data.preset).timeouts.election_ms[0]
+    election_ms, comment = data.election_ms, ""
+    if election_ms is None and _HEARTBEATS_MIN * data.interval_ms > default_ms:
+        election_ms, comment = 10 * data.interval_ms, "    # unknown"
+    heartbeat_ms = data.heartbeat_ms
+    if heartbeat_ms is None and election_ms and election_ms < _HEARTBEATS_MIN * data.interval_ms:
+        heartbeat_ms = HEARTBEAT_MS  # A distribution's default would be refused.
+    lines = []
+    if heartbeat_ms and (name := settings.heartbeat_setting(declared)):
+        lines.append(f"{name} = {heartbeat_ms:g}")
+    if election_ms and (name := settings.election_setting(declared)):
+        lines.append(f"{name} = {election_ms / declared[name].unit_ms:g}{comment}")
+    return ["[settings]", *lines] if lines else []
 
 
 def _network(data: ClusterData) -> list[str]:
@@ -69,13 +80,7 @@ def _node(data: ClusterData) -> list[str]:
         return []
     # Longer writes are among the stalls, if these are known.
     longest_ms = data.stall_threshold_ms if data.leader_days else None
-    limits_ms = pairwise((0.0, *data.fsyncs.limits_ms))
-    parts = [
-        # Nothing is known of the last bucket, except where it begins.
-        (count, low_ms, low_ms if high_ms == math.inf else high_ms)
-        for count, (low_ms, high_ms) in zip(data.fsyncs.counts, limits_ms, strict=True)
-        if count and (longest_ms is None or low_ms < longest_ms)
-    ]
+    parts = [part for part in data.fsyncs.buckets() if longest_ms is None or part[1] < longest_ms]
     return ["[node.persist_ms]    # writes to the log", *_mixture(parts)] if parts else []
 
 

@@ -8,14 +8,16 @@ from __future__ import annotations
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from .cluster_data import Cause, Election, Stall
-from .etcd_log import Pause, RaftEvent
+from .etcd_log import Campaign, Pause, RaftEvent
 
 _CLOCKS_S = 1.0
 """How much the clocks of two members may differ."""
+_AFTER_STALL_S = 5.0
+"""A follower that finds its leader again this close to the end of a stall lost it in the stall."""
 _FIRST_TERM = 2
 """Members of a new cluster begin in term 1."""
 
@@ -48,6 +50,7 @@ class Timeline:
     histories: for each member, its events in the order in which they happened.
     lost_peers: when a connection to a member broke, and its id.
     leader: who led in the end, if no log tells.
+    campaigns: those of all members.
     """
 
     def __init__(
@@ -55,7 +58,11 @@ class Timeline:
         histories: Sequence[Sequence[RaftEvent]],
         lost_peers: Sequence[tuple[float, str]],
         leader: str | None,
+        campaigns: Iterable[Campaign] = (),
     ) -> None:
+        self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
+        self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
+        """When each member found the leader again that it had lost."""
         self._terms: dict[int, _Term] = {}
         self._starts_s: list[float] = []
         self._started_in: set[tuple[str | None, int]] = set()
@@ -83,6 +90,7 @@ class Timeline:
     def _read(self, events: Sequence[RaftEvent]) -> None:
         leader: str | None = None
         fresh = False  # It started, and has not known a leader since.
+        has_lost = False
         known_term = -1  # The same line can be in a journal and in a file.
         for event in events:
             if event.kind == "started":
@@ -92,8 +100,12 @@ class Timeline:
             elif event.kind == "transfer":
                 self._transfers_s[event.term].append(event.at_s)
             elif event.kind == "lost":
-                leader = event.leader
-            elif event.leader and event.term != known_term:
+                leader, has_lost = event.leader, True
+            elif event.leader and event.term == known_term:
+                self._regained_s[event.member] += [event.at_s] * has_lost
+                has_lost = False
+            elif event.leader:
+                has_lost = False
                 led = event.kind == "led"
                 old_leader = event.old_leader or (None if fresh else leader)
                 term = _Term(event.leader, event.at_s, led or not fresh, old_leader, led and fresh)
@@ -106,6 +118,32 @@ class Timeline:
         """Return who led before a term."""
         before = self._terms.get(number - 1)
         return before.leader if before else self._terms[number].old_leader
+
+    def _returned(self, before: int, number: int, logged: Collection[str]) -> str | None:
+        """Return the follower that raised the term alone between two terms that had leaders.
+
+        The other members refused the higher term until its responses deposed their leader. Either
+        the leader has logged such a response, or the follower its campaigns. In the second case,
+        another member must be among the `logged` ones, or this could be a split vote.
+        """
+        first = bisect_right(self._campaigns, before, key=_term)
+        lost = self._campaigns[first : bisect_left(self._campaigns, number, key=_term)]
+        if len(members := {campaign.member for campaign in lost}) != 1:
+            return None
+        has_response = any(campaign.kind == "response" for campaign in lost)
+        is_alone = len(lost) > 1 and bool({*logged} - members)
+        return members.pop() if has_response or is_alone else None
+
+    def lone_losses(self, member: str, stalls: Sequence[Stall]) -> int:
+        """Return how often a member lost its leader and found it again, but not after a stall.
+
+        stalls: sorted by their ends.
+        """
+        return sum(
+            bisect_left(stalls, at_s - _AFTER_STALL_S, key=_end_s)
+            == bisect_right(stalls, at_s + _AFTER_STALL_S, key=_end_s)
+            for at_s in self._regained_s.get(member, ())
+        )
 
     def leader_at(self, at_s: float) -> str | None:
         """Return who led at a time, or None if unknown."""
@@ -196,16 +234,29 @@ class Timeline:
             return "connection" if follows(lost_s[old]) else "unknown"
 
         out = []
+        before: int | None = None
         for number, term in sorted(self._terms.items()):
             if term.seen:
                 old = self._old_leader(number)
                 known = bisect_right(timeouts, term.at_s, key=lambda timeout: timeout[0])
                 timeout_ms = timeouts[max(0, known - 1)][1]
-                why = cause(number, old, timeout_ms)
-                out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms))
-            last_term[term.leader] = number
+                why, returned = cause(number, old, timeout_ms), None
+                if why in ("connection", "unknown") and before is not None:
+                    logged = [
+                        member
+                        for member, spans in covered.items()
+                        if any(start <= term.at_s <= end for start, end in spans)
+                    ]
+                    returned = self._returned(before, number, logged)
+                    why = "rejoin" if returned else why
+                out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms, returned))
+            last_term[term.leader] = before = number
         return tuple(out)
 
 
 def _end_s(stall: Stall) -> float:
     return stall.end_s
+
+
+def _term(campaign: Campaign) -> int:
+    return campaign.term

@@ -92,8 +92,8 @@ def draw_tuning(found: Recommendation, title: str, facts: str) -> Figure:
         axes.hlines(gain_s(found.best), low, high, COLOURS[1], linewidth=1)
     for option, needless, gain in zip(options, x, y, strict=True):
         is_best = option.settings == found.best.settings
-        is_present = found.present is not None and option.settings == found.present.settings
-        marks = ["now"] * is_present + ["best"] * is_best
+        is_present = option.settings == found.current.settings
+        marks = ["assumed" if found.present is None else "now"] * is_present + ["best"] * is_best
         label = ", ".join(str(option.settings[name]) for name in found.varied)
         label += f" ({', '.join(marks)})" if marks else ""
         colour = COLOURS[1] if is_best else COLOURS[0]

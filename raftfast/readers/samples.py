@@ -10,13 +10,14 @@ from typing import NamedTuple
 from ..errors import InputError
 from ..messages import Origin
 from ..printable import counted, joined
+from . import fio
 from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, Times, Unit, is_unit, named_unit
 from .columns import Column, Wanted, find_column
 from .formats import readable, tables_in
 from .reading import Reading, announce
 from .summary_rows import sample_rows
 from .tables import Row, Table
-from .text_files import TextFile
+from .text_files import TextFile, beginning, load, locate
 
 _MS_MIN = 20.0
 """Failovers that all take less are probably in seconds."""
@@ -37,7 +38,14 @@ class Samples(NamedTuple):
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
-    """Return the times of `samples_in` for a file, and announce what was read."""
+    """Return the times of `samples_in` for a file, and announce what was read.
+
+    For output of fio, these are times that have the percentiles of its syncs.
+    """
+    file = locate(path, at, folder)
+    if fio.is_fio(beginning(file.name)):
+        with at.blamed():
+            return fio.as_samples(fio.sync_percentiles("\n".join(load(file).lines), file.name))
     samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)
     announce(samples.reading)
     return tuple(samples.times_ms)

@@ -64,3 +64,13 @@ def load(file: TextFile) -> TextFile:
         raise file.fail(f"has over {LINES_MAX:,} lines")
     # Files that were joined have several byte order marks.
     return TextFile(file.name, file.origin, tuple(text.replace("\ufeff", "").split("\n")))
+
+
+def beginning(path: str | os.PathLike[str]) -> str:
+    """Return the first 64 KiB of a regular file as text, to recognise its format; else ""."""
+    if not os.path.isfile(path) or not os.access(path, os.R_OK):
+        return ""
+    with open(path, "rb") as file:
+        start = file.read(2**16)
+    is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))
+    return start.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")

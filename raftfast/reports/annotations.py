@@ -18,7 +18,7 @@ from ..scenarios.layers import Layer, merge_layers
 from ..scenarios.settings import SETTINGS, in_force
 from ..units import DAY_MS
 from .metrics import listed, value
-from .tuning_words import DAYS, often
+from .rates import DAYS, often
 
 if TYPE_CHECKING:
     from ..checks.baseline import Baseline, Record

@@ -15,7 +15,7 @@ from ..scenarios.range_parts import short_name
 from ..sweeps.export import as_text
 from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
-from .tuning_words import DAYS, often, time, without_leader
+from .rates import DAYS, often, time, without_leader
 from .words import describe
 
 if TYPE_CHECKING:

@@ -268,6 +268,12 @@ class Scenario(Simulated):
         """Those of `settings` that a file or an option gives; the others are the preset's."""
         return settings.given(self._resolved.given)
 
+    def is_given(self, key: str) -> bool:
+        """Return whether a file or an option, not just a preset, gives a key or a part of it."""
+        layers = self._resolved.given.layers[1:]
+        own = (name for x in layers if not is_preset(x.source) for name in x.values)
+        return any(name == key or name.startswith(f"{key}.") for name in own)
+
     @property
     def system(self) -> str:
         """The name of the preset that declares the settings; that of the scenario without any."""

@@ -46,6 +46,7 @@ _NOT_SIMULATED = "unknown key, or a setting that raftfast does not simulate"
 _EXPECTED = "a whole number from 1 to 1e9"
 _BOUNDS = {"at least": operator.ge, "above": operator.gt, "at most": operator.le}
 _ELECTION, _CANDIDATE = "timeouts.election_ms", "timeouts.candidate_ms"
+_HEARTBEAT = "timeouts.heartbeat_ms"
 
 Limit = int | dict[str, float]
 """A number, or multiples of other settings: { heartbeat-interval = 5 }."""
@@ -89,6 +90,11 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     line: str = ""
     apply: str = ""
 
+    @property
+    def unit_ms(self) -> float:
+        """By how much a step of 1 raises the first of its keys, if it has no `unit`."""
+        return _parts(next(iter(self.sets.values())))[0]
+
     @cached_property
     def limits(self) -> list[tuple[str, float, str]]:
         """Each limit: a key of `_BOUNDS`, a factor, and the setting it multiplies; "" for 1."""
@@ -98,6 +104,17 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
             for bound, limit in limits.items()
             for other, factor in (limit if isinstance(limit, dict) else {"": limit}).items()
         ]
+
+
+def election_setting(declared: Mapping[str, Setting]) -> str | None:
+    """Return the name of the setting that decides the election timeout, if there is one."""
+    return next((name for name, setting in declared.items() if _ELECTION in setting.sets), None)
+
+
+def heartbeat_setting(declared: Mapping[str, Setting]) -> str | None:
+    """Return the name of a setting for the heartbeat interval alone, if there is one."""
+    names = (name for name, setting in declared.items() if _HEARTBEAT in setting.sets)
+    return next((name for name in names if _ELECTION not in declared[name].sets), None)
 
 
 def is_setting(key: str) -> bool:

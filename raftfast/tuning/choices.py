@@ -1,114 +1,181 @@
-"""The values of a system's setting that decides the election timeout."""
+"""The election timeouts that a cluster may get, and the bounds that limit them."""
 
 from __future__ import annotations
 
 import math
-import shlex
-from collections.abc import Mapping
+from collections.abc import Sequence
+from typing import Any, Literal, NamedTuple
 
-from ..errors import InputError
 from ..scenarios import preset, settings
 from ..scenarios.scenario import Scenario
+from .places import PROFILES, TIMEOUT
 
-_ELECTION = "timeouts.election_ms"
-_HEARTBEATS = 5
-"""At least, in an election timeout, as etcd requires. With fewer ones, it could expire because one
-of them is lost."""
+ELECTION = "timeouts.election_ms"
+HEARTBEAT = "timeouts.heartbeat_ms"
+ROUND_TRIPS = 10
+"""The shortest election timeout in round trips, as etcd's documentation advises. It also advises a
+heartbeat interval of at least one round trip."""
+HEARTBEATS = 5
+"""The shortest election timeout in heartbeat intervals, as etcd requires. A shorter one could
+expire because a single heartbeat is lost."""
 _LONGEST_MS = 10_000
 _LONGEST_DEFAULTS = 5
-"""Election timeouts above both `_LONGEST_MS` and so many times the system's default are not
-considered, unless the present one is longer: a cluster that is without a leader for half a minute
-after each crash has no use of rare elections."""
+"""The search ends at `_LONGEST_MS` or at this many times the system's default, unless the current
+timeout is longer. Rare elections are of no use if every crash costs half a minute."""
 _STEP_MS = 100
-"""Between two election timeouts, if the system accepts both."""
+"""The distance between two election timeouts, if the system accepts both."""
+_FINE_STEP_MS = 10
+"""The distance between heartbeat intervals, and between timeouts of less than `_FINE_BELOW_MS`."""
+_FINE_BELOW_MS = 500
+
+Settings = dict[str, Any]
+"""Values by the names of settings. For a cluster without settings, by the keys of a scenario."""
+
+
+class Bound(NamedTuple):
+    """An end of the search: the election timeout there, and the rule that puts it there."""
+
+    timeout_ms: float
+    rule: Literal["round trips", "heartbeats", "system", "search", "profiles"]
 
 
 class Choices:
-    """`values` of the setting `name`, ascending, and the scenario with each of them.
+    """The `values` of the setting `name`, ascending, and the scenario with each of them.
 
-    scenario: the cluster as it is now.
-    shortest_ms: election timeouts below this are not considered.
-    changes: other settings that all choices have.
-
-    knows_present: whether the scenario may tell the present value.
-
-    default: the value that the system has without any setting.
-    present: the value now; None if neither a file nor an option tells it.
-
-    Raises InputError if the system of the scenario declares no such setting.
+    current: the value now, which need not be among the `values`.
+    lowest, highest: the bounds of the values.
+    changes: other settings that all choices have, because of the round trip.
+    must_change: the rule that the current settings break, if any.
     """
 
-    def __init__(
-        self,
-        scenario: Scenario,
-        shortest_ms: float,
-        changes: Mapping[str, int],
-        knows_present: bool = True,
-    ) -> None:
+    values: Sequence[int]
+
+    def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
+        """`scenario` is the cluster as it is now; `round_trip_ms` that of its slowest link."""
         self._scenario = scenario
-        self._changes = changes
-        declared = scenario.declared_settings
-        self.name = name = election_setting(scenario)
-        now = scenario.settings[name]
-        is_given = knows_present and name in scenario.given_settings
-        self.present = round(now) if is_given else None
-        # Those that the system compares with it, such as ElectionTimeout of hashicorp/raft, keep
-        # their ratio.
+        declared, now_ms = scenario.declared_settings, scenario.timeouts.election_ms[0]
+        name = settings.election_setting(declared)
+        self.name = name if name is not None and name in scenario.settings else ELECTION
+        self._has_setting = self.name != ELECTION
+        now = scenario.settings[self.name] if self._has_setting else now_ms
+        self.current = round(now)
+        added = declared[self.name].plus.get(ELECTION, 0.0) if self._has_setting else 0.0
+        self._added_ms = added if isinstance(added, int | float) else added[0]
+        whole = declared[self.name].whole if self._has_setting else ""
+        self._unit_ms = 1.0 if whole else (now_ms - self._added_ms) / now
+        # Settings that the system compares with this one keep their ratio to it, such as the
+        # ElectionTimeout of hashicorp/raft.
         self._ratios = {
             other: scenario.settings[other] / now
             for other, setting in declared.items()
-            if any(limit[2] == name for limit in setting.limits)
+            if other in scenario.settings and any(x[2] == self.name for x in setting.limits)
         }
+        self.changes = self._heartbeat_for(round_trip_ms)
+        self._find_values(round_trip_ms)
+        is_short = now_ms < ROUND_TRIPS * round_trip_ms and self.current < self.values[0]
+        self.must_change: Literal["round trips", "profiles"] | None = None
+        self.must_change = "round trips" if self.changes or is_short else None
 
-        now_ms = scenario.timeouts.election_ms[0]
-        added = declared[name].plus.get(_ELECTION, 0.0)
-        added_ms = added if isinstance(added, int | float) else added[0]
-        unit_ms = (now_ms - added_ms) / now
-        accepted = settings.values_of(declared, name, {**settings_of(scenario), **changes})
-        step = accepted.step * max(1, round(_STEP_MS / unit_ms / accepted.step))
-        has_preset = scenario.system in preset.names()
-        default = Scenario.preset(scenario.system) if has_preset else scenario
-        default_ms = default.timeouts.election_ms[0]
-        self.default = round((default_ms - added_ms) / unit_ms)
-        heartbeats_ms = _HEARTBEATS * scenario.timeouts.heartbeat_ms
-        shortest_ms = max(shortest_ms, min(heartbeats_ms, default_ms, now_ms))
-        shortest_ms = max(shortest_ms, declared[name].advised_min_ms)
-        longest_ms = max(_LONGEST_MS, _LONGEST_DEFAULTS * default_ms, now_ms if self.present else 0)
-        shortest = max(accepted.start, (shortest_ms - added_ms) / unit_ms)
-        longest = min(accepted.stop - 1, (longest_ms - added_ms) / unit_ms)
-        first = math.ceil(shortest / step - 1e-9) * step
-        self.values = range(first, max(first, math.floor(longest + 1e-9)) + 1, step)
+    def _heartbeat_for(self, round_trip_ms: float) -> Settings:
+        """Return a heartbeat interval of a round trip, if that is longer and can be set alone."""
+        scenario, now_ms = self._scenario, self._scenario.timeouts.heartbeat_ms
+        # In steps, as round trips are not known to the millisecond.
+        wanted_ms = _FINE_STEP_MS * math.ceil(round_trip_ms / _FINE_STEP_MS - 1e-6)
+        if round_trip_ms <= now_ms * (1 + 1e-6):
+            return {}
+        if not self._has_setting:
+            return {HEARTBEAT: wanted_ms}
+        name = settings.heartbeat_setting(scenario.declared_settings)
+        if name is None or name not in scenario.settings:
+            return {}
+        longest_ms = self._in_ms(self._accepted({})[-1]) / HEARTBEATS
+        value = math.ceil(min(wanted_ms, longest_ms) / now_ms * scenario.settings[name] - 1e-6)
+        return {name: value} if value > scenario.settings[name] else {}
+
+    def _accepted(self, changes: Settings) -> range:
+        """Return the values that the system permits."""
+        if not self._has_setting:
+            tick_ms = math.ceil(self._scenario.timeouts.tick_ms) or 1
+            return range(tick_ms, 10**8, tick_ms)
+        others = {**self.settings_of(self._scenario), **changes}
+        return settings.values_of(self._scenario.declared_settings, self.name, others)
+
+    def _in_ms(self, value: float) -> float:
+        return value * self._unit_ms + self._added_ms
+
+    def _find_values(self, round_trip_ms: float) -> None:
+        scenario, accepted = self._scenario, self._accepted(self.changes)
+        now_ms = default_ms = scenario.timeouts.election_ms[0]
+        advised_ms = 0.0
+        if self._has_setting:
+            advised_ms = scenario.declared_settings[self.name].advised_min_ms
+            if scenario.system in preset.names():
+                default_ms = Scenario.preset(scenario.system).timeouts.election_ms[0]
+        is_fine = not self._has_setting and now_ms < _FINE_BELOW_MS
+        step_ms = _FINE_STEP_MS if is_fine else _STEP_MS
+        step = accepted.step * max(1, round(step_ms / self._unit_ms / accepted.step))
+        heartbeats_ms = min(HEARTBEATS * scenario.timeouts.heartbeat_ms, default_ms, now_ms)
+        lowest = max(
+            Bound(heartbeats_ms, "heartbeats"),
+            Bound(max(advised_ms, self._in_ms(accepted[0])), "system"),
+            Bound(ROUND_TRIPS * round_trip_ms, "round trips"),
+            key=lambda bound: round(bound.timeout_ms, 3),
+        )
+        search_ms = max(_LONGEST_MS, _LONGEST_DEFAULTS * default_ms, now_ms, lowest.timeout_ms)
+        highest = min(Bound(self._in_ms(accepted[-1]), "system"), Bound(search_ms, "search"),
+                      key=lambda bound: bound.timeout_ms)  # fmt: skip
+        first, last = ((x.timeout_ms - self._added_ms) / self._unit_ms for x in (lowest, highest))
+        start = min(math.ceil(first / step - 1e-6) * step, accepted[-1])
+        self.values = range(start, max(start, math.floor(last + 1e-6)) + 1, step)
+        self.lowest = lowest._replace(timeout_ms=self._in_ms(self.values[0]))
+        self.highest = highest._replace(timeout_ms=self._in_ms(self.values[-1]))
 
     @property
     def varied(self) -> tuple[str, ...]:
-        """The settings that tell the choices and the present scenario apart."""
-        return (*self._changes, self.name)
+        """The settings that tell the choices and the current scenario apart."""
+        return (*self.changes, self.name)
 
     def scenario(self, value: int) -> Scenario:
-        """Return the scenario with one of the values."""
+        """Return the scenario with a value of the setting."""
+        if not self._has_setting:
+            low_ms, high_ms = self._scenario.timeouts.election_ms
+            ends = [value, round(value * high_ms / low_ms)]
+            return self._scenario.replace(**{**self.changes, ELECTION: ends})
         dependent = {other: round(ratio * value) for other, ratio in self._ratios.items()}
-        return self._scenario.replace(**{**self._changes, **dependent, self.name: value})
+        return self._scenario.replace(**{**self.changes, **dependent, self.name: value})
+
+    def settings_of(self, scenario: Scenario) -> Settings:
+        """Return the settings of one of these scenarios, rounded as its system needs them."""
+        if self._has_setting:
+            return {name: round(value) for name, value in scenario.settings.items()}
+        return {key: scenario.value(key) for key in (HEARTBEAT, ELECTION)}
 
     def nearest(self, value: float) -> int:
         """Return the choice that is nearest to a value."""
         return min(self.values, key=lambda choice: abs(choice - value))
 
 
-def settings_of(scenario: Scenario) -> dict[str, int]:
-    """Return the settings of a scenario, rounded as its system needs them."""
-    return {name: round(value) for name, value in scenario.settings.items()}
+class Profiles(Choices):
+    """The choices of OpenShift: its profiles, as far as the round trip permits them."""
 
+    def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
+        super().__init__(scenario)
+        self._profiles = {profile[TIMEOUT]: profile for profile in PROFILES.values()}
+        permitted = [ms for ms in self._profiles if ms >= ROUND_TRIPS * round_trip_ms]
+        self.values = permitted or [max(self._profiles)]
+        is_limited = len(permitted) < len(PROFILES)
+        self.lowest = Bound(self.values[0], "round trips" if is_limited else "profiles")
+        self.highest = Bound(self.values[-1], "profiles")
+        if self.settings_of(scenario) not in PROFILES.values():
+            self.must_change = "profiles"
+        elif self.current not in self.values:
+            self.must_change = "round trips"
 
-def election_setting(scenario: Scenario, typed: str = "SCENARIO.toml") -> str:
-    """Return the name of the setting that decides the election timeout.
+    @property
+    def varied(self) -> tuple[str, ...]:
+        """Both settings of a profile."""
+        return (*self._profiles[self.values[0]],)
 
-    Raises InputError if the system has none; it has a command in which the scenario is `typed`.
-    """
-    for name, setting in scenario.declared_settings.items():
-        if _ELECTION in setting.sets:
-            if name in scenario.settings:
-                return name
-            raise InputError(f"is set directly; set {name} instead", key=_ELECTION)
-    compare = f"raftfast compare {shlex.quote(typed)} -L '{_ELECTION}=[150, 300],[300, 600]'"
-    problem = "must be a system with settings, such as etcd-3.5 or consul; for others, compare"
-    raise InputError(f"{problem} timeouts: {compare}", key="preset")
+    def scenario(self, value: int) -> Scenario:
+        """Return the scenario with the profile that has this election timeout."""
+        return self._scenario.replace(**self._profiles[value])

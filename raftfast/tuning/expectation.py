@@ -36,7 +36,9 @@ _QUIET = 40.0
 """Between two stalls, in maximum election timeouts. More quiet time changes the rates by 2 %."""
 _TRIALS_MIN, _TRIALS_MAX = 5, 2000
 _STALLS_MIN, _STALLS_MAX = 200, 50_000
-"""In all trials. With more than the first number in one, that is shorter."""
+"""Bounds on the total of simulated stalls. Trials are shortened to about `_STALLS_MIN` stalls."""
+_HEARTBEATS_MAX = 5_000_000
+"""A bound on the heartbeats of all trials, if the simulator cannot skip them."""
 _HARMLESS = (0.8, 0.6, 0.4, 0.2)
 """Lengths of stalls that are tried, in minimum election timeouts."""
 _TRIED = 500
@@ -71,6 +73,8 @@ class Stalling:
 
     lease_ms: to count lost leases instead of elections, a time after which one has surely expired.
     progress: is called now and then with the estimated share of the simulation that is done.
+    round_trip_ms: the slowest round trip. If it is longer than the heartbeat interval, every
+        heartbeat must be simulated, so the rates rest on fewer stalls.
     """
 
     def __init__(
@@ -80,8 +84,10 @@ class Stalling:
         lease_ms: float = 0.0,
         jobs: int | None = 1,
         progress: Callable[[float], None] = lambda share: None,
+        round_trip_ms: float = 0.0,
     ) -> None:
         self.stalls, self.jobs, self.progress = stalls, jobs, progress
+        self.round_trip_ms = round_trip_ms
         high_ms = max(scenario.timeouts.election_ms[1], lease_ms)
         self._seed, self._share = scenario.seed, 0.0
         self._counted = "lost_leases" if lease_ms else "leader_changes"
@@ -103,7 +109,10 @@ class Stalling:
             events = [{**event, "every_ms": event["every_ms"] / faster} for event in events]
             self._months = trial_ms / DAY_MS / MONTH_DAYS
             self._trials = max(_TRIALS_MIN, round(_STALLS_MIN / in_trial))
-            self._most = max(self._trials, min(_TRIALS_MAX, round(_STALLS_MAX / in_trial)))
+            most = min(_TRIALS_MAX, _STALLS_MAX / in_trial)
+            if round_trip_ms > (heartbeat_ms := scenario.timeouts.heartbeat_ms):
+                most = min(most, _HEARTBEATS_MAX * heartbeat_ms * faster / trial_ms)
+            self._most = max(self._trials, round(most))
             self._config = engine_config(steady(scenario, events, trial_ms / faster))
 
     @cached_property
@@ -114,7 +123,7 @@ class Stalling:
     @cached_property
     def rough_per_month(self) -> float:
         """The same with less effort."""
-        return self._changes_per_month(ROUGH, self._most * ROUGH // EXACT)
+        return self._changes_per_month(ROUGH, max(1, self._most * ROUGH // EXACT))
 
     def _changes_per_month(self, elections: int, most: int) -> float:
         """Simulate until there were so many elections or trials."""
@@ -152,9 +161,8 @@ class Stalling:
 
         It is never so for a number and not for a larger one.
         """
-        rough = self.rough_per_month / needless_per_month
-        if abs(rough - 1) > _CLEAR:
-            return rough < 1
+        if abs(self.rough_per_month - needless_per_month) > _CLEAR * needless_per_month:
+            return self.rough_per_month < needless_per_month
         return self.needless_per_month <= needless_per_month
 
     @property
@@ -186,7 +194,10 @@ def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> 
     if lease_ms := sum(scenario.clients.times_ms):
         # Stalls matter to a lease that are too short for an election, or much longer than one; and
         # one crash in thousands.
-        leases = Stalling(scenario, stalling.stalls, lease_ms, stalling.jobs, stalling.progress)
+        leases = Stalling(
+            scenario, stalling.stalls, lease_ms, stalling.jobs, stalling.progress,
+            stalling.round_trip_ms,
+        )  # fmt: skip
         crashes = stalling.run(crashing, _LEASE_CRASHES)
         lost, away_ms = (
             leases.per_month(name) + crashes_per_month * float(crashes[name].mean())

@@ -1,18 +1,31 @@
-"""Where people set the options of etcd: flags reach it in different ways."""
+"""Where people set the options of etcd, and what each place implies about their cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-ETCD = "election-timeout"
-"""The setting that only etcd has."""
+HEARTBEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
+"""The names of etcd's settings."""
+
+PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
+KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
+"""The places that only a cluster of Kubernetes has."""
+WITH_PRESET = ("k3s", "rke2")
+"""The places whose defaults are those of the preset of the same name."""
 
 PROFILES: Mapping[str, Mapping[str, int]] = {
-    "Standard": {"heartbeat-interval": 100, "election-timeout": 1000},
-    "Slower": {"heartbeat-interval": 500, "election-timeout": 2500},
+    "Standard": {HEARTBEAT: 100, TIMEOUT: 1000},
+    "Slower": {HEARTBEAT: 500, TIMEOUT: 2500},
 }
-"""Those of OpenShift, whose etcd cannot be set in another way (Red Hat's documentation, "Set tuning
-parameters for etcd")."""
+"""The only settings that OpenShift permits (Red Hat's documentation, "Set tuning parameters for
+etcd")."""
+OPENSHIFT_LEASE = {
+    "clients.renew_ms": 26_000,
+    "clients.deadline_ms": 107_000,
+    "clients.expires_ms": 137_000,
+    "clients.retry_ms": 41_600,  # On average, client-go waits 1.6 times the period between looks.
+}
+"""OpenShift's operators have longer leases than Kubernetes (library-go, leaderelection)."""
 
 
 def texts(settings: Mapping[str, int]) -> dict[str, str]:
@@ -23,7 +36,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 
     arguments = lines('  - "{name}={value}"')
     quoted = lines('      {name}: "{value}"')
-    profile = f'{{"spec": {{"controlPlaneHardwareSpeed": "{nearest_profile(settings)}"}}}}'
+    profile = f'{{"spec": {{"controlPlaneHardwareSpeed": "{profile_of(settings)}"}}}}'
     return {
         "file": f"# etcd --config-file: etcd ignores all flags then\n{lines('{name}: {value}')}",
         "kubeadm": (
@@ -32,6 +45,8 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
             "# for upgrades, also kubectl -n kube-system edit configmap kubeadm-config (v1beta4):\n"
             "etcd:\n  local:\n    extraArgs:\n"
             + lines('    - {{ name: {name}, value: "{value}" }}')
+            + "\n# before Kubernetes 1.31 (v1beta3), extraArgs is a map:\n"
+            + lines('#     {name}: "{value}"')
         ),
         "k3s": f"# /etc/rancher/k3s/config.yaml\netcd-arg:\n{arguments}",
         "rke2": f"# /etc/rancher/rke2/config.yaml\netcd-arg:\n{arguments}",
@@ -40,11 +55,8 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
     }
 
 
-def nearest_profile(settings: Mapping[str, int]) -> str:
-    """Return the profile of OpenShift whose election timeout is nearest, as a ratio."""
-
-    def ratio(name: str) -> float:
-        wanted, offered = settings[ETCD], PROFILES[name][ETCD]
-        return max(wanted / offered, offered / wanted)
-
-    return min(PROFILES, key=ratio)
+def profile_of(settings: Mapping[str, float]) -> str:
+    """Return the shortest profile of OpenShift that is not shorter than the settings in any way, or
+    else the longest one."""
+    fits = (x for x, own in PROFILES.items() if all(own[key] >= settings[key] for key in own))
+    return next(fits, [*PROFILES][-1])

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cache
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any
 
@@ -15,12 +14,14 @@ from ..errors import InputError
 from ..notebook import Displayed
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
+from ..toml import inline
 from ..units import MONTH_DAYS
 from . import places
-from .choices import Choices, settings_of
+from .choices import ELECTION, Bound, Choices, Profiles
 from .clusters import Cluster
-from .decision import Reason, decide
+from .decision import Decision, Reason, decide
 from .expectation import Expectation, Stalling, expect
+from .findings import Finding
 from .stall_rates import counted_per_day
 
 GOALS = ("failover", "availability")
@@ -37,6 +38,10 @@ _STEP = 0.15
 _STEPS = 8
 """Settings between the shortest and the longest timeout that are tried for "availability"."""
 _SURVIVED_MAX_MS = 100_000
+_KUBERNETES_LOST_PER_MONTH = 1 / 12
+_KUBERNETES_MARGIN = 1.2
+"""Unless the user sets a limit, a longer timeout may cost Kubernetes one more lease a year than the
+current one, plus this margin for chance."""
 
 
 @dataclass(frozen=True)
@@ -56,13 +61,16 @@ class Objective:
     def __post_init__(self) -> None:
         if self.goal not in GOALS:
             raise InputError(f"{self.goal!r}: must be one of {', '.join(GOALS)}", key="goal")
+        for name in ("needless_per_month", "crashes_per_month", "lost_leases_per_month"):
+            if not getattr(self, name) >= 0:
+                raise InputError(f"value {getattr(self, name)}: must be 0 or more", key=name)
 
 
 @dataclass(frozen=True)
 class Option:
     """One choice of the settings, and what to expect of it."""
 
-    settings: Mapping[str, int]
+    settings: Mapping[str, Any]
     timeout_ms: float
     """The shortest election timeout of a server."""
     expectation: Expectation
@@ -70,35 +78,67 @@ class Option:
 
 @dataclass(frozen=True, repr=False)
 class Recommendation(Displayed):
-    """The recommended option, the present one, and some others with shorter and longer timeouts.
+    """The recommended option, the current one, and some others with shorter and longer timeouts.
 
-    present: None if neither the data nor an option tells the present settings.
-    reason: why `best` is recommended.
-    is_possible: whether any timeout keeps needless elections as rare as was asked.
-    is_shortest: whether `best` has the shortest timeout that was considered.
-    longest_ms: the longest timeout that was considered.
+    varied: the settings that tell the options apart. The last one decides the election timeout.
+    current: the settings that the cluster has, or is assumed to have (see `present`).
+    decision: why `best` is recommended.
+    wanted: the option that would be recommended if leases did not matter, if that is another one.
+    lowest, highest: the bounds of the search.
     """
 
     objective: Objective
     cluster: Cluster
     varied: tuple[str, ...]
-    """The settings that tell the options apart."""
     best: Option
-    present: Option | None
+    current: Option
     others: tuple[Option, ...]
-    reason: Reason
+    decision: Decision
+    wanted: Option | None
+    lowest: Bound
+    highest: Bound
     is_possible: bool
-    is_shortest: bool
-    longest_ms: float
+    """Whether any timeout keeps needless elections as rare as was asked."""
 
     def __repr__(self) -> str:
         """One line with the recommended settings and what to expect of them."""
         best = self.best.expectation
         settings = ", ".join(f"{name} {self.best.settings[name]}" for name in self.varied)
+        needless = f", {best.needless_per_month:.2g} needless elections a month" * self.has_rates
         return (
-            f"<Recommendation for {self.preset!r}: {settings}, failover {best.failover_ms:.0f} ms, "
-            f"{best.needless_per_month:.2g} needless elections a month>"
+            f"<Recommendation for {self.preset!r}: {settings}, failover {best.failover_ms:.0f} ms"
+            f"{needless}>"
         )
+
+    @property
+    def present(self) -> Option | None:
+        """The current option if the user or the logs have told it; None if it is assumed."""
+        return None if self.cluster.source == "default" else self.current
+
+    @property
+    def reason(self) -> Reason:
+        """Why `best` is recommended."""
+        return self.decision.reason
+
+    @property
+    def findings(self) -> tuple[Finding, ...]:
+        """The causes of needless elections that the data show."""
+        return self.cluster.findings
+
+    @property
+    def has_rates(self) -> bool:
+        """Whether the data tell how often leaders stall. Only then do options have rates."""
+        return self.cluster.evidence.tells_rate(self.objective.needless_per_month)
+
+    @property
+    def is_shortest(self) -> bool:
+        """Whether `best` has the shortest timeout that was considered."""
+        return self.best.timeout_ms <= self.lowest.timeout_ms
+
+    @property
+    def longest_ms(self) -> float:
+        """The longest timeout that was considered."""
+        return self.highest.timeout_ms
 
     @property
     def preset(self) -> str:
@@ -139,146 +179,208 @@ class Recommendation(Displayed):
     @property
     def reached(self) -> bool:
         """Whether `best` keeps needless elections as rare as was asked."""
-        expected = self.best.expectation.needless_per_month
-        return expected <= self.objective.needless_per_month and self.reason != "unexplained"
+        is_rare = self.best.expectation.needless_per_month <= self.objective.needless_per_month
+        return is_rare and self.has_rates and self.reason != "unexplained"
 
     @property
     def is_new(self) -> bool:
-        """Whether the best settings are not the present ones, as far as these are known."""
-        return self.present is None or self.best.settings != self.present.settings
+        """Whether the best settings differ from the current ones."""
+        return self.best.settings != self.current.settings
 
     @property
     def options(self) -> list[Option]:
         """All of them, each once, from short to long timeouts."""
-        shown = (*self.others, *([self.present] if self.present else []), self.best)
-        options = {one.timeout_ms: one for one in shown}
-        return [options[timeout_ms] for timeout_ms in sorted(options)]
+        options = {x.timeout_ms: x for x in (*self.others, self.current, self.best)}
+        shown = [options[timeout_ms] for timeout_ms in sorted(options)]
+        # Only the heartbeat interval may have changed.
+        return shown if self.current in shown else [self.current, *shown]
 
     def rows(self) -> list[dict[str, Any]]:
         """A flat dict for each option, as for a data frame."""
         rows = []
-        for one in self.options:
-            row = {**one.settings, **vars(one.expectation), "recommended": one == self.best}
+        for option in self.options:
+            row = {**option.settings, **self.expected(option), "recommended": option == self.best}
             # Newer columns come last, for programs that count those of the CSV.
-            row["leaseless_ms_per_month"] = row.pop("leaseless_ms_per_month")
+            for name in ("leaseless_ms_per_month", "leaderless"):
+                row[name] = row.pop(name)
             rows.append(row)
         return rows
+
+    def expected(self, option: Option) -> dict[str, float | None]:
+        """Return the expectation of an option by name; its rates are None without `has_rates`."""
+        values = vars(option.expectation).items()
+        return {k: x if self.has_rates or not k.endswith("_per_month") else None for k, x in values}
 
     @property
     def text(self) -> dict[str, str]:
         """The recommended settings to paste, as "flags", "environment" or "configuration"; those of
         etcd also for other places that have them."""
         values = self.best.settings
+        if ELECTION in values:
+            lines = (f"{key} = {inline(values[key])}" for key in self.varied)
+            return {"configuration": "\n".join(lines)}
         text = settings.text(self.cluster.scenario.declared_settings, values)
-        return text | (places.texts(values) if places.ETCD in values else {})
+        return text | (places.texts(values) if places.TIMEOUT in values else {})
+
+
+class _Search:
+    """Simulates the choices of a cluster, each once and only as exactly as needed.
+
+    None stands for the current settings, and a number for the choice with that value.
+    """
+
+    def __init__(self, cluster: Cluster, objective: Objective, progress: Progress | None) -> None:
+        self.cluster, self.objective, self._progress = cluster, objective, progress
+        # Each option has its own events, and reading these takes longer than simulating them.
+        self._scenario = cluster.scenario.replace(**{"scenario.event": []})
+        kind = Profiles if cluster.place == "openshift" else Choices
+        self._round_trip_ms = cluster.round_trip_ms
+        self.choices = kind(self._scenario, self._round_trip_ms)
+        self._simulated = count(1)
+        self._stallings: dict[int | None, Stalling] = {}
+        self._options: dict[int | None, Option] = {}
+
+    def _key(self, value: int | None) -> int | None:
+        is_current = value == self.choices.current and not self.choices.must_change
+        return None if is_current else value
+
+    def _scenario_of(self, value: int | None) -> Scenario:
+        return self._scenario if value is None else self.choices.scenario(value)
+
+    def _report(self) -> None:
+        if self._progress:
+            # The search halves the range of values; then, the options are simulated again.
+            done = next(self._simulated)
+            self._progress(done, max(done, len(self.choices.values).bit_length() + 6))
+
+    def stalling(self, value: int | None) -> Stalling:
+        """Return the running cluster with a value."""
+        if (key := self._key(value)) not in self._stallings:
+            self._report()
+            self._stallings[key] = Stalling(
+                self._scenario_of(key), self.cluster.stalls, round_trip_ms=self._round_trip_ms
+            )
+        return self._stallings[key]
+
+    def option(self, value: int | None) -> Option:
+        """Return what to expect of a value."""
+        if (key := self._key(value)) not in self._options:
+            self._report()
+            scenario = self._scenario_of(key)
+            expectation = expect(scenario, self.stalling(key), self.objective.crashes_per_month)
+            timeout_ms = scenario.timeouts.election_ms[0]
+            self._options[key] = Option(self.choices.settings_of(scenario), timeout_ms, expectation)
+        return self._options[key]
+
+    @property
+    def start(self) -> int:
+        """The current value; or if that must change, the nearest choice that is not shorter."""
+        values, current = self.choices.values, self.choices.current
+        if not self.choices.must_change:
+            return current
+        return values[min(bisect_left(values, current), len(values) - 1)]
+
+    def decision(self) -> Decision:
+        """Return the decision for the goal, whatever that costs clients with a lease."""
+        values, evidence = self.choices.values, self.cluster.evidence
+        accepted = self.objective.needless_per_month
+        if self.objective.goal == "availability" and evidence.tells_rate(accepted):
+            tried = {round((len(values) - 1) * (i / _STEPS) ** 3) for i in range(_STEPS + 1)}
+            best = min(
+                (values[i] for i in sorted(tried)),
+                key=lambda value: self.option(value).expectation.outage_ms_per_month,
+            )
+            return Decision(best, "chosen")
+        if self.choices.must_change:
+            evidence = replace(evidence, against_shorter="keep")
+        decision = decide(
+            values,
+            lambda value: self.stalling(value).rough_per_month,
+            lambda value, most: self.stalling(value).is_at_most(most),
+            self.start,
+            accepted,
+            evidence,
+        )
+        if self.choices.must_change and decision.value == self.start:
+            return Decision(self.start, self.choices.must_change)
+        return decision
+
+    def with_leases(self, decision: Decision) -> Decision:
+        """Return about the nearest timeout to a decision that loses leases rarely enough.
+
+        That is a shorter one if possible. If none does, the decision stays.
+        """
+        values, limit = self.choices.values, self.objective.lost_leases_per_month
+        if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
+            return decision
+        ends = [values[0], values[-1]]
+        if limit == math.inf:
+            if not self.cluster.is_kubernetes or decision.value <= self.start:
+                return decision
+            limit = _KUBERNETES_MARGIN * self._lost(self.start) + _KUBERNETES_LOST_PER_MONTH
+            ends = [self.start]
+        for end in ends:
+            value = decision.value
+            while self._lost(value) > limit and value != end:
+                value = self._towards(value, end)
+            if self._lost(value) <= limit:
+                reason: Reason = "leases" if value < decision.value else "longer for leases"
+                return decision if value == decision.value else Decision(value, reason)
+        return decision
+
+    def _lost(self, value: int) -> float:
+        return self.option(value).expectation.lost_leases_per_month or 0.0
+
+    def _towards(self, value: int, end: int) -> int:
+        """Return a choice that is one step closer to `end`, or `end` itself."""
+        between = [x for x in self.choices.values if min(value, end) < x < max(value, end)]
+        wanted = value * (1 + math.copysign(_STEP, end - value))
+        return min([*between, end], key=lambda choice: abs(choice - wanted))
+
+    def others(self, decision: Decision) -> set[int]:
+        """Return the values to show beside the current and the recommended one."""
+        choices, value = self.choices, decision.value
+        values = choices.values
+        if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
+            return set()
+        at = bisect_left(values, value)
+        is_one_of_few = len(values) <= _FEW
+        near = values[max(0, at - 1) : at + 2] if is_one_of_few else [value / 2]
+        same = 0.0 if is_one_of_few else _SAME
+        others = {
+            choices.nearest(wanted)
+            for wanted in (*near, 2 * value, 4 * value)
+            if values[0] <= wanted <= values[-1]
+            and not math.isclose(wanted, choices.current, rel_tol=same)
+        }
+        # The answer then names the longest timeout, so the table must show what that would give.
+        if decision.reason == "stalls" or decision.shortfall == "upper bound":
+            others.add(values[-1])
+        return others - {value, choices.current}
 
 
 def recommend(
-    cluster: Cluster,
-    objective: Objective,
-    progress: Progress | None = None,
-    shown: Sequence[Mapping[str, int]] = (),
+    cluster: Cluster, objective: Objective, progress: Progress | None = None
 ) -> Recommendation:
-    """Recommend the setting that decides the election timeout; all others stay as they are.
+    """Recommend the setting that decides the election timeout.
 
-    shown: settings that are among the options, whatever they cost.
-
-    Raises InputError if the system of the scenario declares no such setting.
+    The heartbeat interval changes only if a round trip is longer, or with a profile of OpenShift.
     """
-    stalls = cluster.stalls
-    # Each option has its own events: to read these every time takes longer than to simulate them.
-    scenario = cluster.scenario.replace(**{"scenario.event": []})
-    choices = Choices(scenario, cluster.shortest_ms, cluster.changes, cluster.knows_present)
-    values, present = choices.values, choices.present
-    simulated = count(1)
-
-    def report() -> None:
-        if progress:
-            # The search halves the range of values; then, the options are simulated again.
-            done = next(simulated)
-            progress(done, max(done, len(values).bit_length() + 6))
-
-    def scenario_of(value: int) -> Scenario:
-        return scenario if value == present else choices.scenario(value)
-
-    @cache
-    def stalling(value: int) -> Stalling:
-        report()
-        return Stalling(scenario_of(value), stalls)
-
-    def option(choice: Scenario, stalling: Stalling) -> Option:
-        report()
-        expectation = expect(choice, stalling, objective.crashes_per_month)
-        return Option(settings_of(choice), choice.timeouts.election_ms[0], expectation)
-
-    @cache
-    def option_of(value: int) -> Option:
-        return option(scenario_of(value), stalling(value))
-
-    accepted = objective.needless_per_month
-    reason: Reason = "chosen"
-    if objective.goal == "failover":
-        value, reason = decide(
-            values,
-            lambda value: stalling(value).rough_per_month,
-            lambda value, most: stalling(value).is_at_most(most),
-            present,
-            choices.default,
-            accepted,
-            cluster.evidence,
-        )
-    else:
-        tried = {round((len(values) - 1) * (i / _STEPS) ** 3) for i in range(_STEPS + 1)}
-        value = min(
-            (values[i] for i in sorted(tried)),
-            key=lambda value: option_of(value).expectation.outage_ms_per_month,
-        )
-
-    if objective.lost_leases_per_month < math.inf:
-        kept = _with_leases(value, values, option_of, objective.lost_leases_per_month)
-        if kept != value:
-            value, reason = kept, "leases" if kept < value else "longer for leases"
-
-    is_one_of_few = len(values) <= _FEW
-    near = (value - values.step, value + values.step) if is_one_of_few else (value / 2,)
-    same = 0.0 if is_one_of_few else _SAME
-    others = {
-        choices.nearest(wanted)
-        for wanted in (*near, 2 * value, 4 * value)
-        if values[0] <= wanted <= values[-1]
-        and not math.isclose(wanted, present or math.inf, rel_tol=same)
-    }
-    others.discard(value)
-    extra = [scenario.replace(**values) for values in shown]
+    search = _Search(cluster, objective, progress)
+    choices, unlimited = search.choices, search.decision()
+    decision = search.with_leases(unlimited)
+    wanted = {unlimited.value} - {decision.value}
+    others = sorted((search.others(decision) | wanted) - {choices.current})
     return Recommendation(
         objective=objective,
         cluster=cluster,
         varied=choices.varied,
-        best=option_of(value),
-        present=None if present is None else option_of(present),
-        others=(
-            *map(option_of, sorted(others)),
-            *(option(choice, Stalling(choice, stalls)) for choice in extra),
-        ),
-        reason=reason,
-        is_possible=stalling(values[-1]).is_at_most(accepted),
-        is_shortest=value == values[0],
-        longest_ms=choices.scenario(values[-1]).timeouts.election_ms[0],
+        best=search.option(decision.value),
+        current=search.option(None),
+        others=(*map(search.option, others),),
+        decision=decision,
+        wanted=search.option(unlimited.value) if wanted else None,
+        lowest=choices.lowest,
+        highest=choices.highest,
+        is_possible=search.stalling(choices.values[-1]).is_at_most(objective.needless_per_month),
     )
-
-
-def _with_leases(
-    value: int, values: range, option_of: Callable[[int], Option], accepted: float
-) -> int:
-    """Return about the nearest timeout to `value` that costs a client its lease as rarely as is
-    accepted, a shorter one if possible; `value` itself if none does."""
-    for direction, end in ((-1, values[0]), (1, values[-1])):
-        other = value
-        while (option_of(other).expectation.lost_leases_per_month or 0.0) > accepted:
-            left = direction * (end - other)
-            if left <= 0:
-                break
-            other += direction * min(left, max(1, round(_STEP * other / values.step)) * values.step)
-        else:
-            return other
-    return value

@@ -26,6 +26,7 @@ _TAIL = 10
 """So many of the longest stalls tell how long they can get,"""
 _NEAR = 3
 """without those shorter than the longest one by this factor, which may be of another kind."""
+_LOGGED_LEASES = 3
 _SOME_MS = 1e-6
 """Every stall is longer."""
 _GROUPS = 50
@@ -90,7 +91,8 @@ def of_cluster(data: ClusterData) -> StallRate:
 
     Many stalls that cost a leader its leadership leave no line in its log. So elections without a
     known cause count as stalls, as long as there are as many that a logged stall explains, and with
-    the lengths of the longest stalls. The others may have any cause.
+    the lengths of the longest stalls. The others may have any cause. With hashicorp/raft, a leader
+    that stepped down without logging a length counts with the least length that is not logged.
 
     Raises InputError if no log of a leader is there, so that nothing is known of stalls.
     """
@@ -100,6 +102,9 @@ def of_cluster(data: ClusterData) -> StallRate:
     if known := min(explained, unexplained, seen.size):
         shares = (np.arange(known) + 0.5) / known
         hidden = np.quantile(seen[-explained:], shares).tolist()
+    if data.lease_ms is not None:
+        # A leader that logs no length has stalled for over three leases, or was cut off.
+        hidden = [max(_LOGGED_LEASES * data.lease_ms, *seen[-1:], 0.0)] * data.unmeasured_stalls
     least_ms = SHORTEST * data.interval_ms
     lengths = np.sort([*seen, *hidden])
     longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / _NEAR)]

@@ -1,0 +1,64 @@
+"""Reads the durations of syncs from the output of fio, as text or as JSON."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+
+from ..errors import InputError
+from .reading import Reading, announce
+
+_FIO = re.compile(
+    r'^\s*(?:fsync/fdatasync/sync_file_range:|sync percentiles \(|fio-\d+\.\d+\s*$)|"fio version"',
+    re.MULTILINE,
+)
+_TABLE = re.compile(r"^\s*sync percentiles \((n|u|m)sec\):\s*((?:\|.*\s*)+)", re.MULTILINE)
+_CELL = re.compile(r"(\d{1,3}\.\d+)th=\[\s*(\d{1,15})\]")
+_JSON = re.compile(r'"sync"\s*:\s*\{[^{}]*\{[^{}]*"percentile"\s*:\s*\{([^{}]*)\}')
+_JSON_CELL = re.compile(r'"(\d{1,3}\.\d+)"\s*:\s*(\d{1,15})')
+_UNITS_MS = {"n": 1e-6, "u": 1e-3, "m": 1.0}
+_SAMPLES = 10_000
+
+Percentiles = list[tuple[float, float]]
+"""Shares from 0 to 1, ascending, each with the time in ms that this share of the syncs took."""
+
+
+def is_fio(start: str) -> bool:
+    """Return whether a text begins as output of fio."""
+    return _FIO.search(start) is not None
+
+
+def sync_percentiles(text: str, source: str) -> Percentiles:
+    """Return the percentiles of syncs in the output of fio, and announce what was read.
+
+    Raises InputError if it has none, or has them for several jobs.
+    """
+    tables = [(_CELL.findall(cells), _UNITS_MS[unit]) for unit, cells in _TABLE.findall(text)]
+    tables += [(_JSON_CELL.findall(cells), _UNITS_MS["n"]) for cells in _JSON.findall(text)]
+    tables = [(cells, unit_ms) for cells, unit_ms in tables if any(int(x) for _, x in cells)]
+    if not tables:
+        problem = (
+            "is output of fio without sync percentiles; run fio 3.5 or later with --fdatasync=1"
+        )
+        raise InputError(problem, source=source)
+    if len(tables) > 1:
+        problem = f"has sync percentiles of {len(tables)} jobs; keep one, or use --group_reporting"
+        raise InputError(problem, source=source)
+    ((cells, unit_ms),) = tables
+    percentiles = sorted((float(share) / 100, int(time) * unit_ms) for share, time in cells)
+    times_ms = [time_ms for _, time_ms in percentiles]
+    if times_ms != sorted(times_ms) or percentiles[-1][0] > 1:
+        raise InputError("has sync percentiles that do not ascend", source=source)
+    announce(Reading(source, {"percentile of syncs": len(percentiles)}))
+    return percentiles
+
+
+def as_samples(percentiles: Percentiles) -> tuple[float, ...]:
+    """Return times in ms that have these percentiles, and are spread evenly between them."""
+    points = [(0.0, percentiles[0][1]), *percentiles, (1.0, percentiles[-1][1])]
+    samples = []
+    for share in ((i + 0.5) / _SAMPLES for i in range(_SAMPLES)):
+        at = bisect_left(points, (share, 0.0))
+        (low, low_ms), (high, high_ms) = points[at - 1], points[at]
+        samples.append(low_ms + (high_ms - low_ms) * (share - low) / (high - low))
+    return tuple(samples)

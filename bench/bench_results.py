@@ -7,7 +7,7 @@ import pytest
 import raftfast
 from bench.speed import tables
 from raftfast import Scenario, Spec
-from raftfast.comparisons.comparison import Trials, compare
+from raftfast.comparisons.metric_rows import Trials, compare
 
 TRIALS = 100_000
 C0 = Scenario.from_dict({})

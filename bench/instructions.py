@@ -26,7 +26,7 @@ from bench.baseline import FAILED, FINE, NOT_COMPARABLE, Counts, Row, compare, e
 from bench.commits import CommitError, build_commit, last_commit
 from bench.counting import COUNTER, CountError, count, environment
 from bench.workloads import WORKLOADS
-from raftfast import cores
+from raftfast._util import cores
 
 THRESHOLD_PERCENT = 5.0
 DEPENDS_ON = {name: workload.depends_on for name, workload in WORKLOADS.items()}

@@ -27,9 +27,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.commits import build_commit
 from bench.workloads import REALISTIC, YEAR
-from raftfast import engine, toml
-from raftfast.plots.style import COLOURS, new_figure, style, write
-from raftfast.reports.words import amount
+from raftfast import engine
+from raftfast._util import toml
+from raftfast.output.plots.style import COLOURS, new_figure, style, write
+from raftfast.output.reports.words import amount
 from raftfast.scenarios import preset
 
 BENCH = Path(__file__).resolve().parent

@@ -145,10 +145,10 @@ def _points() -> Callable[[int], int]:
 def _summaries() -> Callable[[int], int]:
     """Storing, summarising and digesting trials, which are copies of one block."""
     from raftfast import Scenario
-    from raftfast.histograms.exact import ExactSummary
     from raftfast.runs.engine_config import engine_config
     from raftfast.runs.worker import Worker
     from raftfast.statistics.columns import BLOCK, Columns
+    from raftfast.statistics.histograms.exact import ExactSummary
 
     worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
     values, events = worker.run(_SEED, 0, BLOCK)

@@ -6,23 +6,23 @@ import importlib
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from ._util.displayed import Displayed as _Displayed
 from .errors import InputError, RaftfastError, RunError
-from .notebook import Displayed as _Displayed
 from .version import VERSION as __version__
 
 if TYPE_CHECKING:
     from .callbacks import Draw
-    from .checks.verdict import Verdict, check
-    from .comparisons.compared import Compared
-    from .comparisons.comparing import compare
-    from .live.machine import Raft
+    from .checks.api import Verdict, check
+    from .comparisons.api import compare
+    from .comparisons.result import Compared
+    from .runs.live.machine import Raft
     from .runs.result import Result, run
     from .scenarios.scenario import Scenario
-    from .specs.spec import Spec
     from .sweeps.results import SweepResult
-    from .sweeps.sweeping import sweep
+    from .sweeps.runner import sweep
+    from .sweeps.specs.spec import Spec
+    from .tuning.api import tune
     from .tuning.recommendation import Recommendation
-    from .tuning.tune import tune
 
     backend: str
 
@@ -49,23 +49,23 @@ __all__ = [
 ]
 
 _MODULES = {
-    "Compared": "comparisons.compared",
+    "Compared": "comparisons.result",
     "Draw": "callbacks",
-    "Raft": "live.machine",
+    "Raft": "runs.live.machine",
     "Recommendation": "tuning.recommendation",
     "Result": "runs.result",
     "Scenario": "scenarios.scenario",
-    "Spec": "specs.spec",
+    "Spec": "sweeps.specs.spec",
     "SweepResult": "sweeps.results",
-    "Verdict": "checks.verdict",
-    "check": "checks.verdict",
-    "compare": "comparisons.comparing",
+    "Verdict": "checks.api",
+    "check": "checks.api",
+    "compare": "comparisons.api",
     "run": "runs.result",
-    "sweep": "sweeps.sweeping",
-    "tune": "tuning.tune",
+    "sweep": "sweeps.runner",
+    "tune": "tuning.api",
 }
 
-_Displayed.viewer = partial(importlib.import_module, ".pages.notebook", __name__)
+_Displayed.viewer = partial(importlib.import_module, ".output.pages.notebook", __name__)
 
 
 def __getattr__(name: str) -> Any:

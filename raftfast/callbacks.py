@@ -100,7 +100,7 @@ class Strategy(Protocol):
 
 
 class Callback:
-    """Calls a Python strategy for one ensemble (core/strategy.py).
+    """Calls a Python strategy for one ensemble (core/protocol/custom_timeouts.py).
 
     The engine cannot pass on exceptions. A call that fails returns nan, and sets `error`.
     """

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
-from raftfast.live.cluster import live
+from raftfast.runs.live.cluster import live
 from raftfast.scenarios.scenario import Scenario
 
 LINE = re.compile(r"^\d\d:\d\d:\d\d\.\d{3}  (cluster|server \d+): \S")

@@ -11,11 +11,11 @@ from typing import Any, NamedTuple
 from msgspec import NODEFAULT
 from msgspec.structs import fields
 
-from raftfast.printable import joined
+from raftfast._util.printable import joined
+from raftfast._util.toml import inline
 from raftfast.scenarios.consistency import NEEDS
 from raftfast.scenarios.rules import resolve, written_value
 from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS, TABLES, dotted
-from raftfast.toml import inline
 
 _HEAD = """\
 # Every key that a scenario can set, with its default. `raftfast strategies` explains the strings.

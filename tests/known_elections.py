@@ -8,9 +8,9 @@ from functools import cache
 import numpy as np
 
 from raftfast import Scenario, run
-from raftfast.checks.checking import check
 from raftfast.checks.checklist import Checklist
 from raftfast.checks.history import Version, trends
+from raftfast.checks.runner import check
 from raftfast.comparisons.measured import Elections, elections
 
 

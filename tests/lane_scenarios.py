@@ -18,7 +18,7 @@ import pytest
 
 from raftfast import InputError, Scenario
 from raftfast import engine as engines
-from raftfast.core.lane_config import lane_config, obstacle
+from raftfast.core.shortcuts.lane_config import lane_config, obstacle
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import preset

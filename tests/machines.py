@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from raftfast.live.machine import (
+from raftfast.runs.live.machine import (
     Raft,
     Ready,
     Role,

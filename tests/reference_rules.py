@@ -91,7 +91,7 @@ RULES: dict[str, tuple[int, Tables]] = {
               "protocol": {"check_quorum": True, "sticky": "min"},
               "node": {"process_ms": {"exponential": 2}, "persist_ms": {"uniform": [0, 10]}}},
     ),
-    # The quorum of presets/gist-2015.toml: with six servers, a term can have two leaders.
+    # The quorum of scenarios/presets/gist-2015.toml: with six servers, a term can have two leaders.
     "the gist's quorum, five": (1500, {"cluster": {"quorum": "gist"}, "timeouts": CONTESTED}),
     "the gist's quorum, six, check-quorum": (
         400, {"cluster": {"nodes": 6, "quorum": "gist"}, "timeouts": CONTESTED, "network": LOSSY,

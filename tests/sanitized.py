@@ -17,10 +17,10 @@ from hypothesis import strategies as st
 
 from raftfast import InputError, Scenario
 from raftfast import engine as engines
-from raftfast.histograms.histograms import Histograms, count_block, new_builder
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset
+from raftfast.statistics.histograms.histograms import Histograms, count_block, new_builder
 
 from . import lane_scenarios
 from .scenarios import scenarios

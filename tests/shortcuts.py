@@ -16,4 +16,6 @@ def assert_shortcuts_change_nothing(scenario, trials):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("RAFTFAST_EVERY_EVENT", "1")
         wrong = [name for name, x in outcome(scenario, trials).items() if x != short[name]]
-    assert not wrong, f"lanes, core/undisturbed.py or core/quiet_time.py miss {wrong} in {scenario}"
+    assert not wrong, (
+        f"lanes, core/shortcuts/undisturbed.py or core/shortcuts/quiet_time.py miss {wrong} in {scenario}"
+    )

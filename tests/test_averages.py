@@ -8,11 +8,11 @@ from statistics import fmean
 
 import pytest
 
-from raftfast.comparisons.compared import Compared
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.sweep_points import averages, compare_points
-from raftfast.formats import table
-from raftfast.reports.comparison import ComparisonReport
-from raftfast.sweeps.sweeping import sweep
+from raftfast.output.formats import table
+from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.sweeps.runner import sweep
 
 from .command import raftfast
 from .sweeps import SPEC

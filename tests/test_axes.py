@@ -9,9 +9,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
-from raftfast.messages import Origin
-from raftfast.specs.axes import POINTS_MAX, canonical, expand, parse_list, parse_range, read_axes
+from raftfast.sweeps.specs.axes import (
+    POINTS_MAX,
+    canonical,
+    expand,
+    parse_list,
+    parse_range,
+    read_axes,
+)
 
 
 def values(key: str, written: Any) -> list[Any]:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import importlib
 import textwrap
 from pathlib import Path
 
 import pytest
 
+from build_support import c_subset, c_types
 from raftfast import Scenario
 from raftfast.core import constants
 from raftfast.runs.engine_config import engine_config
@@ -38,9 +38,7 @@ LINES = {"top": 2, "init": 9, "body": 19}
 
 
 @pytest.fixture
-def check(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(ROOT)
-    c_types, c_subset = map(importlib.import_module, ("c_types", "c_subset"))
+def check(tmp_path):
     values = {name: x for name, x in vars(constants).items() if isinstance(x, int | float)}
     pxd = "\n".join(path.read_text() for path in ROOT.glob("raftfast/_compiled/*.pxd"))
 

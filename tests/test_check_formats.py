@@ -23,7 +23,7 @@ from raftfast.checks.checklist import Checklist
 from raftfast.checks.throughput import Throughput
 from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
-from raftfast.reports.annotations import ANNOTATIONS_MAX, described
+from raftfast.output.reports.annotations import ANNOTATIONS_MAX, described
 from raftfast.scenarios.settings import known
 
 from .checks import LAN, Folder

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from raftfast.cli import main
-from raftfast.histograms.histograms import Histograms
+from raftfast.statistics.histograms.histograms import Histograms
 
 from .checks import LAN, Folder
 

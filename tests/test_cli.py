@@ -95,7 +95,7 @@ BAD_INPUT = {
     "space": (["run", "-p", "cluster.nodes", "7"], "must be KEY=VALUE without spaces"),
     "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
     "preset as a file": (["run", "etcd-3.5"], "no such file; did you mean --preset etcd-3.5?"),
-    "spec": (["run", str(ROOT / "raftfast/specs/template.toml")], "spec; use raft"),
+    "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "spec; use raft"),
     "checks": (["run", str(ROOT / "raftfast/checks/checklist.toml")], "raftfast check FILE"),
     "trace": (["trace", "--trial", "0", "-p", "network.loss=x"], "network.loss"),
     "live": (["live", "--for", "1", "-p", "timeouts.tick_ms=10"], "timeouts.tick_ms"),
@@ -262,7 +262,7 @@ def test_lists_as_markdown(arguments: list[str]) -> None:
 
 @pytest.mark.parametrize("form", ["text", "table", None])
 def test_trace_writes_the_transcript(form: str | None) -> None:
-    from raftfast.runs.trace import trace
+    from raftfast.traces.trace import trace
 
     done = raftfast("trace", "--trial", "7", "-s", "3", *(["--format", form] if form else []))
     assert done.returncode == 0
@@ -278,7 +278,7 @@ def test_trace_as_json_is_strict_and_the_trial_of_the_run() -> None:
 
 
 def test_trace_as_csv_and_markdown_has_a_row_per_event() -> None:
-    from raftfast.runs.trace import trace
+    from raftfast.traces.trace import trace
 
     events = trace(Scenario.from_dict({}), 7, 3).events
     asked = ("trace", "--trial", "7", "-s", "3", "--format")
@@ -331,7 +331,7 @@ def _live_call(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[Any, .
         calls.append(values)
         return {"violations": 0}
 
-    monkeypatch.setattr("raftfast.live.cluster.live", fake)
+    monkeypatch.setattr("raftfast.runs.live.cluster.live", fake)
     assert main(["live", *arguments]) == 0
     return calls[0]
 
@@ -398,6 +398,6 @@ def test_live_elects_a_leader_and_ends_cleanly_at_an_interrupt() -> None:
 def test_live_with_two_leaders_in_a_term_exits_1(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("raftfast.live.cluster.live", lambda *_: {"violations": 2})
+    monkeypatch.setattr("raftfast.runs.live.cluster.live", lambda *_: {"violations": 2})
     assert main(["live"]) == 1
     assert capsys.readouterr().err == "raftfast: safety violated; violations: 2\n"

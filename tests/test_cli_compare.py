@@ -12,7 +12,7 @@ import pytest
 
 from raftfast import Scenario, run, sweep
 from raftfast.cli import main
-from raftfast.comparisons import comparing
+from raftfast.comparisons import api
 
 from .command import raftfast, without_advice
 
@@ -453,7 +453,7 @@ def test_a_violation_on_any_side_exits_1(here, capsys):
 
 def test_an_interrupt_keeps_the_rounds_before_it(monkeypatch, capsys):
     """The interrupt comes in the second round; the result is that of the first."""
-    upto = comparing._Runs.extend_to
+    upto = api._Runs.extend_to
     sizes = []
 
     def break_off(contest, size):
@@ -462,7 +462,7 @@ def test_an_interrupt_keeps_the_rounds_before_it(monkeypatch, capsys):
             raise KeyboardInterrupt
         return upto(contest, size)
 
-    monkeypatch.setattr(comparing._Runs, "extend_to", break_off)
+    monkeypatch.setattr(api._Runs, "extend_to", break_off)
     words = ["compare", "paper", "-L", "network.loss=0,0.0001", "-n", "200", "--format", "json"]
     assert main([*words, "--until", "decided", "--max-trials", "800", "-q"]) == 130
     out, err = capsys.readouterr()

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 
 from raftfast import InputError, Scenario
-from raftfast.scenarios import named_strategies, preset, strategies
+from raftfast.scenarios import named_strategies, preset, strategy_catalog
 
 from .command import raftfast
 
-ENTRIES = strategies.entries()
+ENTRIES = strategy_catalog.entries()
 
 
 def _json(*arguments: str) -> Any:
@@ -126,7 +126,9 @@ def test_strategies_are_listed_by_key_in_one_or_two_lines_each() -> None:
 
 
 @pytest.mark.parametrize("entry", [ENTRIES[0], ENTRIES[-1]], ids=lambda entry: entry.name)
-def test_a_strategy_is_shown_as_a_valid_file(entry: strategies.Strategy, tmp_path: Path) -> None:
+def test_a_strategy_is_shown_as_a_valid_file(
+    entry: strategy_catalog.Strategy, tmp_path: Path
+) -> None:
     path = tmp_path / "shown.toml"
     path.write_text(raftfast("strategies", entry.name).stdout)
     assert Scenario.load(path) == Scenario.from_dict(tomllib.loads(entry.toml))

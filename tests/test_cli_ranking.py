@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from raftfast.comparisons.ranking import Group, Ranking, rank
-from raftfast.formats.table import text
-from raftfast.reports.document import Document, Report
-from raftfast.reports.ranking import facts, headline, sections
-from raftfast.reports.words import WIDTH
-from raftfast.sweeps.sweeping import sweep
+from raftfast.output.formats.table import text
+from raftfast.output.reports.document import Document, Report
+from raftfast.output.reports.ranking import facts, headline, sections
+from raftfast.output.reports.words import WIDTH
+from raftfast.sweeps.runner import sweep
 
 from .command import raftfast
 from .sweeps import SPEC

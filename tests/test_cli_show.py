@@ -10,11 +10,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from raftfast._util.printable import markdown_text
 from raftfast.cli import progress
-from raftfast.formats import table
-from raftfast.printable import markdown_text
-from raftfast.reports import words as show
-from raftfast.reports.document import Chart, Listing
+from raftfast.output.formats import table
+from raftfast.output.reports import words as show
+from raftfast.output.reports.document import Chart, Listing
 from raftfast.runs.batch import TrialsDone
 
 WORDS = st.lists(

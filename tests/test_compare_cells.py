@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from raftfast.comparisons.compared import PairwiseResult
-from raftfast.comparisons.comparison import Comparison
-from raftfast.formats import table
-from raftfast.reports import metrics
-from raftfast.reports.document import Listing
+from raftfast.comparisons.metric_rows import Comparison
+from raftfast.comparisons.result import PairwiseResult
+from raftfast.output.formats import table
+from raftfast.output.reports import metrics
+from raftfast.output.reports.document import Listing
 
 
 def row(metric="election_ms.mean", reference=100.0, value=90.0, ci95=(-12.0, -8.0), **others):

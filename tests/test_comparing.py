@@ -11,10 +11,10 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run
-from raftfast.comparisons.comparing import looks
-from raftfast.comparisons.comparison import Trials
-from raftfast.comparisons.comparison import compare as rows_of
-from raftfast.interrupts import interruptible
+from raftfast._util.interrupts import interruptible
+from raftfast.comparisons.api import looks
+from raftfast.comparisons.metric_rows import Trials
+from raftfast.comparisons.metric_rows import compare as rows_of
 from raftfast.statistics.corrections import holm
 
 from .time_limits import PATIENCE_S
@@ -205,7 +205,7 @@ def test_looking_many_times_raises_no_more_false_alarms_than_looking_once():
 
 def mean_row(first, second, looks):
     """The row of a mean, as `compare` computes it at one of several looks."""
-    from raftfast.comparisons.comparison import Differences, judge
+    from raftfast.comparisons.metric_rows import Differences, judge
     from raftfast.statistics.differences import ALPHA
     from raftfast.statistics.means import mean_difference
 

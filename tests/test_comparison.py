@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.comparisons.comparison import Trials, compare
+from raftfast.comparisons.metric_rows import Trials, compare
 from raftfast.comparisons.metrics import COUNTS, ON_REQUEST
 
 CENSORED = {"timeouts": {"election_ms": [150, 160]}, "stop": {"limit_ms": 400}}

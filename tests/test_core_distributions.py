@@ -10,7 +10,7 @@ from scipy import special, stats
 
 from raftfast import engine as engines
 from raftfast.core import constants
-from raftfast.core.functions import random_key
+from raftfast.core.primitives.functions import random_key
 from raftfast.runs.distribution_table import DistributionTable
 from raftfast.scenarios.distributions import Distribution
 

@@ -11,9 +11,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from raftfast.core.constants import HISTOGRAM_BINS
-from raftfast.histograms import bins
-from raftfast.histograms.histograms import Histograms, new_builder
 from raftfast.statistics.columns import COLUMNS, weighted_sums
+from raftfast.statistics.histograms import bins
+from raftfast.statistics.histograms.histograms import Histograms, new_builder
 
 from .columns import CENSORED, TOP, UNAVAILABLE, columns, draw
 

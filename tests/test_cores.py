@@ -7,9 +7,9 @@ import threading
 import pytest
 
 import raftfast
-from raftfast import cores
+from raftfast._util import cores
+from raftfast._util.interrupts import Background
 from raftfast.cli import main
-from raftfast.interrupts import Background
 from raftfast.sweeps import executors
 
 

@@ -8,7 +8,7 @@ import json
 
 import pytest
 
-from raftfast.csv_text import csv_text
+from raftfast._util.csv_text import csv_text
 
 from .checks import LAN, Folder
 

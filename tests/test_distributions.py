@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
-from raftfast.messages import Origin
 from raftfast.runs.distribution_table import share_above
 from raftfast.scenarios.distributions import Distribution, parse
 

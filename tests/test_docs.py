@@ -8,7 +8,7 @@
 - A picture docs/images/NAME.svg is what the document's command with `--plot NAME.svg` draws. Only
   its texts are compared, as other versions of matplotlib place things differently. bench/speed.py
   draws speed.svg.
-- The tables of docs/scenarios.md and raftfast/presets/default.toml have what
+- The tables of docs/scenarios.md and raftfast/scenarios/presets/default.toml have what
   raftfast/scenarios/schema.py and builtin.py say.
 - docs/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
 
@@ -221,7 +221,7 @@ def test_keys_and_ready_scenarios_are_described_as_in_the_source():
     path = ROOT / "docs" / "scenarios.md"
     text = path.read_text(encoding="utf-8")
     assert sorted(map(table_of, KEYS.findall(text))) == sorted([*schema.TABLES, *schema.RECORDS])
-    defaults = ROOT / "raftfast" / "presets" / "default.toml"
+    defaults = ROOT / "raftfast/scenarios/presets/default.toml"
     ready = "".join(f"| `{name}` | {builtin.describe(name)} |\n" for name in builtin.names())
     text, found = READY.subn(ready, text)
     assert found == 1

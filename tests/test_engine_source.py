@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import runpy
 from pathlib import Path
 
 import pytest
 
+from build_support.c_types import Declarations
 from raftfast import Scenario
 from raftfast import engine as engines
-from raftfast._compiled import sources
+from raftfast._compiled import freshness
 from raftfast.core.constants import MESSAGES
-from raftfast.core.functions import make_packet
+from raftfast.core.primitives.functions import make_packet
 from raftfast.errors import RaftfastError, RunError
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 
-ROOT = Path(__file__).parents[1]
 SOURCE = """
 class Part:
     def __init__(self, size: int, config: Config) -> None:
@@ -35,8 +34,7 @@ def declared(folder: Path, share: str) -> str:
     """What c_types.py makes of SOURCE."""
     (folder / "config.py").write_text("class Config:\n    share: float\n")
     (folder / "part.py").write_text(SOURCE.format(share=share))
-    c_types = runpy.run_path(str(ROOT / "c_types.py"))
-    declarations = c_types["Declarations"]({}, folder / "config.py", [])
+    declarations = Declarations({}, folder / "config.py", [])
     return declarations.declare(folder / "part.py", {"half"})
 
 
@@ -64,10 +62,10 @@ def test_an_integer_cannot_become_a_float(tmp_path: Path) -> None:
 
 
 def test_an_old_extension_is_refused(monkeypatch: pytest.MonkeyPatch, both: object) -> None:
-    sources.check()
-    monkeypatch.setattr(sources, "digest", lambda: "of a changed file")
+    freshness.check()
+    monkeypatch.setattr(freshness, "digest", lambda: "of a changed file")
     with pytest.raises(RaftfastError, match="run `pip install -e"):
-        sources.check()
+        freshness.check()
 
 
 @pytest.mark.parametrize("kind", range(16))

@@ -10,11 +10,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import raftfast
-from raftfast import cores
-from raftfast.histograms import exact
-from raftfast.histograms.exact import ExactSummary
+from raftfast._util import cores
 from raftfast.statistics import summary
 from raftfast.statistics.columns import BLOCK, COLUMNS, Columns
+from raftfast.statistics.histograms import exact
+from raftfast.statistics.histograms.exact import ExactSummary
 
 from .columns import columns as blocks
 from .plain_summary import plain_summary

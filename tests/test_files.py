@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from raftfast import InputError
-from raftfast.files import read_text, whole_file
+from raftfast._util.files import read_text, whole_file
 
 from .command import raftfast
 

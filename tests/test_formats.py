@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from raftfast import formats
-from raftfast.formats import md, table
-from raftfast.pages.html import fragment
-from raftfast.reports.document import (
+from raftfast.output import formats
+from raftfast.output.formats import md, table
+from raftfast.output.pages.html import fragment
+from raftfast.output.reports.document import (
     Aside,
     Chart,
     Code,

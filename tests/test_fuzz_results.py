@@ -17,10 +17,10 @@ from typing import Any
 
 import pytest
 
-from raftfast.sweeps import schema
 from raftfast.sweeps.part import Part
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.storage import sql_schema
 
 from .fuzzing import MESSAGE, raftfast
 
@@ -157,7 +157,7 @@ def _cell(db: sqlite3.Connection, rng: random.Random) -> None:
     """Give a cell another value, or all cells of a column."""
     table = rng.choice(_TABLES)
     columns = [row[1] for row in db.execute(f"PRAGMA table_info({table})")]
-    column = schema.quoted(rng.choice(columns[: rng.choice((8, len(columns)))]))
+    column = sql_schema.quoted(rng.choice(columns[: rng.choice((8, len(columns)))]))
     value = rng.choice(
         (None, rng.choice(_NUMBERS), rng.choice(_TEXTS), rng.randbytes(rng.randrange(99)))
     )
@@ -204,7 +204,7 @@ def _places(value: Any) -> list[tuple[Any, Any]]:
 def _schema(db: sqlite3.Connection, rng: random.Random) -> None:
     """Drop a table, or replace it by something else."""
     table = rng.choice(_TABLES)
-    columns = [schema.quoted(row[1]) for row in db.execute(f"PRAGMA table_info({table})")]
+    columns = [sql_schema.quoted(row[1]) for row in db.execute(f"PRAGMA table_info({table})")]
     db.execute("PRAGMA legacy_alter_table = ON")
     endless = "WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELECT {} FROM n"
     cells = ", ".join(f"i AS {column}" for column in columns)
@@ -237,7 +237,7 @@ def _seal(db: sqlite3.Connection) -> None:
                 db.execute(change, [checksum(*row), rowid])
 
     text = "SELECT rowid, key, value FROM meta"
-    update(text, "UPDATE meta SET checksum = ? WHERE rowid = ?", schema.text_checksum)
+    update(text, "UPDATE meta SET checksum = ? WHERE rowid = ?", sql_schema.text_checksum)
     part = "record, blocks, elapsed_s, events FROM"
     of_part = "UPDATE {} SET checksum = ? WHERE rowid = ?"
     whole = f"SELECT point, point, 0, r.trials, {part} distribution JOIN result r USING (point)"
@@ -245,12 +245,12 @@ def _seal(db: sqlite3.Connection) -> None:
         (whole, "distribution"),
         (f"SELECT rowid, point, first, trials, {part} part", "part"),
     ):
-        update(query, of_part.format(table), lambda *of: schema.part_checksum(Part(*of)))
+        update(query, of_part.format(table), lambda *of: sql_schema.part_checksum(Part(*of)))
     header = [row[1] for row in db.execute("PRAGMA table_info(result)")][:-1]
     head = header.index("digest") + 1
 
     def of_row(*row: Any) -> int:
-        return schema.row_checksum(row[:head], schema.as_stored(row[head:-1]))
+        return sql_schema.row_checksum(row[:head], sql_schema.as_stored(row[head:-1]))
 
     update("SELECT point, * FROM result", "UPDATE result SET checksum = ? WHERE point = ?", of_row)
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from raftfast import Scenario
-from raftfast.runs.trace import trace
+from raftfast.traces.trace import trace
 
 FOLDER = Path(__file__).parent / "golden"
 

@@ -16,12 +16,12 @@ from hypothesis import strategies as st
 
 import raftfast
 from raftfast import Scenario
-from raftfast.histograms import bins
-from raftfast.histograms.histograms import PERCENTILES, Histograms, merge, new_builder
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES
+from raftfast.statistics.histograms import bins
+from raftfast.statistics.histograms.histograms import PERCENTILES, Histograms, merge, new_builder
 from raftfast.sweeps.point_rows import summary_of
 
 from .columns import CENSORED, TOP, columns, draw, samples

@@ -17,7 +17,7 @@ import pytest
 
 from raftfast.comparisons.importance import Effect, Importance, importance
 from raftfast.statistics.effects import levels_in_grid, levels_of_scattered
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
 
 from .published_rows import no_leader
 

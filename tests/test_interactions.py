@@ -24,7 +24,7 @@ import pytest
 
 from raftfast import Scenario
 from raftfast.core import constants
-from raftfast.core.functions import kind_of, make_packet, payload_of, sender_of
+from raftfast.core.primitives.functions import kind_of, make_packet, payload_of, sender_of
 from raftfast.engine import load
 from raftfast.runs.engine_config import engine_config
 

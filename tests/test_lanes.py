@@ -18,11 +18,12 @@ import raftfast
 from raftfast import InputError, RunError, Scenario
 from raftfast import engine as engines
 from raftfast.cli import main
-from raftfast.core import constants, lane_config
+from raftfast.core import constants
 from raftfast.core.config import EngineConfig, TimersConfig
-from raftfast.core.lane_distributions import LaneDistributions
-from raftfast.core.lane_election import LaneElection
-from raftfast.core.lane_rng import LaneRng
+from raftfast.core.shortcuts import lane_config
+from raftfast.core.shortcuts.lane_distributions import LaneDistributions
+from raftfast.core.shortcuts.lane_election import LaneElection
+from raftfast.core.shortcuts.lane_rng import LaneRng
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
@@ -60,7 +61,7 @@ def test_lanes_settle_nearly_all_realistic_trials(tables, both):
 
 
 def test_lanes_know_every_setting_and_column_of_today():
-    """After a new one, teach it to lanes or list it in core/lane_config.py."""
+    """After a new one, teach it to lanes or list it in core/shortcuts/lane_config.py."""
     assert lane_config.obstacle(engine_config(Scenario.from_dict({}))) is None
 
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from raftfast.errors import InputError
-from raftfast.live import cluster as live_cluster
-from raftfast.live.cluster import live
+from raftfast.runs.live import cluster as live_cluster
+from raftfast.runs.live.cluster import live
 
 from .clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when
 

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from raftfast.live import cluster as live_cluster
-from raftfast.live.cluster import Links
-from raftfast.live.machine import Raft
 from raftfast.runs.engine_config import engine_config
+from raftfast.runs.live import cluster as live_cluster
+from raftfast.runs.live.cluster import Links
+from raftfast.runs.live.machine import Raft
 from raftfast.scenarios.scenario import Scenario
 
 from .clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when

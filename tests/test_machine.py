@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from raftfast.live.machine import (
+from raftfast.runs.live.machine import (
     AppendRequest,
     AppendResponse,
     Message,

@@ -10,8 +10,9 @@ from msgspec.structs import replace
 
 from raftfast import Scenario
 from raftfast.core import constants
-from raftfast.core.functions import make_packet
-from raftfast.live.machine import (
+from raftfast.core.primitives.functions import make_packet
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.live.machine import (
     AppendRequest,
     AppendResponse,
     Message,
@@ -22,8 +23,7 @@ from raftfast.live.machine import (
     VoteRequest,
     VoteResponse,
 )
-from raftfast.live.messages import COUNT_MAX, from_packet
-from raftfast.runs.engine_config import engine_config
+from raftfast.runs.live.messages import COUNT_MAX, from_packet
 
 from .machines import MS, NOW, candidate, expire, server
 

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast.clusters.etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page
-from raftfast.clusters.member_series import by_member
-from raftfast.clusters.metric_history import MetricHistory, _slow_pings, history_of
-from raftfast.clusters.stall_lengths import Counts, lengths_ms
+from raftfast.tuning.clusters.etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page
+from raftfast.tuning.clusters.member_series import by_member
+from raftfast.tuning.clusters.metric_history import MetricHistory, _slow_pings, history_of
+from raftfast.tuning.clusters.stall_lengths import Counts, lengths_ms
 
 HOURS = range(0, 241)
 START_S = 1.7e9

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast.clusters.reading import read_cluster
 from raftfast.readers.reading import collecting, readings
+from raftfast.tuning.clusters.cluster_files import read_cluster
 
 from .test_reading_reports import pings
 

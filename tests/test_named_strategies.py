@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.reports import metrics
-from raftfast.reports.comparison import ComparisonReport
-from raftfast.reports.document import Table
+from raftfast.output.reports import metrics
+from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.output.reports.document import Table
 from raftfast.scenarios import preset
 from raftfast.scenarios.named_strategies import named
 

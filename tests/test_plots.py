@@ -18,17 +18,17 @@ from matplotlib.text import Text
 
 import raftfast as package
 from raftfast.errors import InputError
-from raftfast.plots import style
-from raftfast.plots.column import label_of
-from raftfast.plots.cumulative import draw_run
-from raftfast.plots.differences import draw_comparison
-from raftfast.plots.heat_map import Layout
-from raftfast.plots.sweep import draw_sweep
-from raftfast.plots.trade_off import draw_tuning
-from raftfast.specs.axes import parse_list
-from raftfast.specs.spec import Spec
+from raftfast.output.plots import style
+from raftfast.output.plots.comparison import draw_comparison
+from raftfast.output.plots.cumulative import draw_run
+from raftfast.output.plots.heat_map import Layout
+from raftfast.output.plots.sweep import draw_sweep
+from raftfast.output.plots.sweep_columns import label_of
+from raftfast.output.plots.trade_off import draw_tuning
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.axes import parse_list
+from raftfast.sweeps.specs.spec import Spec
 
 from .command import environment, raftfast
 
@@ -415,7 +415,9 @@ def test_a_run_without_a_picture_does_not_import_matplotlib() -> None:
 
 
 def test_a_recommendation_shows_the_price_of_each_timeout():
-    found = package.tune(sorted((Path(package.__file__).parent / "clusters/sample").iterdir()))
+    found = package.tune(
+        sorted((Path(package.__file__).parent / "tuning/clusters/sample").iterdir())
+    )
     figure = draw_tuning(found, "a title", "facts")
     assert_fits(figure)
     (axes,) = figure.axes

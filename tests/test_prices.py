@@ -8,9 +8,9 @@ import pytest
 
 import raftfast
 from raftfast import InputError
-from raftfast.scenarios import strategies
+from raftfast._util.units import MONTH_DAYS
+from raftfast.scenarios import strategy_catalog
 from raftfast.tuning import expectation
-from raftfast.units import MONTH_DAYS
 
 from .command import raftfast as run_command
 from .conftest import HAS_COMPILED
@@ -74,13 +74,13 @@ def test_the_json_has_them_only_if_asked_for():
 
 
 def test_every_price_is_of_a_strategy():
-    names = {"default", *(entry.name for entry in strategies.entries())}
-    for prices_there in strategies.costs().values():
+    names = {"default", *(entry.name for entry in strategy_catalog.entries())}
+    for prices_there in strategy_catalog.costs().values():
         assert prices_there.keys() <= names, "run this: python validation/strategy_prices.py"
 
 
 def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
-    monkeypatch.setattr(strategies, "costs", lambda: {"here": {"default": (1000, 1)}})
+    monkeypatch.setattr(strategy_catalog, "costs", lambda: {"here": {"default": (1000, 1)}})
     assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
 
@@ -91,7 +91,7 @@ def test_the_stored_prices_are_those_of_today(capsys):
     found = strategy_prices.prices(
         "one data centre", ("timeouts.timer=keep", "protocol.pre_vote=on")
     )
-    stored = strategies.costs()["one data centre"]
+    stored = strategy_catalog.costs()["one data centre"]
     assert len(found) == 2
     for name, cost in found.items():
         assert cost == pytest.approx(stored[name], rel=0.05)

@@ -23,9 +23,9 @@ from pathlib import Path
 import pytest
 
 from raftfast import InputError
-from raftfast.clusters.cluster_data import ClusterData
-from raftfast.clusters.reading import read_cluster
-from raftfast.clusters.scenario_file import to_scenario
+from raftfast.tuning.clusters.cluster_data import ClusterData
+from raftfast.tuning.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.scenario_file import to_scenario
 
 from .command import raftfast as command
 
@@ -304,7 +304,7 @@ def test_a_private_ca_and_a_client_certificate(tmp_path, monkeypatch) -> None:
 
 
 def test_a_slow_server(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftfast.clusters.prometheus._SILENT_S", 0.1)
+    monkeypatch.setattr("raftfast.tuning.clusters.prometheus._SILENT_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as server:  # It accepts, and says nothing.
         address = f"http://127.0.0.1:{server.getsockname()[1]}"
         with pytest.raises(InputError, match=r"did not answer within 0\.1 s"):

@@ -13,8 +13,8 @@ from itertools import permutations
 import pytest
 
 from raftfast import InputError
+from raftfast._util.error_messages import Origin
 from raftfast.comparisons.measured import read_measured
-from raftfast.messages import Origin
 from raftfast.readers.latencies import read_latencies
 
 FILES = int(os.environ.get("RAFTFAST_EXAMPLES", "600"))

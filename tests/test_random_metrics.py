@@ -10,9 +10,9 @@ from collections import defaultdict
 import pytest
 
 from raftfast import InputError
-from raftfast.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
-from raftfast.clusters.reading import read_cluster
-from raftfast.tuning.clusters import of_data
+from raftfast.tuning.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
+from raftfast.tuning.inputs import of_data
 
 HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "300")) // 10
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000

@@ -13,7 +13,7 @@ import raftfast as package
 from raftfast import InputError, Scenario, Spec
 from raftfast.errors import Notice
 from raftfast.scenarios.range_parts import PARTS, RANGES
-from raftfast.specs.axes import parse_list, parse_range
+from raftfast.sweeps.specs.axes import parse_list, parse_range
 
 from .command import raftfast
 

@@ -20,7 +20,7 @@ from raftfast import InputError, Scenario, SweepResult
 from raftfast.checks.baseline import identity
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.errors import Notice
-from raftfast.sweeps import store
+from raftfast.sweeps.storage import store
 
 from .checks import shorten_turns
 from .command import raftfast as run

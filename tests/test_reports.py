@@ -12,7 +12,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from raftfast.reports import ranking
+from raftfast.output.reports import ranking
 
 from .command import raftfast
 

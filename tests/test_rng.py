@@ -8,7 +8,7 @@ from scipy import stats
 
 from raftfast import engine as engines
 from raftfast.core import constants
-from raftfast.core.functions import random_key
+from raftfast.core.primitives.functions import random_key
 
 PURPOSE = random_key(1, 0)
 DRAWS = 20_000

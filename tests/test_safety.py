@@ -18,7 +18,7 @@ from raftfast.core import constants
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 
-# Edits of core/raft.py that break the state machine, and the violation each must cause.
+# Edits of core/protocol/raft.py that break the state machine, and the violation each must cause.
 MUTANTS = {
     "two votes a term": (
         "self.voted_for[server] == NONE or self.voted_for[server] == sender",

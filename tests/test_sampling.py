@@ -11,7 +11,7 @@ from scipy import stats
 from scipy.stats import qmc
 
 from raftfast.errors import InputError
-from raftfast.specs.sampling import read_sample
+from raftfast.sweeps.specs.sampling import read_sample
 
 KEYS: dict[str, Any] = {
     "network.loss": {"low": 0.1, "high": 0.5},

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 import raftfast
-from raftfast.runs.timeline import server_states, timeline
-from raftfast.runs.trace import trace
+from raftfast.traces.timeline import server_states, timeline
+from raftfast.traces.trace import trace
 
 
 @pytest.mark.parametrize("kind", ["leader-crash", "rolling-restart", "flaky-link"])

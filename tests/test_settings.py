@@ -11,7 +11,7 @@ from raftfast.errors import InputError
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset, settings
 from raftfast.scenarios.scenario import Scenario
-from raftfast.specs.spec import Spec, parse_list, parse_range
+from raftfast.sweeps.specs.spec import Spec, parse_list, parse_range
 
 from .command import ROOT, raftfast
 

@@ -10,9 +10,9 @@ import sys
 import pytest
 
 from raftfast import RunError
-from raftfast.sweeps.opening import Lock
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.storage.opening import Lock
 
 from .sweeps import SPEC, contents
 
@@ -22,8 +22,8 @@ LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM
 @pytest.fixture
 def small(monkeypatch):
     """A sweep whose points are saved one by one: it runs them with `progress`."""
-    monkeypatch.setattr("raftfast.sweeps.sweeping.TASK_S", 1e-9)
-    monkeypatch.setattr("raftfast.sweeps.sweeping._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
 
     def begin(path, progress=None):
         sweep(SPEC, path, jobs=1, executor="threads", progress=progress).close()
@@ -33,7 +33,7 @@ def small(monkeypatch):
 
 
 def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.opening._TIMEOUT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.opening._TIMEOUT_S", 0)
     path = tmp_path / "new.db"
     lock = Lock(path)
     with pytest.raises(RunError, match=r"new\.db: another sweep is writing to it"):
@@ -45,7 +45,7 @@ def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
 
 
 def test_a_lock_that_was_left_behind_or_taken_away_locks(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.opening._TIMEOUT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.opening._TIMEOUT_S", 0)
     path, beside = tmp_path / "x.db", tmp_path / "x.db.lock"
     beside.touch()  # by a sweep that was killed
     lock = Lock(path)
@@ -79,8 +79,8 @@ def test_readers_do_not_take_the_log_from_a_running_sweep(tmp_path, small):
 
 
 def test_a_program_that_writes_to_the_file_only_delays_what_is_saved(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.sweeping._LOCK_TIMEOUT_S", 0.01)
-    monkeypatch.setattr("raftfast.sweeps.database.BUSY_S", 0.01)
+    monkeypatch.setattr("raftfast.sweeps.runner._LOCK_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("raftfast.sweeps.storage.database.BUSY_S", 0.01)
     path = tmp_path / "busy.db"
     other = sqlite3.connect(path, isolation_level=None)
     saved = []
@@ -101,8 +101,8 @@ def test_a_program_that_writes_to_the_file_only_delays_what_is_saved(tmp_path, s
 
 
 def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.sweeping._LOCK_TIMEOUT_S", 0.01)
-    monkeypatch.setattr("raftfast.sweeps.sweeping._LAST_S", 0.05)
+    monkeypatch.setattr("raftfast.sweeps.runner._LOCK_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("raftfast.sweeps.runner._LAST_S", 0.05)
     path = tmp_path / "locked.db"
     other = []
 
@@ -120,7 +120,7 @@ def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, m
 
 
 def test_a_copy_of_the_file_alone_has_what_was_folded_into_it(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.sweeping._CHECKPOINT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.runner._CHECKPOINT_S", 0)
     path, copy = tmp_path / "whole.db", tmp_path / "copy.db"
     found = []
 

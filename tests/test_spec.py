@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 
 import raftfast
 from raftfast.errors import InputError
-from raftfast.histograms.rows import METRICS
 from raftfast.scenarios.scenario import Scenario
-from raftfast.specs.spec import Point, Spec, parse_list, parse_range
+from raftfast.statistics.histograms.rows import METRICS
+from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
 
 COMPLETE = """
 name = "timeouts for a WAN"
@@ -316,7 +316,7 @@ def test_adaptive() -> None:
 
 
 def test_adaptive_metrics_are_in_the_summary() -> None:
-    from raftfast.specs.adaptive import metrics
+    from raftfast.sweeps.specs.adaptive import metrics
 
     scenario = Scenario.from_dict(
         {"scenario": {"kind": "steady"}, "stop": {"duration_ms": 500}, "trials": 3}

@@ -9,7 +9,7 @@ import pytest
 import raftfast
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
-from raftfast.specs.spec import Point, Spec, parse_list, parse_range
+from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
 
 from .test_spec import file
 

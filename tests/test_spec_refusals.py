@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from raftfast.errors import InputError
-from raftfast.specs.axes import POINTS_MAX, parse_list, parse_range
-from raftfast.specs.spec import Spec
+from raftfast.sweeps.specs.axes import POINTS_MAX, parse_list, parse_range
+from raftfast.sweeps.specs.spec import Spec
 
 NODES = "[sweep]\ncluster.nodes = [3, 5]\n"
 

@@ -13,8 +13,8 @@ import pytest
 
 import raftfast
 from raftfast.errors import InputError
-from raftfast.specs.axes import parse_list
-from raftfast.specs.spec import Spec, template
+from raftfast.sweeps.specs.axes import parse_list
+from raftfast.sweeps.specs.spec import Spec, template
 
 PING = """PING 10.0.0.2 (10.0.0.2) 56(84) bytes of data.
 64 bytes from 10.0.0.2: icmp_seq=2 ttl=64 time=8.00 ms

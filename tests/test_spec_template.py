@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import raftfast
-from raftfast.specs.spec import Spec, template
+from raftfast.sweeps.specs.spec import Spec, template
 
 
 def file(folder: Path, text: str, name: str = "wan.toml") -> Path:

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Simulated
 from raftfast.scenarios.schema import KEYS
-from raftfast.specs.axes import scenario_key
-from raftfast.specs.spec import Spec
+from raftfast.sweeps.specs.axes import scenario_key
+from raftfast.sweeps.specs.spec import Spec
 
 PING = """PING 10.0.0.2 (10.0.0.2) 56(84) bytes of data.
 64 bytes from 10.0.0.2: icmp_seq=2 ttl=64 time=8.00 ms
@@ -235,7 +235,7 @@ def test_the_base_alone_may_be_invalid(folder: Path) -> None:
 
 
 def test_progress(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftfast.specs.spec._PROGRESS_EVERY", 2)
+    monkeypatch.setattr("raftfast.sweeps.specs.spec._PROGRESS_EVERY", 2)
     sweep = {"network.loss": [0, 0.1, 0.2, 0.3]}
     spec = Spec.from_dict({"sweep": sweep, "point": [{"cluster.nodes": 3}]})
     seen: list[tuple[int, int]] = []

@@ -14,11 +14,11 @@ import sys
 import pytest
 
 from raftfast import InputError
-from raftfast.specs.spec import Spec
-from raftfast.sweeps.opening import open_for
 from raftfast.sweeps.part import Part
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.opening import open_for
 
 from .command import raftfast as run
 from .sweeps import COMMAND, SPEC, contents
@@ -141,7 +141,7 @@ def test_damage_in_a_large_file_is_found_when_a_point_is_read(file, monkeypatch)
         db.execute("UPDATE distribution SET events = events + 1 WHERE point = 1")
     with pytest.raises(InputError, match="is damaged: point 0 does not match its checksum"):
         SweepResult.open(file)
-    monkeypatch.setattr("raftfast.sweeps.store._READ_MAX", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.store._READ_MAX", 0)
     with SweepResult.open(file) as result:
         with pytest.raises(InputError, match="is damaged: point 0 does not match its checksum"):
             list(result.rows())

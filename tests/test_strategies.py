@@ -10,10 +10,10 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.scenarios import schema, strategies
-from raftfast.scenarios.strategies import Strategy
+from raftfast.scenarios import schema, strategy_catalog
+from raftfast.scenarios.strategy_catalog import Strategy
 
-ENTRIES = strategies.entries()
+ENTRIES = strategy_catalog.entries()
 DEFAULT = Scenario.from_dict({})
 BASES = (
     ("network.loss=0.4", "cluster.log=distinct", "scenario.kind=cold-start"),
@@ -99,7 +99,7 @@ def test_every_timer_policy_has_an_entry() -> None:
     ],
 )
 def test_find_by_name(name: str, expected: list[str]) -> None:
-    assert [entry.name for entry in strategies.find(name)] == expected
+    assert [entry.name for entry in strategy_catalog.find(name)] == expected
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_find_by_name(name: str, expected: list[str]) -> None:
 )
 def test_an_unknown_name_is_refused(name: str, message: str) -> None:
     with pytest.raises(InputError) as caught:
-        strategies.find(name)
+        strategy_catalog.find(name)
     assert message in str(caught.value)
 
 

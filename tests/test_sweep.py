@@ -11,13 +11,13 @@ import pytest
 
 import raftfast
 from raftfast import InputError, RunError
-from raftfast.histograms.rows import METRICS
-from raftfast.specs.spec import Spec
-from raftfast.sweeps.opening import merge, open_for
+from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.store import Store
-from raftfast.sweeps.sweeping import _Sweep, sweep
+from raftfast.sweeps.runner import _Sweep, sweep
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.opening import merge, open_for
+from raftfast.sweeps.storage.store import Store
 
 from .command import raftfast as run
 from .sweeps import SPEC, TOML, contents
@@ -119,7 +119,7 @@ def test_a_point_in_pieces_is_the_same_point(tmp_path, trials, monkeypatch):
     spec = {**SPEC, "trials": trials, "sweep": {"cluster.nodes": [3, 5]}}
     with sweep(spec, jobs=2) as whole:
         rows = list(whole.rows())
-    monkeypatch.setattr("raftfast.sweeps.sweeping.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
     with sweep(spec, jobs=2, executor="threads") as pieces:
         assert list(pieces.rows()) == rows
     for row in rows:
@@ -203,8 +203,8 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
 
 @pytest.mark.parametrize("function", [_Sweep._finish, _Sweep._save, Store.writing.__wrapped__])
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):
-    monkeypatch.setattr("raftfast.sweeps.sweeping.TASK_S", 1e-9)
-    monkeypatch.setattr("raftfast.sweeps.sweeping._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
     spec = {**SPEC, "trials": 5, "sweep": {"cluster.nodes": [3, 5, 7]}}
     interrupted = 0
     for line in sorted({line for *_, line in function.__code__.co_lines() if line}):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from raftfast.specs.adaptive import Adaptive
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.adaptive import Adaptive
 
 from .sweeps import SPEC
 
@@ -38,7 +38,7 @@ def test_a_rate_of_what_never_occurs_does_not_take_all_trials():
 
 
 def test_points_that_want_more_trials_are_not_done(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.sweeping.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
     adaptive = {"metric": "election_ms.mean", "precision": 0.002, "max_trials": 10**6}
     path = tmp_path / "adaptive.db"
     seen = []

@@ -20,13 +20,14 @@ from hypothesis import strategies as st
 import raftfast
 from raftfast import InputError, Spec, SweepResult, sweep
 from raftfast.comparisons import sweep_points
-from raftfast.histograms import rows
-from raftfast.histograms.packing import inflate
 from raftfast.runs.config_groups import config_groups
 from raftfast.runs.engine_config import engine_config
-from raftfast.sweeps import database, estimate, executors
+from raftfast.statistics.histograms import rows
+from raftfast.statistics.histograms.packing import inflate
+from raftfast.sweeps import estimate, executors
 from raftfast.sweeps.export import FORMATS, _numbers, export
 from raftfast.sweeps.points import Piece, Runner
+from raftfast.sweeps.storage import database
 
 from .command import raftfast as command
 from .sweeps import SPEC
@@ -137,7 +138,7 @@ def test_numbers_are_written_as_the_csv_module_does(cells):
 @pytest.mark.parametrize("columns", [(), ("point", "trials")])
 @pytest.mark.parametrize("form", FORMATS)
 def test_every_export_of_a_large_file_checks_the_checksums(tmp_path, monkeypatch, form, columns):
-    monkeypatch.setattr("raftfast.sweeps.store._READ_MAX", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.store._READ_MAX", 0)
     path = tmp_path / "changed.db"
     sweep({**SPEC, "trials": 2}, path, jobs=1, executor="threads").close()
     with closing(sqlite3.connect(path)) as db, db:

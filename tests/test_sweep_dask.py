@@ -15,7 +15,7 @@ import pytest
 from raftfast import InputError, RunError
 from raftfast.errors import Notice
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
 
 from .command import without_advice
 from .sweeps import SPEC, TOML, contents, sweep_command

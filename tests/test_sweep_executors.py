@@ -11,10 +11,10 @@ from concurrent.futures import FIRST_COMPLETED, wait
 
 import pytest
 
-from raftfast.specs.spec import Spec
 from raftfast.sweeps import executors
 from raftfast.sweeps.points import Piece
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.spec import Spec
 
 from .command import environment
 from .sweeps import SPEC, contents
@@ -61,7 +61,7 @@ def test_a_script_that_workers_cannot_import_is_told_why(tmp_path):
 
 def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
     # However slow the machine, they do not end before they have answered.
-    monkeypatch.setattr("raftfast.interrupts._GRACE_S", 60.0)
+    monkeypatch.setattr("raftfast._util.interrupts._GRACE_S", 60.0)
     workers = executors.make("processes", Spec.from_dict(SPEC), 2)
     try:
         futures = [workers.submit([Piece(point, 0, 100_000)]) for point in range(12)]

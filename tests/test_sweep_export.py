@@ -8,12 +8,12 @@ import json
 import pyarrow.parquet as pq
 import pytest
 
-from raftfast.specs.spec import Spec
 from raftfast.sweeps import export as exporting
 from raftfast.sweeps.export import export
-from raftfast.sweeps.opening import open_for
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.sweeping import sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.opening import open_for
 
 from .command import raftfast as run
 from .sweeps import SPEC
@@ -32,7 +32,7 @@ def swept():
 
 
 def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.store._BLOCK", 2)
+    monkeypatch.setattr("raftfast.sweeps.storage.store._BLOCK", 2)
     monkeypatch.setattr(exporting, "_BLOCKS_IN_GROUP", 2)
     file = parquet(swept)
     assert file.num_row_groups == 3

@@ -7,10 +7,10 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run, sweep
-from raftfast.comparisons.comparison import Trials, compare
+from raftfast.comparisons.metric_rows import Trials, compare
 from raftfast.comparisons.sweep_points import HistogramColumns
-from raftfast.histograms.histograms import Histograms
 from raftfast.statistics.columns import COLUMNS, TIMES
+from raftfast.statistics.histograms.histograms import Histograms
 
 SPEC = {
     "name": "contrasts",

@@ -12,8 +12,8 @@ import pytest
 from raftfast import SweepResult, sweep
 from raftfast.comparisons.importance import importance
 from raftfast.comparisons.ranking import rank
-from raftfast.plots.sweep import draw_sweep
-from raftfast.reports.ranking import RankingReport
+from raftfast.output.plots.sweep import draw_sweep
+from raftfast.output.reports.ranking import RankingReport
 
 from .command import raftfast
 from .test_plots import written

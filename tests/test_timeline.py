@@ -13,9 +13,9 @@ from matplotlib.figure import Figure
 from matplotlib.text import Text
 
 from raftfast import Scenario
-from raftfast.plots.timeline import TimeAxis, draw_timeline, time_axis
-from raftfast.runs.timeline import Message, RunningTimer, Stretch, timeline
-from raftfast.runs.trace import trace
+from raftfast.output.plots.timeline import TimeAxis, draw_timeline, time_axis
+from raftfast.traces.timeline import Message, RunningTimer, Stretch, timeline
+from raftfast.traces.trace import trace
 
 from .command import raftfast
 from .test_plots import assert_fits

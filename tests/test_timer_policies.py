@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from raftfast.core import constants
-from raftfast.live.machine import (
+from raftfast.runs.live.machine import (
     AppendRequest,
     Raft,
     VoteRequest,
@@ -59,7 +59,7 @@ def test_keep_draws_only_when_the_term_or_role_changes(engine: str) -> None:
 
 
 def test_with_fixed_only_candidates_draw_at_random(engine: str) -> None:
-    """Followers wait the maximum, as in presets/gist-2015.toml."""
+    """Followers wait the maximum, as in scenarios/presets/gist-2015.toml."""
     assert set(deadlines(server(engine, timer="fixed"), 5)) == {300 * MS}
     raft = candidate(engine, timer="fixed", candidate_ms=(10, 20))
     assert raft.deadline_ns is not None

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.runs.campaigns import campaigns
-from raftfast.runs.trace import trace
+from raftfast.traces.campaigns import campaigns
+from raftfast.traces.trace import trace
 
 # Server 0 campaigns at 100 ms, the others later than the trial lasts.
 FIRST = {

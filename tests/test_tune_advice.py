@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.reports.tuning import TuningReport
-from raftfast.reports.tuning_answer import answer, named
+from raftfast.output.reports.tuning import TuningReport
+from raftfast.output.reports.tuning_answer import answer, named
 from raftfast.scenarios import preset
 from raftfast.tuning.places import PLACES, PROFILES
 from validation import advice as trials

@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import InputError
-from raftfast.clusters.reading import read_cluster
-from raftfast.tuning.clusters import cluster_scenario
+from raftfast.tuning.clusters.cluster_files import read_cluster
+from raftfast.tuning.inputs import cluster_scenario
 from raftfast.tuning.stall_rates import of_cluster
 
 from .command import raftfast as command

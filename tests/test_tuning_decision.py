@@ -15,12 +15,12 @@ from functools import cache
 import numpy as np
 import pytest
 
-from raftfast.clusters.cluster_data import ClusterData, Election, Stall
-from raftfast.reports.tuning_findings import habit
-from raftfast.tuning.clusters import evidence_of
+from raftfast._util.units import MONTH_DAYS
+from raftfast.output.reports.tuning_findings import habit
+from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.decision import Evidence, decide
+from raftfast.tuning.inputs import evidence_of
 from raftfast.tuning.stall_rates import of_cluster
-from raftfast.units import MONTH_DAYS
 
 HEARTBEAT_MS = 100
 TIMEOUTS_MS = range(500, 10_001, 100)

@@ -1,4 +1,4 @@
-"""Settling undisturbed campaigns changes no result and no count (core/undisturbed.py)."""
+"""Settling undisturbed campaigns changes no result and no count (core/shortcuts/undisturbed.py)."""
 
 from __future__ import annotations
 

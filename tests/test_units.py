@@ -9,11 +9,11 @@ import pytest
 
 from raftfast import InputError, Scenario
 from raftfast.checks import thresholds
+from raftfast.cli.option_types import lengths_ms, rate
 from raftfast.cli.options import seconds, whole
-from raftfast.cli.values import lengths_ms, rate
 from raftfast.errors import Notice
-from raftfast.specs.axes import parse_list, parse_range
 from raftfast.sweeps.conditions import parse_conditions
+from raftfast.sweeps.specs.axes import parse_list, parse_range
 
 from .command import raftfast as command
 

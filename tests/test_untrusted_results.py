@@ -15,11 +15,11 @@ from typing import Any
 import pytest
 
 from raftfast import InputError, Spec, SweepResult
-from raftfast.histograms.histograms import Histograms
-from raftfast.histograms.packing import unpack_samples
-from raftfast.sweeps import store
-from raftfast.sweeps.schema import text_checksum
-from raftfast.sweeps.sweeping import sweep
+from raftfast.statistics.histograms.histograms import Histograms
+from raftfast.statistics.histograms.packing import unpack_samples
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.storage import store
+from raftfast.sweeps.storage.sql_schema import text_checksum
 
 from .fuzzing import Ended, raftfast
 

@@ -23,8 +23,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import numpy as np
 
 from raftfast import Scenario, run
-from raftfast.comparisons.comparing import looks as sizes_of
-from raftfast.comparisons.comparison import Comparison, Trials, compare, find, judge
+from raftfast.comparisons.api import looks as sizes_of
+from raftfast.comparisons.metric_rows import Comparison, Trials, compare, find, judge
 from raftfast.comparisons.metrics import choose
 from raftfast.statistics.differences import ALPHA
 from tests.known_elections import breaches, steps_found, worst

@@ -18,10 +18,10 @@ from collections.abc import Iterator
 
 import raftfast
 from raftfast import Scenario
+from raftfast._util.units import DAY_MS
 from raftfast.scenarios import preset
 from raftfast.tuning.expectation import EXACT, TRIAL_MS, Stalling
 from raftfast.tuning.stall_rates import of_scenario
-from raftfast.units import DAY_MS
 
 STALLS = {"pauses": "pause", "disks": "disk-stall", "cut networks": "isolate"}
 MEMBERS = (3, 5)

@@ -37,11 +37,11 @@ from real_etcd import (
 )
 
 import raftfast
-from raftfast.clusters.cluster_data import ClusterData
-from raftfast.clusters.reading import read_cluster
+from raftfast._util.units import DAY_MS, MONTH_DAYS
+from raftfast.tuning.clusters.cluster_data import ClusterData
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.expectation import Stalling
 from raftfast.tuning.stall_rates import of_scenario
-from raftfast.units import DAY_MS, MONTH_DAYS
 
 HEARTBEATS = 10
 """In an election timeout, as etcd's defaults have."""

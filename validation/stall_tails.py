@@ -34,11 +34,11 @@ import numpy as np
 
 import raftfast
 from raftfast import Scenario
-from raftfast.clusters.cluster_data import ClusterData, Election, Stall
-from raftfast.tuning.clusters import evidence_of
+from raftfast._util.units import MONTH_DAYS
+from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.decision import decide
+from raftfast.tuning.inputs import evidence_of
 from raftfast.tuning.stall_rates import StallRate, of_cluster
-from raftfast.units import MONTH_DAYS
 
 HEARTBEAT_MS, THRESHOLD_MS = 100, 200
 PRESENT_MS = (1000, 1500)

@@ -13,7 +13,7 @@ from collections.abc import Collection
 
 from raftfast import Scenario
 from raftfast.comparisons.prices import prices_of
-from raftfast.scenarios import strategies
+from raftfast.scenarios import strategy_catalog
 
 HEAD = """\
 # What strategies cost, by validation/strategy_prices.py: the mean time to a new leader after a
@@ -32,7 +32,7 @@ def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, fl
     """What the strategies with these names cost in one of SITUATIONS; all by default."""
     situation = SITUATIONS[place]
     sides = {"default": Scenario.from_dict({}).replace(**COMMON, **TIMEOUTS, **situation)}
-    for entry in strategies.entries():
+    for entry in strategy_catalog.entries():
         # Detectors find the timeouts themselves.
         timeouts = {} if entry.key == "timeouts.detector" else TIMEOUTS
         scenario = Scenario.from_dict(tomllib.loads(entry.toml))

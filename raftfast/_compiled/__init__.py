@@ -2,8 +2,8 @@
 
 import os
 
-if os.path.exists(os.path.join(os.path.dirname(__file__), "..", "..", "c_types.py")):
+if os.path.exists(os.path.join(os.path.dirname(__file__), "..", "..", "build_support")):
     # In a clone, where the extension can be older than the code beside it.
-    from .sources import check
+    from .freshness import check
 
     check()

@@ -1,4 +1,4 @@
-# The functions of core/functions.py in C, and the types of those of core/arrays.py.
+# The functions of core/primitives/functions.py in C, and the types of those of core/primitives/arrays.py.
 from libc.stdint cimport int64_t, uint64_t
 
 cdef extern from *:

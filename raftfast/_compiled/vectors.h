@@ -1,4 +1,4 @@
-/* The types and functions of core/vectors.py in C.
+/* The types and functions of core/primitives/vectors.py in C.
  *
  * setup.py defines WIDTH as 8 for AVX-512 and as 4 for AVX2. These need the vector types of GCC and
  * Clang, whose operators work lane by lane. The portable path has one lane and is standard C. */

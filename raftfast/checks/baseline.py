@@ -22,21 +22,21 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import msgspec
 import numpy as np
 
+from .._util.error_messages import show
+from .._util.files import read_text, whole_file
+from .._util.units import MS_MAX
 from ..comparisons.measured import Elections, elections
 from ..comparisons.metrics import OF_LEASES
 from ..comparisons.sides import Trials
 from ..errors import BaselineError, InputError
-from ..files import read_text, whole_file
-from ..histograms.format_2 import to_format_3
-from ..histograms.histograms import Histograms
-from ..messages import show
 from ..readers.elections import default_name
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import STRATEGY, Stop
-from ..specs import contents
-from ..specs.identity import Identity, differences, fingerprint
-from ..units import MS_MAX
+from ..statistics.histograms.format_2 import to_format_3
+from ..statistics.histograms.histograms import Histograms
+from ..sweeps.specs import contents
+from ..sweeps.specs.identity import Identity, differences, fingerprint
 from ..version import VERSION
 from . import git
 from .throughput import Throughput

@@ -9,15 +9,15 @@ from importlib import resources
 from pathlib import Path
 from typing import Any
 
+from .._util.error_messages import Origin, show, unknown_key
 from ..errors import InputError
-from ..messages import Origin, show, unknown_key
 from ..scenarios.layers import Layer, from_keys, read_toml
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
 from ..scenarios.settings import of_preset
-from ..specs.axes import BASE_KEYS
-from ..specs.base import Base, BaseSources
 from ..statistics.columns import stop_rule_of
+from ..sweeps.specs.axes import BASE_KEYS
+from ..sweeps.specs.base import Base, BaseSources
 from . import thresholds
 from .thresholds import DEFAULTS_MEASURED, Threshold
 

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ..comparisons.comparison import compare
 from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
+from ..comparisons.metric_rows import compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
 from ..comparisons.sides import Column, Trials, TwoSides
 from ..statistics.columns import TIMES
@@ -46,7 +46,7 @@ from .thresholds import (
 from .throughput import Throughput
 
 if TYPE_CHECKING:
-    from ..comparisons.comparison import Comparison
+    from ..comparisons.metric_rows import Comparison
     from ..runs.result import Result
     from ..statistics.differences import Difference
 

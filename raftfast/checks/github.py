@@ -8,8 +8,8 @@ from typing import Any
 from ..comparisons.measured import election_estimate
 from ..readers.reading import readings
 from ..statistics.summary import RATES
-from .checking import CheckedElections, CheckedScenario, Report
 from .evaluate import number_text, unit_of
+from .runner import CheckedElections, CheckedScenario, Report
 
 _STATISTICS = ("mean", "p50", "p99", "p99.9")
 

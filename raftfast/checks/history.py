@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 import numpy as np
 
+from .._util.printable import counted
 from ..comparisons.measured import CENSORED, Elections, election_difference, election_estimate
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
 from ..errors import InputError
-from ..printable import counted
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.intervals import Z
 from ..statistics.steps import find_steps, with_noise

@@ -6,8 +6,8 @@ import re
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from .checking import CheckedScenario, Report
 from .evaluate import CHANGED, CheckResult
+from .runner import CheckedScenario, Report
 from .thresholds import BREACHED, UNCHECKED
 
 _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")

@@ -13,18 +13,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from statistics import NormalDist
 
+from .._util.error_messages import Origin, hint
+from .._util.units import COUNTS as COUNT_UNITS
+from .._util.units import SHARES, TIMES_MS, parse
 from ..comparisons.measured import CENSORED
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
 from ..errors import InputError
-from ..histograms.rows import RATES
-from ..messages import Origin, hint
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
+from ..statistics.histograms.rows import RATES
 from ..statistics.intervals import PERCENTILES, Z
-from ..units import COUNTS as COUNT_UNITS
-from ..units import SHARES, TIMES_MS, parse
-from .places import dotted_items
+from .key_lines import dotted_items
 
 THROUGHPUT, DIGEST, ALL = "throughput", "digest", "*"
 

@@ -19,7 +19,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from .. import engine as engines
-from ..interrupts import interruptible
+from .._util.interrupts import interruptible
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Scenario

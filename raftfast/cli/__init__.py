@@ -13,8 +13,8 @@ from typing import Any
 
 import click
 
+from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
-from ..printable import in_line, without_commands
 from ..readers.reading import collecting
 from ..version import VERSION
 from . import options

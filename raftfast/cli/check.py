@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
-from ..files import whole_file
 from .options import (
     FILE,
     Settings,
@@ -30,10 +30,10 @@ from .options import (
 from .output import picture_options, show
 
 if TYPE_CHECKING:
-    from ..checks.checking import Report
     from ..checks.checklist import Checklist
+    from ..checks.runner import Report
     from ..comparisons.measured import Elections
-    from ..reports.check import CheckReport
+    from ..output.reports.check import CheckReport
 
 _DEFAULT = "raftfast.toml"
 _BASELINE = "baseline.json"
@@ -108,9 +108,9 @@ def command(
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline, 130 interrupted.
     """
-    from ..checks import checking
+    from ..checks import runner
     from ..checks.baseline import Baseline
-    from ..reports.check import CheckReport
+    from ..output.reports.check import CheckReport
     from .progress import reporting
 
     with _annotating(github, checklist):
@@ -136,7 +136,7 @@ def command(
         baseline = None if against is None else Baseline.load(against)
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total) as progress:
-            report = checking.check(
+            report = runner.check(
                 wanted, baseline, elections=elections, allow_changed=allow_changed,
                 jobs=settings.jobs, progress=progress,
             )  # fmt: skip
@@ -150,7 +150,7 @@ def command(
     shown = CheckReport(report, save, verbose)
     show(shown)
     if github:
-        from ..reports import annotations
+        from ..output.reports import annotations
 
         _write_summary(shown)
         _annotate(annotations.of_report(report))
@@ -181,7 +181,7 @@ def _annotating(wanted: bool, checklist: str) -> Iterator[None]:
         yield
     except RaftfastError as error:
         if wanted:
-            from ..reports import annotations
+            from ..output.reports import annotations
 
             _annotate([annotations.of_error(error, checklist)])
         raise
@@ -238,7 +238,7 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
 
 def _write_summary(shown: CheckReport) -> None:
     """Append the report to the step summary."""
-    from ..formats import md
+    from ..output.formats import md
 
     path = os.environ.get(_SUMMARY)
     problem = "" if path else " is not set"

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.shell_completion import CompletionItem
 
-from .. import cores
+from .._util import cores
+from .._util.limits import INT64_MAX
 from ..errors import InputError
-from ..limits import INT64_MAX
+from .option_types import lengths_ms, rate
 from .options import (
     FILE,
     Settings,
@@ -32,11 +33,10 @@ from .options import (
     whole,
 )  # fmt: skip
 from .output import check_safety, picture_options, show
-from .values import lengths_ms, rate
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
-    from ..specs.axes import Axis
+    from ..sweeps.specs.axes import Axis
     from .variants import Variant
 
 _ALWAYS = {"words", "form", "mode", "quiet"}
@@ -218,7 +218,7 @@ def _axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> li
     if not ranges and not lists:
         return []
     from ..scenarios.settings import of_preset
-    from ..specs.axes import parse_list, parse_range
+    from ..sweeps.specs.axes import parse_list, parse_range
 
     with of_preset(preset):
         return [*map(parse_range, ranges), *map(parse_list, lists)]
@@ -250,8 +250,8 @@ def _compare_scenarios(
     options: those of `raftfast.compare`. After an interrupt, the result is that of the rounds of
     trials that were complete, and KeyboardInterrupt is raised.
     """
-    from ..comparisons.comparing import Interrupted, compare, with_prices
-    from ..reports.comparison import ComparisonReport
+    from ..comparisons.api import Interrupted, compare, with_prices
+    from ..output.reports.comparison import ComparisonReport
     from .progress import reporting
     from .run import report_violations
     from .variants import load_all
@@ -303,7 +303,7 @@ def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
 def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
     """Compare points of a sweep and write the result; violated safety ends with exit code 1."""
     from ..comparisons.sweep_points import compare_points
-    from ..reports.comparison import ComparisonReport
+    from ..output.reports.comparison import ComparisonReport
     from ..sweeps.results import SweepResult
     from .progress import reporting
 

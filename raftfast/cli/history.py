@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .. import formats
 from ..errors import InputError
+from ..output import formats
 from .options import column_options, examples, format_option, option, refuse_column_options
 from .output import picture_options, show
 
@@ -42,7 +42,7 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     runs explains.
     """
     from ..checks import history, thresholds
-    from ..reports.history import HistoryReport
+    from ..output.reports.history import HistoryReport
 
     paths = paths or ("baseline.json",)
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]

@@ -11,8 +11,9 @@ from typing import Any
 
 import click
 
-from .. import cores, formats
-from ..reports.document import Listing, Table
+from .._util import cores
+from ..output import formats
+from ..output.reports.document import Listing, Table
 from ..version import VERSION
 from .options import format_option
 from .output import show

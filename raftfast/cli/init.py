@@ -7,10 +7,10 @@ import shlex
 
 import click
 
-from .. import formats
+from .._util.files import whole_file
 from ..errors import InputError
-from ..files import whole_file
-from ..reports.document import Lines
+from ..output import formats
+from ..output.reports.document import Lines
 from .options import option
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
@@ -26,7 +26,7 @@ def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
     `raftfast check`. Both run unchanged in a few seconds.
     """
     from ..checks import checklist
-    from ..specs import spec
+    from ..sweeps.specs import spec
 
     if check and workflow:
         raise InputError("cannot be combined", key="--check, --workflow")

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from .._util.printable import joined
 from ..errors import RunError
-from ..printable import joined
 from .options import (
     Source,
     builtin_option,
@@ -71,7 +71,7 @@ def command(
     """
     is_default = source == Source(None, None, source.overrides)
     scenario = _default(source) if is_default else source.load()
-    from ..live.cluster import live
+    from ..runs.live.cluster import live
 
     seed = scenario.seed if seed is None else seed
     outcome = live(scenario, duration_s, kill_leader_every_s, click.echo, seed)

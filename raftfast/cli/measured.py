@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 import numpy as np
 
+from .._util.files import is_special
 from ..comparisons.measured import (
     Elections,
     compare_benchmarks,
@@ -19,18 +20,17 @@ from ..comparisons.measured import (
     single_times,
 )
 from ..errors import InputError
-from ..files import is_special
 from ..readers.elections import Series, default_name
 from ..scenarios.preset import names
-from ..sweeps.database import is_database
+from ..sweeps.storage.database import is_database
 from .options import Settings, Source, advise, asked
 from .output import show
 from .variants import sides_of, variants
 
 if TYPE_CHECKING:
     from ..runs.result import Result
-    from ..specs.axes import Axis
     from ..statistics.summary import Floats
+    from ..sweeps.specs.axes import Axis
     from .variants import Variant
 
 _TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
@@ -71,8 +71,8 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     Benchmarks are matched by name. Raises InputError for a file that cannot be read, and if the
     first file has none in common with another.
     """
-    from ..reports.benchmarks import BenchmarksReport
-    from ..reports.measured import FilesReport
+    from ..output.reports.benchmarks import BenchmarksReport
+    from ..output.reports.measured import FilesReport
 
     every = read_series(paths, "compare")
     files = {
@@ -129,7 +129,7 @@ def compare_with_measured(
     words, common, axes: as for `variants.variants`, but one scenario is enough. Raises InputError
     for a scenario without a failover, and for a file that cannot be read.
     """
-    from ..reports.measured import Fit, FitReport
+    from ..output.reports.measured import Fit, FitReport
     from .run import report_violations
 
     sides = variants(words, common, axes) if axes else sides_of(words, common)

@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from .. import units
+from .._util import units
+from .._util.error_messages import suggestions
+from .._util.limits import INT64_MAX, SEED_MAX
+from .._util.printable import in_line, joined, without_commands, without_login
 from ..errors import InputError
-from ..formats import FORMATS
-from ..limits import INT64_MAX, SEED_MAX
-from ..messages import suggestions
-from ..printable import in_line, joined, without_commands, without_login
+from ..output.formats import FORMATS
 from ..readers.reading import readings
 from ..scenarios import builtin
-from .values import quantity, unit_ms
+from .option_types import quantity, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -177,7 +177,7 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
 def _check_path(path: str) -> None:
     """Raise InputError for a results file, or the name of a preset, in place of a scenario file."""
     from ..scenarios import preset
-    from ..sweeps.database import is_database
+    from ..sweeps.storage.database import is_database
 
     if is_database(path):
         raise InputError("is a results file; choose one of its points with --point N", source=path)

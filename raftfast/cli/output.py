@@ -7,15 +7,16 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .. import extras, formats
+from .._util import extras
+from .._util.files import check_name
 from ..errors import InputError, RunError
-from ..files import check_name
+from ..output import formats
 from .options import advise_readings, asked, keep, option, repeat, together
 
 if TYPE_CHECKING:
-    from ..plots.heat_map import Layout
-    from ..reports.document import Report
-    from ..specs.spec import Spec
+    from ..output.plots.heat_map import Layout
+    from ..output.reports.document import Report
+    from ..sweeps.specs.spec import Spec
 
 _POINTS_SHOWN = 5
 
@@ -44,11 +45,11 @@ def draw(report: Report) -> None:
         return
     figure = report.figure()
     if plot is not None:
-        from ..plots.style import write
+        from ..output.plots.style import write
 
         write(figure, plot)
     if page is not None:
-        from ..pages.page import write_page
+        from ..output.pages.page import write_page
 
         write_page(page, report, figure)
 
@@ -71,7 +72,7 @@ def layout(spec: Spec) -> Layout | None:
                 problem = "needs a picture: add --plot FILE or --report FILE"
                 raise InputError(problem, key=f"--{name}")
         return None
-    from ..plots.heat_map import Layout
+    from ..output.plots.heat_map import Layout
 
     chosen = Layout(asked("x"), asked("y"), asked("facet"))
     chosen.check(spec.parts.axes)
@@ -81,7 +82,7 @@ def layout(spec: Spec) -> Layout | None:
 def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> None:
     """Refuse a file that could not be written after the work."""
     if path is not None:
-        from ..plots.style import SUFFIXES
+        from ..output.plots.style import SUFFIXES
 
         name = param.opts[0]
         check_name(path, SUFFIXES if param.name == "plot" else (".html",), name)

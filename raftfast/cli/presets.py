@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .. import formats
-from ..reports.document import Aside, Code, Heading, Item, Lines, Listing, Table
-from ..reports.words import WIDTH
+from ..output import formats
+from ..output.reports.document import Aside, Code, Heading, Item, Lines, Listing, Table
+from ..output.reports.words import WIDTH
 from .options import complete_preset, format_option, option
 from .output import show
 

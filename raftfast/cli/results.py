@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 
-from .. import formats
+from .._util.files import is_special, whole_file
 from ..errors import InputError
-from ..files import is_special, whole_file
-from ..reports.document import Item, Lines, Listing, Table
-from ..reports.words import amount, duration, shell
+from ..output import formats
+from ..output.reports.document import Item, Lines, Listing, Table
+from ..output.reports.words import amount, duration, shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS
 from ..sweeps.export import export as write_rows
 from .options import as_argument, examples, format_option, is_given, option, where_option, whole
@@ -112,8 +112,8 @@ def top(
     `raftfast compare RESULTS.db --by KEY` tests it.
     """
     from ..comparisons.ranking import rank
-    from ..reports.importance import ImportanceReport
-    from ..reports.ranking import RankingReport
+    from ..output.reports.importance import ImportanceReport
+    from ..output.reports.ranking import RankingReport
     from ..sweeps.results import SweepResult
 
     more = None if columns is None else [name.strip() for name in columns.split(",")]
@@ -210,7 +210,7 @@ def merge(out: str, parts: tuple[str, ...]) -> None:
 
     To run the missing points: raftfast sweep OUT.db
     """
-    from ..sweeps.opening import merge as merge_files
+    from ..sweeps.storage.opening import merge as merge_files
 
     with merge_files(out, parts) as result:
         status = result.status()

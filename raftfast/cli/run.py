@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .. import extras
-from ..files import check_name
+from .._util import extras
+from .._util.files import check_name
 from ..scenarios import builtin
 from .options import (
     FILE,
@@ -69,7 +69,7 @@ def command(source: Source, settings: Settings, samples: str | None, clients: st
     Format csv has one row per statistic (metric,statistic,value,ci95_low,ci95_high): those of the
     run, of every metric, then the rates, from 0 to 1. A missing value is empty.
     """
-    from ..reports.run import RunReport
+    from ..output.reports.run import RunReport
     from ..runs.result import Interrupted
 
     if clients is not None:

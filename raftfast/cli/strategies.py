@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .. import formats
-from ..printable import joined
-from ..reports.document import Aside, Code, Heading, Lines, Listing, Strong, Table
-from ..reports.words import WIDTH
-from ..toml import inline, pairs
+from .._util.printable import joined
+from .._util.toml import inline, pairs
+from ..output import formats
+from ..output.reports.document import Aside, Code, Heading, Lines, Listing, Strong, Table
+from ..output.reports.words import WIDTH
 from .options import format_option
 from .output import show
 
 if TYPE_CHECKING:
-    from ..reports.document import Item
+    from ..output.reports.document import Item
     from ..scenarios.named_strategies import NamedStrategy
-    from ..scenarios.strategies import Strategy
+    from ..scenarios.strategy_catalog import Strategy
 
     Named = Mapping[str, NamedStrategy]
 
@@ -42,7 +42,7 @@ _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     from ..scenarios.named_strategies import named
-    from ..scenarios.strategies import entries
+    from ..scenarios.strategy_catalog import entries
 
     words = (*named(), *(word for entry in entries() for word in (entry.key, entry.value)))
     return [x for x in dict.fromkeys(map(str, words)) if x in words and x.startswith(incomplete)]
@@ -63,9 +63,9 @@ def command(name: str | None) -> None:
     """
     from msgspec.structs import asdict
 
-    from ..scenarios import strategies
+    from ..scenarios import strategy_catalog
 
-    named, found = strategies.find_all(name)
+    named, found = strategy_catalog.find_all(name)
 
     def items(width: int | None) -> list[Item]:
         if name is not None and width:
@@ -167,7 +167,7 @@ def _list(found: Sequence[Strategy]) -> list[Item]:
 def _best() -> list[Item]:
     """Which strategies no other one beats in any situation."""
     from ..comparisons.prices import beats
-    from ..scenarios.strategies import costs
+    from ..scenarios.strategy_catalog import costs
 
     known = costs()
     beaten = {
@@ -190,14 +190,14 @@ def _best() -> list[Item]:
 
 
 def _cost(cost: Sequence[float]) -> str:
-    from ..reports.rates import time
+    from ..output.reports.rates import time
 
     return f"{time(cost[0])}, {cost[1]:.0f}/month"
 
 
 def _costs(entry: Strategy) -> str:
     """What a strategy costs in each situation, beside the default."""
-    from ..scenarios.strategies import costs
+    from ..scenarios.strategy_catalog import costs
 
     parts = (
         f"{place}: {_cost(cost[entry.name])} (default {_cost(cost['default'])})"

@@ -7,16 +7,16 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios.layers import OVERRIDE, parse_value, split_override
 from ..scenarios.named_strategies import CODE_FILE
 from ..scenarios.schema import STRATEGY
 from ..scenarios.settings import whole_key
-from ..toml import inline
 
 if TYPE_CHECKING:
     from ..scenarios.strategy_code import Code
-    from ..specs.axes import Axis
+    from ..sweeps.specs.axes import Axis
 
 OPTION = "--strategy"
 

@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .. import cores, formats
+from .._util import cores
+from .._util.printable import counted
 from ..errors import InputError
-from ..printable import counted
-from ..reports.words import duration
+from ..output import formats
+from ..output.reports.words import duration
 from ..sweeps.export import FORMATS as EXPORT_FORMATS
 from ..sweeps.export import export
 from .options import (
@@ -38,10 +39,10 @@ from .options import (
 from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
-    from ..reports.ranking import SweepReport
-    from ..specs.spec import Axis, Spec
+    from ..output.reports.ranking import SweepReport
     from ..sweeps.results import SweepResult
-    from ..sweeps.sweeping import Progress
+    from ..sweeps.runner import Progress
+    from ..sweeps.specs.spec import Axis, Spec
     from .progress import Reporter
     from .strategy_options import Loader
 
@@ -126,11 +127,11 @@ def command(
     Format table shows the best three points and how much each key matters; csv and md are those of
     `raftfast export`, json that of `raftfast status`.
     """
-    from ..reports.ranking import SweepReport
+    from ..output.reports.ranking import SweepReport
     from ..scenarios.settings import of_preset
-    from ..specs.spec import parse_list, parse_range
-    from ..sweeps.database import is_database
-    from ..sweeps.sweeping import check_code, shard_of, sweep
+    from ..sweeps.runner import check_code, shard_of, sweep
+    from ..sweeps.specs.spec import parse_list, parse_range
+    from ..sweeps.storage.database import is_database
     from .progress import reporting
     from .strategy_options import Loader
 
@@ -185,7 +186,7 @@ def _new_spec(
     builtin: str | None,
 ) -> Spec:
     """The spec of a file and the options. Raises InputError."""
-    from ..specs.spec import Spec
+    from ..sweeps.specs.spec import Spec
 
     if file is not None:
         return Spec.load(file, overrides, axes, preset, builtin)

@@ -7,9 +7,9 @@ from functools import partial
 
 import click
 
-from .. import formats
+from .._util.limits import INT64_MAX
 from ..errors import RunError
-from ..limits import INT64_MAX
+from ..output import formats
 from .options import (
     Settings,
     Source,
@@ -63,8 +63,8 @@ def command(source: Source, settings: Settings, trial: int | str, summary: bool)
     scenario = source.load()
     if scenario.strategy_note:
         advise(scenario.strategy_note)
-    from ..reports.trace import TraceReport
-    from ..runs.trace import trace
+    from ..output.reports.trace import TraceReport
+    from ..traces.trace import trace
 
     if isinstance(trial, int):
         transcript = trace(scenario, trial, settings.seed)

@@ -6,11 +6,12 @@ import shlex
 
 import click
 
-from .. import formats
-from ..files import whole_file
-from ..printable import in_line
+from .._util.files import whole_file
+from .._util.printable import in_line
+from .._util.units import DAY_S, MONTH_DAYS
+from ..output import formats
 from ..tuning.places import PLACES
-from ..units import DAY_S, MONTH_DAYS
+from .option_types import lengths_ms, rate, rate_or_zero
 from .options import (
     FILE,
     as_argument,
@@ -25,7 +26,6 @@ from .options import (
     seconds,
 )
 from .output import picture_options, show
-from .values import lengths_ms, rate, rate_or_zero
 
 
 @click.command(
@@ -101,9 +101,9 @@ def command(
     every stall that outlasts the timeout costs a needless election. If the files show why leaders
     stall, the answer begins with that cause.
     """
-    from ..reports.tuning import TuningReport
+    from ..output.reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario
-    from ..tuning.tune import tune
+    from ..tuning.api import tune
     from .progress import reporting
 
     if demo and files:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from ..messages import hint
+from .._util.error_messages import hint
 
 _NAME = "raftfast"
 

@@ -12,17 +12,17 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios.named_strategies import is_parameter
 from ..scenarios.named_strategies import named as named_strategies
 from ..scenarios.preset import is_file
-from ..sweeps.database import is_database
-from ..toml import inline
+from ..sweeps.storage.database import is_database
 from .options import Source, advise, advise_once
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
-    from ..specs.axes import Axis
+    from ..sweeps.specs.axes import Axis
 
 _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
@@ -85,7 +85,7 @@ def with_strategies(
     """
     if not strategies:
         return common, [*axes]
-    from ..specs.axes import Axis
+    from ..sweeps.specs.axes import Axis
 
     names = [x for text in strategies for x in (named_strategies() if text == "all" else [text])]
     names = [*dict.fromkeys(names)]

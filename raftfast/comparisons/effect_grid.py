@@ -12,7 +12,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..specs.axes import Axis
 from ..statistics.differences import ALPHA, UNKNOWN, Ends, z_of
 from ..statistics.effects import (
     VALUES_MAX,
@@ -24,6 +23,7 @@ from ..statistics.effects import (
     product_of_scattered,
 )
 from ..statistics.summary import Floats
+from ..sweeps.specs.axes import Axis
 
 _INTERACTING_MAX = 12
 """Interactions are sought among so many axes, those that matter most."""

@@ -11,18 +11,18 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from .._util.error_messages import Origin
+from .._util.printable import number
 from ..errors import InputError
-from ..messages import Origin
-from ..printable import number
-from ..readers.columns import ELECTIONS, Wanted
 from ..readers.elections import Series, default_name, read_elections
+from ..readers.headings import ELECTIONS, Wanted
 from ..statistics.differences import UNKNOWN, Difference, Ends, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import Floats, summarise, wilson
-from .compared import Compared, PairwiseResult, Side
-from .comparison import BAND, Comparison, Differences, judge
+from .metric_rows import BAND, Comparison, Differences, judge
+from .result import Compared, PairwiseResult, Side
 from .verdicts import SIGNIFICANT
 
 QUANTILES = ("p10", "p50", "p90", "p99")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 
+from .._util.error_messages import Origin, hint
 from ..errors import InputError
-from ..messages import Origin, hint
 from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
 from ..statistics.summary import FLAGS, RATES
 

@@ -9,12 +9,12 @@ from typing import Any
 
 import numpy as np
 
-from ..messages import Origin, hint
+from .._util.error_messages import Origin, hint
 from ..scenarios.range_parts import PART_KEYS
-from ..specs.axes import comparable
 from ..sweeps.conditions import order
 from ..sweeps.results import SweepResult
-from ..sweeps.table import DERIVED
+from ..sweeps.specs.axes import comparable
+from ..sweeps.storage.point_table import DERIVED
 from .selection import numbers_of, ranked
 
 NAME = "name"

@@ -9,9 +9,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..errors import InputError
-from ..specs.grid import Grid
 from ..statistics.summary import Floats
 from ..sweeps.results import SweepResult
+from ..sweeps.specs.grid import Grid
 
 MISSING, FILTERED = -1, -2
 """Instead of the number of a point: it has no result, or it is not among those that are ranked."""

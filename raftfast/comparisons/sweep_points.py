@@ -16,20 +16,21 @@ from itertools import accumulate, chain, groupby
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ..cores import map_in_processes
+from .._util.cores import map_in_processes
+from .._util.error_messages import Origin, hint
+from .._util.toml import inline
 from ..errors import InputError
-from ..histograms.histograms import Histograms
-from ..messages import Origin, hint
 from ..runs.batch import Progress
 from ..scenarios.layers import parse_value
-from ..specs.axes import canonical
 from ..statistics.columns import COLUMNS, digest_of
 from ..statistics.differences import Difference, quotient
+from ..statistics.histograms.histograms import Histograms
 from ..statistics.intervals import Z
 from ..statistics.summary import Floats
-from ..toml import inline
+from ..sweeps.specs.axes import canonical
 from . import metrics as known
-from .compared import (
+from .metric_rows import BAND, Comparison, Differences, Trials, find
+from .result import (
     Compared,
     PairwiseResult,
     Side,
@@ -38,7 +39,6 @@ from .compared import (
     check_stops,
     judged,
 )
-from .comparison import BAND, Comparison, Differences, Trials, find
 
 if TYPE_CHECKING:
     from ..scenarios.schema import Stop

@@ -1,4 +1,4 @@
-"""The constants of the simulator. `setup.py` also generates their C definitions from this file."""
+"""The constants of the simulator. The build also generates their C definitions from this file."""
 
 # Roles of a server.
 FOLLOWER = 0

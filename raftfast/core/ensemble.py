@@ -11,7 +11,7 @@ from __future__ import annotations
 from array import array
 
 from .constants import *
-from .functions import *
+from .primitives.functions import *
 from .trial_start import TrialStart
 
 

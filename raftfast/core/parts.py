@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
-from .arrays import integers
-from .availability import Availability
-from .backoff import Backoff
-from .clock import Clock
 from .config import EngineConfig
 from .constants import *
-from .counters import Counters
-from .detector import Detector
-from .disks import Disks
-from .distributions import Distributions
-from .faults import Faults
-from .functions import *
-from .lease_holder import LeaseHolder
-from .leases import Leases
-from .network import Network
-from .queue import Queue
-from .quiet_time import QuietTime
-from .raft import RaftServers
-from .rng import Rng
-from .safety import Safety
-from .server_queue import ServerQueue
-from .stop import Stop
-from .strategy import Strategy
-from .timeouts import Timeouts
-from .trace_buffer import TraceBuffer
-from .undisturbed import Undisturbed
+from .measurement.availability import Availability
+from .measurement.counters import Counters
+from .measurement.safety import Safety
+from .measurement.stop import Stop
+from .measurement.trace_buffer import TraceBuffer
+from .primitives.arrays import integers
+from .primitives.functions import *
+from .protocol.backoff import Backoff
+from .protocol.custom_timeouts import Strategy
+from .protocol.detector import Detector
+from .protocol.leases import Leases
+from .protocol.raft import RaftServers
+from .protocol.timeouts import Timeouts
+from .shortcuts.quiet_time import QuietTime
+from .shortcuts.undisturbed import Undisturbed
+from .world.clock import Clock
+from .world.disks import Disks
+from .world.distributions import Distributions
+from .world.faults import Faults
+from .world.lease_holder import LeaseHolder
+from .world.network import Network
+from .world.queue import Queue
+from .world.rng import Rng
+from .world.server_queue import ServerQueue
 
 
 class Parts:

@@ -1,18 +1,18 @@
 """The classes of the simulator in one module, as the compiled backend has them."""
 
-from .bin_table import BinTable
-from .clock import Clock
-from .detector import Detector
-from .distributions import Distributions
 from .ensemble import Ensemble
-from .histogram import HistogramBuilder
-from .lanes import Lanes
-from .queue import Queue
-from .raft import RaftServers
-from .rng import Rng
-from .safety import Safety
-from .strategy import Strategy
-from .timeouts import Timeouts
+from .measurement.bin_table import BinTable
+from .measurement.histogram import HistogramBuilder
+from .measurement.safety import Safety
+from .protocol.custom_timeouts import Strategy
+from .protocol.detector import Detector
+from .protocol.raft import RaftServers
+from .protocol.timeouts import Timeouts
+from .shortcuts.lanes import Lanes
+from .world.clock import Clock
+from .world.distributions import Distributions
+from .world.queue import Queue
+from .world.rng import Rng
 
 __all__ = [
     "BinTable",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from .constants import *
-from .functions import *
 from .parts import Parts
+from .primitives.functions import *
 
 
 class TrialStart(Parts):

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import chain, repeat
 from typing import Any
 
-from ..units import TIMES_MS
+from .._util.units import TIMES_MS
 from .cells import unit_words
 from .text_files import LINES_MAX, TextFile
 

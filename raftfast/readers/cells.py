@@ -7,10 +7,10 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from .. import units
-from ..messages import show
-from ..printable import joined
-from ..units import MS_MAX, TIMES_MS
+from .._util import units
+from .._util.error_messages import show
+from .._util.printable import joined
+from .._util.units import MS_MAX, TIMES_MS
 from .text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}

@@ -10,13 +10,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
-from ..messages import Origin
-from ..printable import counted, joined
-from ..units import MS_MAX, time_symbol
+from .._util.error_messages import Origin
+from .._util.printable import counted, joined
+from .._util.units import MS_MAX, time_symbol
 from .benchmarks import Benchmark, Output
-from .columns import ELECTIONS, Wanted
-from .formats import contents_of
+from .headings import ELECTIONS, Wanted
 from .reading import Reading, announce
+from .recognition import contents_of
 from .samples import Samples, samples_in
 
 POOLED = "none"

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ..units import readings
+from .._util.units import readings
 from .cells import NEVER, is_unit
 from .tables import Row, Table, plain
 from .text_files import CELLS_MAX, TextFile

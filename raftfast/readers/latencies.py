@@ -9,8 +9,8 @@ from itertools import combinations, permutations
 from pathlib import PurePath
 from typing import NamedTuple
 
-from ..messages import Origin, show
-from ..printable import counted, joined
+from .._util.error_messages import Origin, show
+from .._util.printable import counted, joined
 from .cells import (
     EMPTY,
     ONE_WAY,
@@ -23,8 +23,8 @@ from .cells import (
     named_unit,
     unit_words,
 )
-from .formats import readable, tables_in
 from .reading import Reading, announce
+from .recognition import readable, tables_in
 from .tables import Row, Table, counts_up
 from .text_files import CELLS_MAX
 

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..printable import counted
-from ..units import MS_MAX
+from .._util.printable import counted
+from .._util.units import MS_MAX
 from .reading import Reading
 from .text_files import TextFile
 

@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from pathlib import PurePath
 from typing import NamedTuple
 
+from .._util.error_messages import Origin
+from .._util.printable import counted, joined
 from ..errors import InputError
-from ..messages import Origin
-from ..printable import counted, joined
 from . import fio
 from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, Times, Unit, is_unit, named_unit
-from .columns import Column, Wanted, find_column
-from .formats import readable, tables_in
+from .headings import Column, Wanted, find_column
 from .reading import Reading, announce
+from .recognition import readable, tables_in
 from .summary_rows import sample_rows
 from .tables import Row, Table
 from .text_files import TextFile, beginning, load, locate

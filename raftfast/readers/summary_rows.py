@@ -10,7 +10,7 @@ from functools import cached_property
 from statistics import median
 
 from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
-from .columns import Column
+from .headings import Column
 from .tables import Row, Table, counts_up
 
 _SUMMARY_MAX = 30

@@ -9,7 +9,7 @@ import zipfile
 from dataclasses import replace
 from typing import Any
 
-from .. import extras
+from .._util import extras
 from ..errors import InputError
 from .json_tables import cell_of
 from .tables import Row, Table

@@ -9,11 +9,11 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
-from .. import cores
 from .. import engine as engines
+from .._util import cores
+from .._util.interrupts import in_threads
 from ..core import constants
 from ..core.config import EngineConfig
-from ..interrupts import in_threads
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
 from .worker import Results, Worker
 

@@ -1,13 +1,13 @@
-"""Converts the distributions of a scenario to rows for the engine (`core.distributions`), in ns."""
+"""Converts the distributions of a scenario to rows for the engine (`core.world.distributions`), in ns."""
 
 from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field
 
+from .._util.limits import NS_PER_MS, ns
 from ..core import constants
 from ..core.config import DistributionRow
-from ..limits import NS_PER_MS, ns
 from ..scenarios.distributions import Distribution
 
 _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
@@ -15,7 +15,7 @@ _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
 
 @dataclass
 class DistributionTable:
-    """The rows and pool of `core.distributions.Distributions`. Equal distributions share a row."""
+    """The rows and pool of `core.world.distributions.Distributions`. Equal distributions share a row."""
 
     rows: list[DistributionRow] = field(default_factory=list)
     pool: list[float] = field(default_factory=list)

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from msgspec.structs import replace
 
 from .. import engine
+from .._util.limits import ns
 from ..core import constants
 from ..core.config import (
     BackoffConfig,
@@ -24,7 +25,6 @@ from ..core.config import (
     VotingConfig,
     WritesConfig,
 )
-from ..limits import ns
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
 from ..scenarios.distributions import Distribution
@@ -42,7 +42,7 @@ from ..scenarios.schema import (
 )
 from ..scenarios.timer_policies import policy, ranges
 from .distribution_table import DistributionTable, share_above
-from .strategies import strategy_config
+from .strategy_config import strategy_config
 
 T = TypeVar("T")
 

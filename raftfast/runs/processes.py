@@ -8,9 +8,9 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.cores import process_pool
+from .._util.interrupts import end_with_parent
 from ..core.config import EngineConfig
-from ..cores import process_pool
-from ..interrupts import end_with_parent
 from .worker import Results, Worker
 
 _worker: Worker | None = None

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from .. import engine as engines
+from .._util.displayed import Displayed
+from .._util.interrupts import interruptible
 from ..core import constants
 from ..core.config import EngineConfig
 from ..errors import InputError
-from ..histograms.exact import ExactSummary
-from ..interrupts import interruptible
-from ..notebook import Displayed
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
 from ..statistics.columns import Columns
+from ..statistics.histograms.exact import ExactSummary
 from ..statistics.summary import Floats, Ints
 from ..version import VERSION
 from . import sample_files
@@ -30,7 +30,7 @@ from .engine_config import engine_config
 from .worker import Worker
 
 if TYPE_CHECKING:
-    from ..histograms.histograms import Histograms
+    from ..statistics.histograms.histograms import Histograms
 
 _INVARIANTS = {
     constants.TERM_WENT_BACK: "a term went back",

@@ -8,9 +8,9 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
-from .. import extras
+from .._util import extras
+from .._util.files import whole_file
 from ..errors import InputError
-from ..files import whole_file
 from ..statistics.columns import COLUMNS, TIMES, Columns
 
 _KEY = "--samples"

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..messages import Origin, suggestions
-from ..printable import joined
-from ..units import DAY_MS, MS_MAX
+from .._util.error_messages import Origin, suggestions
+from .._util.printable import joined
+from .._util.units import DAY_MS, MS_MAX
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.

@@ -4,7 +4,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct, structs
 
-from .values import Ms, MsOrZero
+from .value_types import Ms, MsOrZero
 
 
 class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):

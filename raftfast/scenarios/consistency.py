@@ -11,15 +11,15 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
+from .._util.error_messages import show
 from ..errors import InputError
-from ..messages import show
 from .clients import LEASES, Clients
 from .fault_events import check_events
 from .layers import Given
 from .named_strategies import is_code
 from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
 from .timer_policies import POLICIES
-from .values import NANOSECOND_MS, short_ids
+from .value_types import NANOSECOND_MS, short_ids
 
 _POLLS_MAX = 100_000  # during one timeout
 _FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)

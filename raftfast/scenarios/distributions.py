@@ -11,9 +11,9 @@ from pathlib import PurePath
 from msgspec import Struct
 from msgspec.structs import replace
 
+from .._util.error_messages import Origin, mismatch, suggestions, unknown_key
+from .._util.units import MS_MAX, TIMES_MS
 from ..errors import InputError
-from ..messages import Origin, mismatch, suggestions, unknown_key
-from ..units import MS_MAX, TIMES_MS
 
 _PAIRS = {
     "uniform": ("low", "high"),
@@ -184,7 +184,7 @@ def _parse_kind(kind: str, value: object, at: Origin, folder: PurePath, depth: i
 
 
 def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
-    from ..readers.columns import LATENCIES, Wanted
+    from ..readers.headings import LATENCIES, Wanted
     from ..readers.samples import read_samples
 
     column, unit = spec.get("column"), spec.get("unit")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._util.error_messages import show
+from .._util.limits import ns
 from ..core import constants
-from ..limits import ns
-from ..messages import show
 from .distributions import Distribution
 from .layers import Given
 from .schema import EVENTS, Cluster, Event, directed
@@ -108,7 +108,7 @@ def _transferee_problem(event: Event, cluster: Cluster) -> str:
 def rows(
     events: tuple[Event, ...], nodes: int, add_distribution: Callable[[Distribution], int]
 ) -> tuple[list[Row], list[int]]:
-    """Return the rows for `core.faults.Faults`, and the group of each server for every partition.
+    """Return the rows for `core.world.faults.Faults`, and the group of each server for every partition.
 
     `add_distribution` adds a distribution to the engine's table and returns its row.
     """

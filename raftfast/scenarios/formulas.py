@@ -13,11 +13,11 @@ from collections.abc import Mapping
 from functools import lru_cache, reduce
 from itertools import pairwise
 
+from .._util.error_messages import show, suggestion
+from .._util.printable import joined
 from ..core import constants
 from ..core.config import FormulaConfig
 from ..errors import InputError
-from ..messages import show, suggestion
-from ..printable import joined
 
 INPUTS = tuple(
     name.removeprefix("INPUT_").lower() for name in vars(constants) if name.startswith("INPUT_")

@@ -11,10 +11,10 @@ from functools import lru_cache, reduce
 from pathlib import Path, PurePath
 from typing import Any
 
+from .._util.error_messages import Origin, show, suggestion, unknown_key
+from .._util.files import read_text
+from .._util.units import ambiguous
 from ..errors import InputError, UnknownKeyError
-from ..files import read_text
-from ..messages import Origin, show, suggestion, unknown_key
-from ..units import ambiguous
 from . import named_strategies, range_parts, settings
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from msgspec import Struct
 
-from ..messages import Origin, hint, show
-from ..printable import joined
-from ..units import MS_MAX
+from .._util.error_messages import Origin, hint, show
+from .._util.printable import joined
+from .._util.units import MS_MAX
 from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
+from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole
 from ..errors import InputError
-from ..units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole
 from .distributions import FILE_KEYS
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS

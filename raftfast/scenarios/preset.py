@@ -1,4 +1,4 @@
-"""The presets that come with raftfast: scenario files in `raftfast/presets`.
+"""The presets that come with raftfast: scenario files in `raftfast/scenarios/presets`.
 
 As any scenario file, one can start from another preset. Then it has only what differs.
 """
@@ -11,9 +11,9 @@ from collections.abc import Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .._util.error_messages import Origin, suggestions
+from .._util.printable import joined
 from ..errors import InputError
-from ..messages import Origin, suggestions
-from ..printable import joined
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -57,7 +57,7 @@ class About(NamedTuple):
 def _folder() -> Traversable:
     from importlib import resources
 
-    return resources.files("raftfast") / "presets"
+    return resources.files(__package__) / "presets"
 
 
 @cache

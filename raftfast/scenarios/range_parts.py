@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ..messages import Origin
-from ..printable import joined
-from ..units import MS_MAX
+from .._util.error_messages import Origin
+from .._util.printable import joined
+from .._util.units import MS_MAX
 from .schema import KEYS, Timeouts, checked
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from .._util.error_messages import Origin, show, suggestion
+from .._util.units import MS_MAX
 from ..errors import InputError
-from ..messages import Origin, show, suggestion
-from ..units import MS_MAX
 from . import schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
@@ -21,7 +21,7 @@ from .layers import Given, Layer, merge_layers, nested, with_derived_keys
 from .notation import integer
 from .preset import is_preset
 from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
-from .values import UNSETTABLE, Key, convert, short_ids
+from .value_types import UNSETTABLE, Key, convert, short_ids
 
 if TYPE_CHECKING:
     from ..readers.latencies import Latencies

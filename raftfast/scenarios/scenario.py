@@ -10,9 +10,9 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from .. import toml
+from .._util import toml
+from .._util.error_messages import Origin
 from ..errors import InputError
-from ..messages import Origin
 from . import builtin, consistency, named_strategies, rules, schema, settings
 from .caveats import CONDITIONS, late_events
 from .clients import Clients

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
 import msgspec
 from msgspec import Meta, Struct
 
-from ..limits import INT64_MAX, NODES_MAX
-from ..messages import Origin
+from .._util.error_messages import Origin
+from .._util.limits import INT64_MAX, NODES_MAX
 from .clients import Clients
 from .distributions import Distribution
 from .timer_policies import POLICIES
-from .values import (
+from .value_types import (
     DurationMs,
     File,
     Flag,
@@ -130,7 +130,7 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
         """The votes a candidate needs to win, its own included.
 
         "gist" is half of the other voters, rounded down, plus its own, as in the program of
-        presets/gist-2015.toml: a majority of an odd number of voters, one vote less of an even one.
+        scenarios/presets/gist-2015.toml: a majority of an odd number of voters, one vote less of an even one.
         """
         voters = len(self.voters)
         if self.quorum == "majority":

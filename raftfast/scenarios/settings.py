@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import msgspec
 from msgspec import Struct
 
+from .._util.error_messages import Origin, unknown_key
+from .._util.printable import joined
+from .._util.units import MS_MAX
 from ..errors import InputError, UnknownKeyError
-from ..messages import Origin, unknown_key
-from ..printable import joined
-from ..units import MS_MAX
 from . import notation, preset
 from .range_parts import PART_KEYS, RANGES
 from .schema import KEYS, STRATEGY, TABLES, checked

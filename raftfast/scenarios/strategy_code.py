@@ -17,9 +17,9 @@ from types import ModuleType
 from typing import Any
 
 from .. import callbacks
+from .._util.files import read_text
+from .._util.printable import joined
 from ..errors import InputError
-from ..files import read_text
-from ..printable import joined
 from .named_strategies import CODE_FILE
 
 _UNVERSIONED = "compiled"

@@ -45,7 +45,7 @@ POLICIES: Mapping[str, TimersConfig] = {
 """Every timer policy by its name in a scenario, for `step_down_timer = "keep"`."""
 
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
-"""The policies that `live.machine.Raft` offers: they need no part of the simulator."""
+"""The policies that `runs.live.machine.Raft` offers: they need no part of the simulator."""
 
 _STEP_DOWN = {"keep": 0, "redraw": constants.CANDIDATE_STEP_DOWN}
 
@@ -79,7 +79,7 @@ def ranges(
     """The timeout ranges of followers and of candidates, in the unit of the arguments.
 
     Candidates without a range of their own (None) use that of followers. Under `fixed`, followers
-    always wait the maximum, as in presets/gist-2015.toml; candidates still draw from their own
+    always wait the maximum, as in scenarios/presets/gist-2015.toml; candidates still draw from their own
     range.
     """
     if timer == "fixed":

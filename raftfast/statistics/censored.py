@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .complete import interval_ranks
 from .intervals import INTERVALS, PERCENTILES, Z
 from .summary import SURVIVAL_SLACK, Floats, Ints
+from .uncensored import interval_ranks
 
 
 class Tallies(NamedTuple):

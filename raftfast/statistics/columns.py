@@ -10,9 +10,9 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+from .._util.limits import NS_PER_MS
 from ..core import constants
 from ..core.constants import FOLD_SIZE
-from ..limits import NS_PER_MS
 
 if TYPE_CHECKING:
     import numpy as np

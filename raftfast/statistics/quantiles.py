@@ -16,10 +16,10 @@ from functools import lru_cache
 
 import numpy as np
 
-from .complete import quantiles
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
 from .intervals import quantile_ranks
 from .summary import SURVIVAL_SLACK, Floats, Ordered
+from .uncensored import quantiles
 
 _POINTS, _STEP = 4181, 2584
 """Two consecutive Fibonacci numbers: their lattice fills the unit square evenly."""

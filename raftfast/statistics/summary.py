@@ -10,10 +10,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from . import complete
+from . import uncensored
 from .columns import COLUMNS
-from .complete import Interval, interval
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
+from .uncensored import Interval, interval
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
@@ -207,12 +207,12 @@ def summarise_complete(
     `known` are the `moments`, if `seen` is exact only at the ranks of its quantiles.
     """
     if not seen.size:
-        return complete.entry(complete.nothing())
+        return uncensored.entry(uncensored.nothing())
     counts = None if seen.cumulative is None else seen.value_counts()[1]
     mean, sd = known or moments(seen.values, counts)
     means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)
-    found = complete.statistics(np.array([seen.size]), means, sds, seen.pick, events)
-    return complete.entry(found.tolist()[0])
+    found = uncensored.statistics(np.array([seen.size]), means, sds, seen.pick, events)
+    return uncensored.entry(found.tolist()[0])
 
 
 def summarise_censored(
@@ -357,7 +357,7 @@ def histogram_edges(sample: Ordered, bins: int) -> Floats:
         return np.linspace(0.0, 1.0, bins + 1)
     low, high = sample.at(1), sample.at(sample.size)
     hair = 4 * bins * float(np.spacing(max(abs(low), abs(high))))
-    median, p90, end = complete.quantiles(sample.size, (0.5, 0.9, 0.999), sample.pick).tolist()
+    median, p90, end = uncensored.quantiles(sample.size, (0.5, 0.9, 0.999), sample.pick).tolist()
     if p90 > median:
         end = min(end, p90 + 10 * (p90 - median))
     if high - low <= hair:

@@ -9,12 +9,12 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..messages import Origin, show
+from .._util.error_messages import Origin, show
+from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split, whole
 from ..scenarios import settings
 from ..scenarios.range_parts import RANGES
 from ..scenarios.schema import KEYS
-from ..specs.axes import comparable, parse_list
-from ..units import COUNTS, SHARES, TIMES_MS, parse, split, whole
+from .specs.axes import comparable, parse_list
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _FORM = re.compile(r"\s*([^\s<>=!]+)\s*([<>=]=?|!=)\s*([^<>=!\s].*?)\s*", re.DOTALL)

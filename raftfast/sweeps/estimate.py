@@ -11,9 +11,9 @@ from .. import engine
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Simulated
-from ..specs.spec import Spec
 from ..statistics.columns import BLOCK
 from .plan import POINT_S
+from .specs.spec import Spec
 
 _POINTS = 5
 _POINT_LIMIT_S = 0.25

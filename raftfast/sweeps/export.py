@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, BinaryIO
 
-from .. import extras
-from ..csv_text import csv_text
-from ..printable import in_line, markdown_text
+from .._util import extras
+from .._util.csv_text import csv_text
+from .._util.printable import in_line, markdown_text
 
 if TYPE_CHECKING:
     from .results import SweepResult
-    from .store import RowBlock
+    from .storage.store import RowBlock
 
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
@@ -125,7 +125,7 @@ def _array(pa: Any, values: Any, kind: type, arrow_type: Any) -> Any:
 
 def _kind(result: SweepResult, name: str) -> type:
     """Return the type of a column: int, float, str, or object for values written as JSON."""
-    from ..histograms.rows import COUNTS
+    from ..statistics.histograms.rows import COUNTS
 
     if name in result.keys_swept or name not in result.columns:
         kinds = {*map(type, *result.table.columns([name], also=result.keys_swept))} - {type(None)}

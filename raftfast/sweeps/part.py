@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..histograms.histograms import Histograms
 from ..statistics.columns import BLOCK
+from ..statistics.histograms.histograms import Histograms
 
 DIGEST_BYTES = 32
 """The size of a block's digest."""

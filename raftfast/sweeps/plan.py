@@ -9,16 +9,16 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from ..errors import Notice
-from ..histograms import rows
-from ..histograms.histograms import Histograms, merge
-from ..specs.adaptive import has_enough, needed_columns
-from ..specs.spec import Spec
 from ..statistics.columns import BLOCK
+from ..statistics.histograms import rows
+from ..statistics.histograms.histograms import Histograms, merge
 from ..statistics.summary import Floats
 from ..version import VERSION
 from .part import DIGEST_BYTES, Part
 from .points import Piece, Runner
-from .store import Store
+from .specs.adaptive import has_enough, needed_columns
+from .specs.spec import Spec
+from .storage.store import Store
 
 POINT_S = 1e-4
 """Roughly what a point costs a worker in addition to its trials; only used to size tasks."""

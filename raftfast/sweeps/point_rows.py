@@ -7,12 +7,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..histograms import rows
-from ..histograms.batch_summary import BatchSummary
-from ..histograms.block import HistogramBlock
-from ..histograms.histograms import Histograms
 from ..scenarios.scenario import Simulated
 from ..statistics.columns import digest_of
+from ..statistics.histograms import rows
+from ..statistics.histograms.batch_summary import BatchSummary
+from ..statistics.histograms.block import HistogramBlock
+from ..statistics.histograms.histograms import Histograms
 from ..statistics.summary import Floats, availabilities, availability
 
 _NAMES = rows.statistics()

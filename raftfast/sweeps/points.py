@@ -16,16 +16,16 @@ from numpy.typing import NDArray
 from .. import engine as engines
 from ..core.config import EngineConfig
 from ..errors import RaftfastError
-from ..histograms.block import Collector, HistogramBlock
-from ..histograms.histograms import count_block, new_builder
-from ..histograms.packing import pack, pack_samples
 from ..runs.config_groups import config_groups
 from ..runs.worker import Worker
 from ..scenarios.scenario import Simulated
-from ..specs.spec import Spec
 from ..statistics.columns import BLOCK, TRIAL_WEIGHT, weighted_sums
+from ..statistics.histograms.block import Collector, HistogramBlock
+from ..statistics.histograms.histograms import count_block, new_builder
+from ..statistics.histograms.packing import pack, pack_samples
 from .part import Part
 from .point_rows import Rows, rows_of
+from .specs.spec import Spec
 
 OVERDUE_S = 2.0
 """A task that has run for this long returns its finished pieces, so that they can be stored."""

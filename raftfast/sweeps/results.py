@@ -13,22 +13,22 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.displayed import Displayed
+from .._util.error_messages import Origin, hint
 from ..errors import InputError, RaftfastError
-from ..histograms.packing import unpack_samples
-from ..histograms.rows import COUNTS, METRICS, statistics
-from ..messages import Origin, hint
-from ..notebook import Displayed
 from ..runs import sample_files
 from ..runs.result import check_memory
 from ..scenarios.scenario import Scenario
-from ..specs.adaptive import has_enough, needed_columns
-from ..specs.spec import Spec
 from ..statistics.columns import COLUMNS, Columns
+from ..statistics.histograms.packing import unpack_samples
+from ..statistics.histograms.rows import COUNTS, METRICS, statistics
 from .conditions import Condition, order, parse_conditions
 from .part import Part
 from .point_rows import summary_of
-from .store import RowBlock, Store
-from .table import DERIVED, Table
+from .specs.adaptive import has_enough, needed_columns
+from .specs.spec import Spec
+from .storage.point_table import DERIVED, Table
+from .storage.store import RowBlock, Store
 
 _LONGEST_ELECTION = "election_ms.max"
 _SHORT_S = 1e-9  # only in a manipulated file is a session shorter

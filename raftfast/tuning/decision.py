@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from ..units import MONTH_DAYS
+from .._util.units import MONTH_DAYS
 
 Reason = Literal[
     "longer", "shorter", "chosen", "round trips", "profiles", "leases", "longer for leases", "keep",

@@ -13,12 +13,12 @@ from functools import cached_property
 
 import numpy as np
 
+from .._util.units import DAY_MS, MONTH_DAYS
 from ..core.config import EngineConfig
 from ..runs.batch import Progress, run_batch
 from ..runs.engine_config import engine_config
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import Columns
-from ..units import DAY_MS, MONTH_DAYS
 from .stall_rates import StallRate
 
 TRIAL_MS = MONTH_DAYS * DAY_MS

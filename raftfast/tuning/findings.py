@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from ..clusters.cluster_data import ClusterData, Histogram, Member
+from .clusters.cluster_data import ClusterData, Histogram, Member
 
 SYNC_P99_MS = 10.0
 """etcd's FAQ asks for a 99th percentile of WAL syncs below this time."""

@@ -9,19 +9,19 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any
 
-from ..clusters.cluster_data import ClusterData
+from .._util.displayed import Displayed
+from .._util.toml import inline
+from .._util.units import MONTH_DAYS
 from ..errors import InputError
-from ..notebook import Displayed
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
-from ..toml import inline
-from ..units import MONTH_DAYS
 from . import places
 from .choices import ELECTION, Bound, Choices, Profiles
-from .clusters import Cluster
+from .clusters.cluster_data import ClusterData
 from .decision import Decision, Reason, decide
 from .expectation import Expectation, Stalling, expect
 from .findings import Finding
+from .inputs import Cluster
 from .stall_rates import counted_per_day
 
 GOALS = ("failover", "availability")

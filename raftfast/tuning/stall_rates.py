@@ -10,13 +10,13 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..clusters.cluster_data import ClusterData
+from .._util.units import DAY_MS
 from ..errors import InputError
 from ..runs.distribution_table import share_above
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Event
-from ..units import DAY_MS
+from .clusters.cluster_data import ClusterData
 
 _STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3

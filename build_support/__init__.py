@@ -1,0 +1,1 @@
+"""Compiles raftfast/core with Cython. `setup.py` calls `extensions.extensions`."""

@@ -1,0 +1,60 @@
+"""The modules of raftfast/core that are compiled."""
+
+# The modules in the order in which they use each other, with the names that Python code sees: those
+# that the rest of raftfast and its tests use of a class.
+MODULES = {
+    "world/rng": "base below draw start_trial",
+    "world/queue": "clear next_at overflowed pop push term",
+    "world/distributions": "normal_quantile sample",
+    "measurement/trace_buffer": "clear enable enabled overflowed rows size",
+    "world/clock": "exact",
+    "protocol/dynatune": (
+        "add_measurement enabled heartbeats_per_timeout interval overflowed reset_follower "
+        "timeout tune"
+    ),
+    "protocol/detector": "dynatune kind on_heartbeat start timeout",
+    "protocol/raft": (
+        "become_follower contact forget_leader got_unknown has_message leader let_logs_grow "
+        "log lose_state nodes on_timeout out_packet out_term out_to pre_vote quorum replicate "
+        "repoll role set_lease set_log start_as_leader step stop term timer_events to_persist "
+        "transfer_leadership use_explicit_leases voted_for votes_granted votes_refused"
+    ),
+    "protocol/formula": "",
+    "protocol/custom_timeouts": "callback invalid_frame invalid_ms registers",
+    "protocol/timer_settings": "dynatune first",
+    "protocol/timeouts": "apply clear deadline start stop",
+    "protocol/leases": "",
+    "protocol/backoff": "",
+    "world/connections": "",
+    "world/network": "",
+    "world/server_queue": "",
+    "world/disks": "",
+    "measurement/safety": (
+        "broken check_change check_leader check_vote clear overflowed set_follower "
+        "start_votes violations"
+    ),
+    "measurement/counters": "",
+    "measurement/stop": "",
+    "shortcuts/undisturbed": "",
+    "shortcuts/lost_heartbeats": "",
+    "shortcuts/quiet_time": "",
+    "world/lease_holder": "",
+    "measurement/availability": "",
+    "world/faults": "",
+    "parts": "dynatune events lanes_row now row safety status strategy timeouts trace_buffer",
+    "trial_start": "",
+    "ensemble": "cancel next_replay run run_trial",
+    "measurement/bin_table": "bins_of_ranks encode",
+}
+VECTOR_MODULES = {
+    "measurement/histogram": "add clear fold overflowed read_bins read_sums trials",
+    "shortcuts/lane_rng": "",
+    "shortcuts/lane_distributions": "",
+    "shortcuts/lane_links": "",
+    "shortcuts/lane_servers": "",
+    "shortcuts/lane_ballot": "",
+    "shortcuts/lane_election": "",
+    "shortcuts/lanes": "reconfigure_network settle",
+}
+LANE_MODULES = {"world/rng": "", "world/distributions": "", **VECTOR_MODULES}
+"""The modules that are compiled again for each set of vector instructions."""

@@ -1,0 +1,132 @@
+"""The processor cores that raftfast may use: their number, and work that is spread over them."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections import deque
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, TypeVar
+
+from ..errors import RunError
+from .interrupts import end_with_parent, in_threads
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future, ProcessPoolExecutor
+
+Argument = TypeVar("Argument")
+Task = TypeVar("Task")
+Outcome = TypeVar("Outcome")
+
+_WINDOWS_WORKERS_MAX = 61
+"""`ProcessPoolExecutor` refuses more workers on Windows."""
+
+
+def usable() -> int:
+    """Return the number of cores that this process may run on.
+
+    `taskset`, a cpuset or a batch system such as Slurm can allow fewer than the machine has.
+    """
+    if hasattr(os, "sched_getaffinity"):
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
+
+
+def workers(jobs: int | None = None) -> int:
+    """Return the number of workers to start: `jobs`, or by default one for each usable core."""
+    if jobs:
+        return jobs
+    return min(usable(), _WINDOWS_WORKERS_MAX) if sys.platform == "win32" else usable()
+
+
+def start_method() -> str:
+    """Return how to start workers: as set in `multiprocessing`, or else by "fork" if that is safe.
+
+    A forked worker needs no importable main module, so any script can start it. On macOS fork is
+    not safe.
+    """
+    import multiprocessing  # Most commands need no other process.
+
+    chosen = multiprocessing.get_start_method(allow_none=True)
+    if chosen is not None:
+        return chosen
+    forks = "fork" in multiprocessing.get_all_start_methods() and sys.platform != "darwin"
+    return "fork" if forks else "spawn"
+
+
+def map_on_cores(
+    work: Callable[[Task], Outcome], tasks: Sequence[Task], jobs: int | None = None
+) -> list[Outcome]:
+    """Return `work(task)` for each task, computed by as many threads as there are `workers`.
+
+    `work` should release the interpreter's lock. After an exception or Ctrl-C, no further task
+    is started.
+    """
+    count = min(workers(jobs), len(tasks))
+    if count <= 1:
+        return [*map(work, tasks)]
+    waiting = deque(enumerate(tasks))
+    outcomes: dict[int, Outcome] = {}
+
+    def take_tasks() -> None:
+        while taken := _take(waiting):
+            outcomes[taken[0]] = work(taken[1])
+
+    in_threads([take_tasks] * count, stop=waiting.clear)
+    return [outcomes[number] for number in range(len(tasks))]
+
+
+def map_in_processes(
+    work: Callable[[Task], Outcome], tasks: Iterable[Task], jobs: int
+) -> Generator[Outcome, None, None]:
+    """Yield `work(task)` for each task in order. For more than one job, processes compute them.
+
+    Tasks are taken as they are needed. The processes end when the generator is closed. Raises
+    RunError if one of them dies.
+    """
+    if jobs == 1:
+        yield from map(work, tasks)
+        return
+    with process_pool(jobs, end_with_parent, _do_nothing) as pool:
+        pending: deque[Future[Outcome]] = deque()
+        for task in tasks:
+            pending.append(pool.submit(work, task))
+            if len(pending) > 2 * jobs:
+                yield pending.popleft().result()
+        yield from (future.result() for future in pending)
+
+
+def _do_nothing() -> None:
+    pass
+
+
+@contextmanager
+def process_pool(
+    jobs: int, initializer: Callable[[Argument], None], argument: Argument
+) -> Iterator[ProcessPoolExecutor]:
+    """Start worker processes that end with the context. Raises RunError if one of them dies."""
+    import multiprocessing
+    from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
+
+    method = start_method()
+    pool = ProcessPoolExecutor(jobs, multiprocessing.get_context(method), initializer, (argument,))
+    try:
+        yield pool
+    except BrokenProcessPool:
+        problem = "a worker process died, perhaps for lack of memory"
+        if method != "fork":
+            problem += ', or because a script does not call this under `if __name__ == "__main__":`'
+        raise RunError(problem) from None
+    except BaseException:
+        for process in list((pool._processes or {}).values()):
+            process.terminate()
+        raise
+    finally:
+        pool.shutdown(wait=True, cancel_futures=True)
+
+
+def _take(waiting: deque[Task]) -> Task | None:
+    with suppress(IndexError):
+        return waiting.popleft()
+    return None

@@ -1,0 +1,116 @@
+"""The parts of error messages about wrong values and unknown names."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+from ..errors import InputError
+
+
+class Origin(NamedTuple):
+    """Where a value was given, as errors name it: its dotted key, and the file or option."""
+
+    key: str | None
+    source: str | None = None
+
+    def part(self, name: object) -> Origin:
+        """Return the origin of a key in the table that was given here."""
+        return Origin(f"{self.key}.{name}", self.source)
+
+    def item(self, index: int) -> Origin:
+        """Return the origin of an entry in the list that was given here."""
+        return Origin(f"{self.key}[{index}]", self.source)
+
+    def error(self, problem: str) -> InputError:
+        """Return an error that names the source and the key."""
+        return InputError(problem, key=self.key, source=self.source)
+
+    def wrong(self, value: object, problem: str) -> InputError:
+        """Return an error that shows the value, too."""
+        return self.error(f"value {show(value)}: {problem}")
+
+    def mismatch(self, value: object, expected: str, choices: Sequence[str] = ()) -> InputError:
+        """Return an error that says what the value must be."""
+        return self.error(mismatch(value, expected, choices))
+
+    @contextmanager
+    def blamed(self) -> Iterator[None]:
+        """Let an InputError from within name this origin, instead of its own."""
+        try:
+            yield
+        except InputError as error:
+            raise type(error)(error.problem, key=self.key, source=self.source) from None
+
+    def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
+        """Return a value that must be a table, with no other keys than `keys` if these are given.
+
+        `header` is how a file begins it, such as "[base]". Raises InputError.
+        """
+        if not isinstance(value, Mapping):
+            raise self.mismatch(value, f"a table, {header}" if header else "a table")
+        for name in value:
+            if keys and name not in keys:
+                raise self.part(name).error(unknown_key(name, keys, header or "the table"))
+        return value
+
+
+def show(value: object, width: int = 60) -> str:
+    """Return a value as one line for an error, quoted as in JSON, cut at `width` characters."""
+    try:
+        text = json.dumps(value, ensure_ascii=False, default=str)
+    except (TypeError, ValueError):  # Python refuses to print integers of over 4300 digits.
+        text = "of thousands of digits" if isinstance(value, int) else f"({kind_of(value)})"
+    return text if len(text) <= width else text[: width - 3] + "..."
+
+
+def kind_of(value: object) -> str:
+    """Return the name of a value's type in TOML: "string", "number", "list", ..."""
+    if value is None:
+        return "null"
+    if isinstance(value, bool):
+        return "true or false"
+    words = {int: "number", float: "number", str: "string", list: "list", tuple: "list"}
+    if isinstance(value, Mapping):
+        return "table"
+    return words.get(type(value), "date or time" if hasattr(value, "isoformat") else "object")
+
+
+def suggestion(word: object, known: Iterable[str]) -> str:
+    """Return the known name closest to a mistyped one, or "" if none is close."""
+    from difflib import get_close_matches
+
+    near = get_close_matches(str(word), list(known), n=1, cutoff=0.6)
+    return near[0] if near else ""
+
+
+def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:
+    """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no known one is close."""
+    near = suggestion(word, known)
+    return f"did you mean {near}?" if near else otherwise
+
+
+def unknown_key(name: object, known: Collection[str], where: str) -> str:
+    """Return the problem of an unknown key: the key probably meant, or all that `where` has."""
+    return "unknown key; " + hint(name, known, f"{where} has {', '.join(known)}")
+
+
+def suggestions(word: str, known: Sequence[str]) -> list[str]:
+    """Return the known names that begin with a word, then those close to it, the closest first."""
+    from difflib import get_close_matches
+
+    starting = [name for name in known if word and name.startswith(word)]
+    return list(dict.fromkeys([*starting, *get_close_matches(word, known)]))
+
+
+def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
+    """Return the problem of a wrong value; one close to a choice is probably a typing error."""
+    got = kind_of(value)
+    article = "" if got in ("null", "true or false") else "a "
+    understood = got in expected or (got == "string" and '"' in expected)
+    wrong = "" if understood else f", not {article}{got}"
+    near = suggestion(value, choices) if isinstance(value, str) else ""
+    meant = f'; did you mean "{near}"?' if near else ""
+    return f"value {show(value)}: must be {expected}{wrong}{meant}"

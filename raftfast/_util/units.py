@@ -1,0 +1,151 @@
+"""The parser of quantities: numbers as people write them, with units and separators.
+
+Options, scenario files, thresholds, the cells of tables and the durations in logs all use it.
+"""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Mapping
+from typing import Any
+
+from ..errors import InputError, Notice
+
+MS_MAX = 1e9
+"""The longest time in milliseconds: eleven and a half days."""
+
+DAY_S = 86_400
+DAY_MS = 1e3 * DAY_S
+YEAR_DAYS = 365.25
+MONTH_DAYS = YEAR_DAYS / 12
+
+_TIME_NAMES = {
+    1e-6: "ns nsec nsecs nanos nanosecond nanoseconds nanosekunden",
+    1e-3: "µs μs us usec usecs µsec micros microsecond microseconds mikrosekunden microsecondes "
+    "microsegundos мкс 微秒",
+    1.0: "ms msec msecs millis millisecond milliseconds millisekunden millisecondes milisegundos "
+    "мс 毫秒",
+    1e3: "s sec secs second seconds sek sekunden secondes segundos secondi с сек 秒",  # noqa: RUF001
+    6e4: "min m mins minute minutes minuten",
+    3.6e6: "h hour hours",
+    DAY_MS: "d day days",
+    7 * DAY_MS: "w week weeks",
+    MONTH_DAYS * DAY_MS: "month months",
+    YEAR_DAYS * DAY_MS: "y year years",
+}
+TIMES_MS: Mapping[str, float] = {x: ms for ms, names in _TIME_NAMES.items() for x in names.split()}
+SHARES: Mapping[str, float] = {"%": 0.01, "‰": 0.001}
+COUNTS: Mapping[str, float] = {"k": 1e3, "m": 1e6, "million": 1e6, "thousand": 1e3}
+
+_SPACES = "\u00a0\u202f\u2009' \u2019"
+_QUANTITY = re.compile(
+    rf"([+-]?(?:\d[\d_.,]*+(?:[{_SPACES}]\d{{3}}(?!\d)[\d.,]*+)*+|[.,]\d++)(?:[eE][+-]?\d+)?)"
+    r"\s*([^\W\d_]*|%|‰)"
+)
+_PLAIN = re.compile(r"[+-]?(?:\d+(?:_\d+)*(?:[.,]\d*)?|[.,]\d+)(?:[eE][+-]?\d+)?")
+_GROUPED = re.compile(
+    rf"([+-]?[1-9]\d{{0,2}}(?P<mark>[.,{_SPACES}])\d{{3}}(?:(?P=mark)\d{{3}})*+)"
+    r"(?P<fraction>(?!(?P=mark))[.,]\d*)?"
+)
+_PART = re.compile(r"\s*(\d{1,15}+(?:\.\d++)?)\s*([^\W\d_]+)")
+_RATE = re.compile(r"(.+?)\s*(?:/|\bper\b|\ban?\b)\s*([^\W\d_]+)", re.IGNORECASE)
+
+
+def split(text: str) -> tuple[str, str] | None:
+    """Return the number and the unit of a quantity as they are written; None for other texts."""
+    found = _QUANTITY.fullmatch(text.strip())
+    return None if found is None or value_of(found[1]) is None else (found[1], found[2])
+
+
+def readings(number: str) -> tuple[str, str] | None:
+    """Return what a number such as "1.000" can mean, without a separator: ("1", "1000").
+
+    None for a number that can only mean one thing.
+    """
+    if number[-4:-3] not in (".", ",") or not _PLAIN.fullmatch(number):
+        return None
+    if not _GROUPED.fullmatch(number):
+        return None
+    decimal = number.replace(",", ".").rstrip("0").rstrip(".")
+    return decimal, number.replace(".", "").replace(",", "")
+
+
+def ambiguous(text: str) -> str | None:
+    """Return the problem of a number that has two meanings, with both; None if it has one."""
+    both = readings(text.strip())
+    return None if both is None else f"could be {both[0]} or {both[1]}; write one of these"
+
+
+def decimal_mark(number: str) -> str | None:
+    """Return the decimal mark of the notation of a number; None if the number does not show it."""
+    if readings(number):
+        return None
+    if found := _GROUPED.fullmatch(number):
+        return (found["fraction"] or "")[:1] or {".": ",", ",": "."}.get(found["mark"])
+    return next((mark for mark in ".," if mark in number), None)
+
+
+def value_of(number: str, decimal: str = ".") -> float | None:
+    """Return the value of a number; None if it is none. Thousands have exactly three digits.
+
+    decimal: the decimal mark, for a number that has two `readings`.
+    """
+    if _PLAIN.fullmatch(number) and (decimal in number or not readings(number)):
+        return float(number.replace(",", "."))
+    if found := _GROUPED.fullmatch(number):
+        return float(found[1].replace(found["mark"], "") + "." + (found["fraction"] or "")[1:])
+    return None
+
+
+def compound_ms(text: str) -> float | None:
+    """Return a time such as "1m1.5s" or "1 h 30 min", whose units must descend; else None."""
+    total_ms, longer_ms, at = 0.0, float("inf"), 0
+    while found := _PART.match(text, at):
+        unit_ms = TIMES_MS.get(found[2].lower(), longer_ms)
+        if unit_ms >= longer_ms:
+            return None
+        total_ms, longer_ms, at = total_ms + float(found[1]) * unit_ms, unit_ms, found.end()
+    return total_ms if at and not text[at:].strip() else None
+
+
+def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
+    """Return a number times the factor of its unit, or None for anything else.
+
+    bare: the factor of a number without a unit; None if it needs one. Raises InputError, without a
+    key, for "1,500 ms" and the like, and warns that "3M" are minutes.
+    """
+    if (parts := split(text)) is None:
+        return compound_ms(text) if units is TIMES_MS else None
+    number, unit = parts
+    factor = units.get(unit, units.get(unit.lower())) if unit else bare
+    if factor is None:
+        return None
+    if "," in number and (both := readings(number)):
+        low, high = (f"{reading} {unit}".strip() for reading in both)
+        raise InputError(f'"{text.strip()}" could be {low} or {high}; write one of these')
+    if unit == "M" and units is TIMES_MS:
+        notice = f'{number}M is read as {number} minutes; months are written "{number} months"'
+        warnings.warn(notice, Notice, stacklevel=2)
+    value = value_of(number) or 0.0
+    # Without the rounding error that 5 * .01 has.
+    return value * factor if factor >= 1 else value / round(1 / factor)
+
+
+def split_rate(text: str) -> tuple[str, float] | None:
+    """Return the count of a rate such as "2/min" or "1 a day", and its period in ms; else None."""
+    found = _RATE.fullmatch(text.strip())
+    period_ms = TIMES_MS.get(found[2].lower()) if found else None
+    return (found[1], period_ms) if found and period_ms else None
+
+
+def whole(value: Any) -> Any:
+    """Return 7 for 7.0, also with a rounding error as in 16.1 * 1000; other values stay."""
+    if isinstance(value, float) and abs(value) < 2**63:
+        return round(value) if abs(value - round(value)) <= 4e-16 * abs(value) else value
+    return value
+
+
+def time_symbol(unit_ms: float) -> str:
+    """Return the usual name of a unit of TIMES_MS."""
+    return _TIME_NAMES[unit_ms].partition(" ")[0]

@@ -1,0 +1,157 @@
+"""Finds the line of a TOML file that gives a key, which the parser does not tell."""
+
+from __future__ import annotations
+
+import os
+import re
+import tomllib
+from collections.abc import Collection, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .._util.error_messages import show
+from .._util.files import read_text
+from ..errors import InputError
+from ..scenarios.schema import dotted
+from ..scenarios.settings import SETTINGS, whole_key
+
+if TYPE_CHECKING:
+    from ..scenarios.scenario import Scenario
+
+_SCENARIO, _MEASURED = "scenario", "measured"
+_SOURCES = ("preset", "under")
+_MIB_MAX = 2
+_PART = re.compile(
+    r'"""[\s\S]*?"""|\'\'\'[\s\S]*?\'\'\'|"(?:\\.|[^"\\\n])*"|\'[^\'\n]*\'|#[^\n]*|[\[\]{}\n]'
+)
+"""Brackets and line ends, and what can contain some that do not count."""
+_LINE = re.compile(r"line (\d+), column \d+: ")
+_NUMBERED = re.compile(r"scenario\[(\d+)\]\.?")
+
+
+class Place(NamedTuple):
+    """A file, and a line from 1; None stands for the whole file."""
+
+    file: str
+    line: int | None = None
+
+
+class _Statement(NamedTuple):
+    """A header, or a key with its value: the keys that it gives, and the [[scenario]] that it is
+    in, from 0; None for the top of the file."""
+
+    line: int
+    keys: frozenset[str]
+    scenario: int | None
+
+
+def of_key(source: str, scenario: Scenario, key: str) -> Place:
+    """The place in the checklist `source` that determines a key of one of its scenarios.
+
+    The scenario itself precedes its file, and this the top of the checklist. If none of them gives
+    the key, or a setting behind it, this is the line that names the preset or the scenario.
+    """
+    tables, own = _read(source)
+    number = _number(tables, show(scenario.name))
+    if number is None:
+        return Place(source)
+    given: list[tuple[str, int | None, list[_Statement]]] = [(source, number, own)]
+    if file := tables[_SCENARIO][number].get("file"):
+        path = os.path.join(os.path.dirname(source), os.path.expanduser(file))
+        given.append((path, None, _read(path)[1]))
+    given.append((source, None, own))
+    behind = [name for name, one in scenario.declared_settings.items() if key in one.sets]
+    for wanted in ((key, *(f"{SETTINGS}.{name}" for name in behind)), _SOURCES, ("name",)):
+        for path, inside, statements in given:
+            if line := _line(statements, inside, wanted):
+                return Place(path, line)
+    return Place(source)
+
+
+def of_error(error: InputError) -> Place | None:
+    """The place of invalid input; None if it is in no file."""
+    path, _, name = (error.source or "").partition(f": {_SCENARIO} ")
+    path, measured, _ = path.partition(f": {_MEASURED}")
+    if not os.path.isfile(path):
+        return None
+    if found := _LINE.match(error.problem):
+        return Place(path, int(found[1]))
+    tables, statements = _read(path)
+    number = _number(tables, name) if name else None
+    key = f"{_MEASURED}.{error.key}" if measured else error.key or ""
+    if found := _NUMBERED.match(key):
+        number, key = int(found[1]), key[found.end() :]
+    while key:  # The value of network.latency_ms can have network.latency_ms.uniform[0].
+        if line := _line(statements, number, (whole_key(key),)):
+            return Place(path, line)
+        key = key.rpartition("[" if key.endswith("]") else ".")[0]
+    return Place(path, _line(statements, number, ("",)))
+
+
+def _number(tables: Mapping[str, Any], shown: str) -> int | None:
+    """The number of the scenario whose name is shown like this."""
+    scenarios = tables.get(_SCENARIO)
+    for i, table in enumerate(scenarios if isinstance(scenarios, list) else ()):
+        if isinstance(table, Mapping) and show(table.get("name")) == shown:
+            return i
+    return None
+
+
+def _line(statements: list[_Statement], scenario: int | None, keys: Collection[str]) -> int | None:
+    """The first line in a scenario, or at the top, that gives one of the keys."""
+    for one in statements:
+        if one.scenario == scenario and not one.keys.isdisjoint(keys):
+            return one.line
+    return None
+
+
+def _read(path: str) -> tuple[dict[str, Any], list[_Statement]]:
+    """The tables of a file and its statements. A file that is not TOML has none, nor has a pipe,
+    which has been read already."""
+    try:
+        text = read_text(path, "a TOML file", most_mib=_MIB_MAX, pipes=False)
+        text = text.replace("\r\n", "\n").replace("\r", "\n")
+        return tomllib.loads(text), [*_statements(text)]
+    except (InputError, ValueError, RecursionError):
+        return {}, []
+
+
+def _statements(text: str) -> Iterator[_Statement]:
+    header: list[str] = []
+    line, start, depth, scenarios = 1, 0, 0, 0
+    for part in _PART.finditer(f"{text}\n"):
+        depth += (part[0] in ("[", "{")) - (part[0] in ("]", "}"))
+        if part[0] != "\n" or depth:
+            continue
+        statement = text[start : part.start()]
+        tables = tomllib.loads(statement)
+        is_header = statement.lstrip().startswith("[")
+        if is_header:
+            header = _path(tables)
+            scenarios += header == [_SCENARIO] and statement.lstrip().startswith("[[")
+        inside = scenarios > 0 and header[:1] == [_SCENARIO]
+        table = ".".join(header[inside:])
+        keys = [table] if is_header else [key for key, _ in dotted_items(tables, table)]
+        if keys:
+            number = scenarios - 1 if inside else None
+            yield _Statement(line, frozenset(map(whole_key, keys)), number)
+        line += statement.count("\n") + 1
+        start = part.end()
+
+
+def _path(tables: Any) -> list[str]:
+    """The names in a header."""
+    names = []
+    while tables:
+        ((name, tables),) = tables.items()
+        tables = tables[0] if isinstance(tables, list) else tables
+        names.append(name)
+    return names
+
+
+def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[str, Any]]:
+    """The dotted keys of nested tables, also those of the tables, with their values."""
+    for name, value in tables.items():
+        key = dotted(start, name)
+        yield key, value
+        if isinstance(value, Mapping):
+            yield from dotted_items(value, key)

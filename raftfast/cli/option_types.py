@@ -1,0 +1,65 @@
+"""The types of options for values with units."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+import click
+
+from .._util.units import DAY_MS, TIMES_MS, ambiguous, parse, split, split_rate
+from ..errors import InputError
+
+_RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
+
+
+def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
+    """As `units.parse`, for the value of an option."""
+    try:
+        return parse(text, units, bare)
+    except InputError as error:
+        raise click.BadParameter(error.problem) from None
+
+
+def rate(text: str) -> float:
+    """The type of an option for a rate such as 1/month: how many a day."""
+    if per_day := rate_or_zero(text):
+        return per_day
+    raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
+
+
+def rate_or_zero(text: str) -> float:
+    """The same as `rate`, but 0/day is valid, too."""
+    count, period_ms = split_rate(text) or ("", 0.0)
+    if problem := ambiguous(count):
+        raise click.BadParameter(f"{text!r} {problem}")
+    number = quantity(count, {})
+    # "1/m" could be meant as a month.
+    if number is None or number < 0 or period_ms < TIMES_MS["hour"]:
+        raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
+    return number / (period_ms / DAY_MS)
+
+
+def lengths_ms(text: str) -> tuple[float, float]:
+    """The type of an option for a range of times such as 200..2000 or 0.2s..2s, in milliseconds."""
+    found = _RANGE.fullmatch(text.strip())
+    ends = [*(found.groups() if found else (text, text))]
+    first, last = (split(end) or ("", "") for end in ends)
+    if first[0] and not first[1]:  # "1..5s" is in seconds.
+        ends[0] += last[1]
+    for number, _ in (first, last):
+        if problem := ambiguous(number):
+            raise click.BadParameter(f"{text!r}: {number} {problem}")
+    low, high = (quantity(end, TIMES_MS) for end in ends)
+    if low is None or not high or low < 0 or high < 0:
+        raise click.BadParameter(f"{text!r} must be milliseconds, such as 500, 200..2000 or 1s..5s")
+    if low > high:
+        raise click.BadParameter(f"{text!r} must begin with the shorter time: {ends[1]}..{ends[0]}")
+    return low, high
+
+
+def unit_ms(text: str) -> float:
+    """The type of an option for a unit of time: the milliseconds in it."""
+    if text.lower() not in TIMES_MS:
+        raise click.BadParameter(f"{text!r} must be a unit of time, such as ns, us, ms or s")
+    return TIMES_MS[text.lower()]

@@ -1,0 +1,285 @@
+"""`raftfast.compare`: compares scenarios, runs or points of a sweep with a reference."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Literal
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .._util.error_messages import hint
+from .._util.interrupts import interruptible
+from ..errors import InputError
+from ..runs.batch import Progress
+from ..runs.result import Result, check_memory, run
+from ..scenarios.scenario import Scenario
+from ..statistics.differences import ALPHA
+from . import metrics as known
+from .measured import compare_samples, sample_of
+from .metric_rows import BAND, Trials
+from .result import (
+    DECIDED,
+    Compared,
+    Side,
+    Unjudged,
+    check_options,
+    check_stops,
+    compare_with_first,
+    judged,
+)
+
+if TYPE_CHECKING:
+    from ..sweeps.results import SweepResult
+    from ..tuning.stall_rates import Stalls
+
+Times = NDArray[np.float64] | list[float] | tuple[float, ...]
+MAX_TRIALS = 1_000_000
+"""The most trials per side of a comparison that runs until it is decided, by default."""
+_TRIAL_BYTES = 190
+"""Measured for each of two scenarios, which are compared trial by trial."""
+
+
+def compare(
+    *sides: Scenario | str | os.PathLike[str] | dict[str, Any] | Result | SweepResult | Times,
+    names: Sequence[str] = (),
+    reference: str | None = None,
+    trials: int | None = None,
+    seed: int | None = None,
+    jobs: int | None = None,
+    band: float = BAND,
+    correction: str = "holm",
+    metrics: Sequence[str] = (),
+    until: str | None = None,
+    max_trials: int | None = None,
+    by: str | None = None,
+    stalls: Stalls | Literal["own"] | None = None,
+    progress: Progress | None = None,
+) -> Compared:
+    """Compare scenarios, or results of `run`, with one of them, metric by metric.
+
+    Scenarios are given as for `run`. The reference is the first side, or the one that `reference`
+    names. names: by default those of the presets, files, scenarios or strategies.
+    trials, seed: for scenarios,
+    by default those of the reference. With equal seeds trial k uses the same random numbers on all
+    sides, and trials are compared in pairs. Results are not run again; they are paired if their
+    seeds are equal.
+
+    band: a difference within this share of the reference does not matter. correction: "holm", "bh"
+    or "none", over all metrics of all comparisons. metrics: such as "election_ms.p99", "messages"
+    or "rate", by default all. `comparison.find` describes the metrics, `comparison.judge` and
+    `verdicts.verdict` the verdicts.
+
+    until="decided" doubles the trials until no shown row needs more, up to `max_trials` per side
+    (by default a million). Each of the L planned looks has 1/L of the 5 %: p_corrected is L times
+    as large, and intervals have a level of 1 - 0.05 / L. So the result holds with 95 % wherever it
+    ends, even on Ctrl-C, which raises Interrupted with the last look as `compared`.
+
+    stalls: also say what each side costs while its leader stalls so often a day, for so many ms,
+    such as (1, (200, 2000)); "own" means the repeated stalls of the leader in each scenario. The
+    result has them as `prices`.
+
+    Elections that you measured are given as arrays of their times in ms, with inf for one that
+    elected nobody. They can be compared with each other only, and of the options have names,
+    reference and band.
+
+    A `SweepResult` needs `by`, one of its keys: `sweep_points.compare_points` then compares the
+    points that differ in this key only.
+
+    Raises InputError for fewer than two sides, equal names, stop rules that cannot be compared,
+    scenarios without "own" stalls, and invalid options.
+    """
+    check_options(band, correction, until)
+    if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple)]:
+        if len(times) < len(sides):
+            raise InputError("measured times can only be compared with each other", key="compare")
+        labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
+        reference = labels[_reference_index(labels, reference)]
+        samples = {
+            name: sample_of(one, name, "compare") for name, one in zip(labels, times, strict=True)
+        }
+        return compare_samples(samples, reference, band)
+    found: list[Any] = [
+        Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
+    ]
+    given = [side for side in found if isinstance(side, Scenario | Result)]
+    if len(given) < len(found) or by is not None:
+        from .sweep_points import compare_points
+
+        if len(found) != 1 or by is None or isinstance(found[0], Scenario | Result):
+            raise InputError("needs the results of exactly one sweep", key="by")
+        if names or (trials, seed, jobs, until, max_trials, stalls) != (None,) * 6:
+            problem = (
+                "cannot be combined with trials, seed, jobs, until, max_trials, stalls or names"
+            )
+            raise InputError(problem, key="by")
+        return compare_points(
+            found[0], by, reference=reference, band=band, correction=correction,
+            metrics=metrics, progress=progress,
+        )  # fmt: skip
+    own = [
+        os.fspath(side) if isinstance(side, str | os.PathLike) else _scenario(one).name
+        for side, one in zip(sides, given, strict=True)
+    ]
+    if len({*own}) < len(own):
+        own = [_scenario(side).strategy or name for side, name in zip(given, own, strict=True)]
+    labels = _labels(own, names)
+    first = _reference_index(labels, reference)
+    given.insert(0, given.pop(first))
+    labels.insert(0, labels.pop(first))
+    check_stops(labels, [_scenario(side) for side in given])
+    begin = trials or _scenario(given[0]).trials
+    most = max(MAX_TRIALS, begin) if max_trials is None else max_trials
+    sizes = looks(begin, most) if until == DECIDED else [begin]
+    check_memory(sizes[-1], len(given), _TRIAL_BYTES)
+    seed = _scenario(given[0]).seed if seed is None else seed
+    runs = _Runs(labels, given, seed, jobs, progress or (lambda done, total: None))
+    compared = _run_looks(runs, sizes, band, correction, metrics)
+    return compared if stalls is None else with_prices(compared, stalls, jobs)
+
+
+def with_prices(
+    compared: Compared,
+    stalls: Stalls | Literal["own"],
+    jobs: int | None = None,
+    progress: Progress | None = None,
+) -> Compared:
+    """Return a comparison of scenarios with its `prices`; `compare` describes `stalls`.
+
+    progress(done, sides) is called now and then. Raises InputError for a scenario without "own"
+    stalls.
+    """
+    from .prices import prices_of  # imports all that `tune` simulates with
+
+    scenarios = {x.name: x.result.scenario for x in compared.sides if x.result is not None}
+    prices = prices_of(scenarios, None if stalls == "own" else stalls, jobs, progress)
+    return replace(compared, prices=prices, stalls=stalls)
+
+
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C after at least one look; `compared` is the result of the last one."""
+
+    def __init__(self, compared: Compared) -> None:
+        super().__init__()
+        self.compared = compared
+
+
+def _run_looks(
+    runs: _Runs, sizes: Sequence[int], band: float, correction: str, metrics: Sequence[str]
+) -> Compared:
+    """The comparison at the first of these numbers of trials that settles it, or at the last one.
+
+    Raises InputError if none of the metrics is measured, and Interrupted on Ctrl-C after a look.
+    """
+    chosen = known.choose(metrics) if metrics else None
+    planned = len(sizes)
+    compared: Compared | None = None
+    results: list[Result] = []
+    try:
+        for look, size in enumerate(sizes, 1):
+            more = runs.extend_to(size)
+            trials = [Trials.of(result) for result in more]
+            found = interruptible(partial(compare_with_first, trials, chosen, ALPHA / planned))
+            first, *others = runs.names
+            named: list[Unjudged] = [(name, {}, x) for name, x in zip(others, found, strict=True)]
+            pairs = judged(named, band, correction, planned)
+            if not any(pair.rows for pair in pairs):
+                raise known.no_metrics_error(metrics)
+            tests = sum(one.tests for one in found)
+            settings = (band, correction, tests, look, planned, tuple(metrics))
+            compared, results = Compared(first, (), pairs, *settings), more
+            if compared.is_settled:
+                break
+    except KeyboardInterrupt:
+        if compared is None:
+            raise
+        raise Interrupted(_with_sides(compared, runs.names, results)) from None
+    assert compared is not None
+    return _with_sides(compared, runs.names, results)
+
+
+def _with_sides(compared: Compared, names: Sequence[str], results: Sequence[Result]) -> Compared:
+    sides = (
+        Side(name, x.trials, x.seed, x.censored, x.violations, x.digest, x)
+        for name, x in zip(names, results, strict=True)
+    )
+    return replace(compared, sides=tuple(sides))
+
+
+def looks(trials: int, most: int) -> list[int]:
+    """The numbers of trials of each look: doubled each time, up to `most`.
+
+    They must be fixed in advance, as the correction of p depends on how many there are.
+    """
+    if most < trials:
+        raise InputError(f"{most}: must be at least {trials:,}, the trials of the first look",
+                         key="max_trials")  # fmt: skip
+    sizes = [trials]
+    while 2 * sizes[-1] < most:
+        sizes.append(2 * sizes[-1])
+    return sizes if sizes[-1] == most else [*sizes, most]
+
+
+@dataclass
+class _Runs:
+    """The runs of all sides, which are extended together."""
+
+    names: list[str]
+    sides: list[Scenario | Result]
+    seed: int
+    jobs: int | None
+    report: Progress
+
+    def extend_to(self, size: int) -> list[Result]:
+        """The results with at least this many trials each."""
+        done = sum(side.trials for side in self.sides if isinstance(side, Result))
+        total = sum(max(size, _scenario(side).trials) if isinstance(side, Result) else size
+                    for side in self.sides)  # fmt: skip
+
+        def report(more: int, _: int) -> None:
+            self.report(done + more, total)
+
+        grown: list[Result] = []
+        for i, side in enumerate(self.sides):
+            if isinstance(side, Scenario):
+                grown.append(run(side, size, self.seed, self.jobs, report))
+                done += size
+            elif size > side.trials:
+                grown.append(side.extended(size, self.jobs, report))
+                done += size - side.trials
+            else:
+                grown.append(side)
+            self.sides[i] = grown[i]
+            self.report(done, total)
+        return grown
+
+
+def _scenario(side: Scenario | Result) -> Scenario:
+    return side.scenario if isinstance(side, Result) else side
+
+
+def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
+    """The names of the sides: `names`, or else their own ones if these differ."""
+    if len(own) < 2:
+        raise InputError(f"needs at least two sides, not {len(own)}", key="compare")
+    labels = [*names] or [*own]
+    if not names and (len({*labels}) < len(labels) or not all(labels)):
+        labels = [f"side {i}" for i in range(1, len(own) + 1)]
+    if len(labels) != len(own):
+        raise InputError(f"{len(labels)} names for {len(own)} sides", key="names")
+    for name in labels:
+        if labels.count(name) > 1:
+            raise InputError(f"{name} is given twice", key="compare")
+    return labels
+
+
+def _reference_index(labels: Sequence[str], reference: str | None) -> int:
+    if reference is None:
+        return 0
+    if reference not in labels:
+        problem = f"not among the sides; {hint(reference, labels)} they are {', '.join(labels)}"
+        raise InputError(f"{reference}: {problem}", key="reference")
+    return labels.index(reference)

@@ -1,0 +1,1 @@
+"""What is recorded of a trial, and when a trial ends."""

@@ -1,0 +1,125 @@
+"""Counts of one trial: campaigns, terms, leaders, and the time without a leader."""
+
+from __future__ import annotations
+
+from array import array
+
+from ..constants import *
+from ..primitives.functions import *
+
+
+class Counters:
+    """The counts of one trial. Most of them are columns of its results.
+
+    - `first_term` is the term of the first election: 1 after a cold start, 2 if the trial starts
+      with a leader, and a higher one with `cluster.terms`, or if the first candidate skips terms
+      (`protocol.priority = "escape"`).
+    - `distinct_terms` counts the terms with a campaign, `led_terms` those of them that had a
+      leader.
+    - `leaders` is the number of servers that lead now. It can exceed 1 until an old leader learns
+      of the new term.
+    - `detect_ns` is the time of the first campaign or pre-campaign, or -1.
+
+    A campaign in the term `terms` or above sets `overflowed`.
+    """
+
+    def __init__(self, nodes: int, loses_state: int, terms: int) -> None:
+        self.nodes = nodes
+        self.terms = terms
+        self.highest_term = 0
+        self.had_campaign = array("b", bytes(terms))
+        self.loses_state = loses_state  # Servers can then campaign twice in one term.
+        self.counted_candidate = array("b", bytes(nodes))
+        self.clear(1)
+
+    def clear(self, first_term: int) -> None:
+        """Start a trial at t = 0, without a leader."""
+        for term in range(self.highest_term + 1):
+            self.had_campaign[term] = 0
+        if unlikely(self.loses_state):
+            for i in range(self.nodes):
+                self.counted_candidate[i] = 0
+        self.highest_term = 0
+        self.overflowed = 0
+        self.first_term = first_term
+        self.campaigns = 0
+        self.pre_campaigns = 0
+        self.needless_campaigns = 0
+        self.first_term_candidates = 0
+        self.distinct_terms = 0
+        self.led_terms = 0
+        self.detect_ns = -1
+        self.leaders_elected = 0
+        self.leaders = 0
+        self.leaderless_since_ns = 0
+        self.unavailable_ns = 0
+        self.longest_outage_ns = 0
+
+    def record_campaign(self, server: int, timer_events: int, term: int, now: int) -> None:
+        """Count a campaign or pre-campaign of `server`, which began at `now` (ns).
+
+        It counts as needless if any server leads, unless a leader requested it (leadership
+        transfer).
+        """
+        if self.detect_ns < 0:
+            self.detect_ns = now
+        if timer_events & PRE_CAMPAIGN:
+            self.pre_campaigns += 1
+        if self.leaders > 0 and not timer_events & CAMPAIGN_TRANSFER:
+            self.needless_campaigns += 1
+        if not timer_events & CAMPAIGN:
+            return
+        if term >= self.terms:
+            self.overflowed = 1
+            return
+        if unlikely(term > self.first_term) and self.campaigns == 0:
+            self.first_term = term
+        self.campaigns += 1
+        if unlikely(self.loses_state):
+            self.record_repeated_campaign(server, term)
+        if term == self.first_term:
+            self.first_term_candidates += 1
+        if not self.had_campaign[term]:
+            self.had_campaign[term] = 1
+            self.distinct_terms += 1
+            if term > self.highest_term:
+                self.highest_term = term
+
+    def record_repeated_campaign(self, server: int, term: int) -> None:
+        """Correct the counts for a server that may have lost its term.
+
+        A server that campaigns in the first term again is still one candidate. A term before the
+        first one does not count as split: it had a leader before the trial.
+        """
+        if term == self.first_term:
+            self.first_term_candidates -= self.counted_candidate[server]
+            self.counted_candidate[server] = 1
+        elif term < self.first_term and not self.had_campaign[term]:
+            self.led_terms += 1
+
+    def record_leader(self, first_of_term: int, at: int) -> None:
+        """Count a new leader, elected at `at` (ns).
+
+        `first_of_term` is 1 if its term had no leader before.
+        """
+        self.led_terms += first_of_term
+        self.leaders_elected += 1
+        if self.leaders == 0:
+            self.record_outage(at - self.leaderless_since_ns)
+        self.leaders += 1
+
+    def record_step_down(self, at: int) -> None:
+        """Count a leader that stepped down or crashed at `at` (ns)."""
+        self.leaders -= 1
+        if self.leaders == 0:
+            self.leaderless_since_ns = at
+
+    def record_outage(self, outage_ns: int) -> None:
+        """Count a time without a leader."""
+        self.unavailable_ns += outage_ns
+        self.longest_outage_ns = max(self.longest_outage_ns, outage_ns)
+
+    def finish(self, at: int) -> None:
+        """End the trial at `at` (ns)."""
+        if self.leaders == 0:
+            self.record_outage(at - self.leaderless_since_ns)

@@ -1,0 +1,189 @@
+"""Checks Raft's safety properties in every trial, independently of the state machine.
+
+The checks compare the role, term and vote of a server before and after each handler. They count
+votes where they are cast, not where they are received, which reveals a candidate that counts
+wrongly. Terms and votes: Ongaro and Ousterhout 2014, figure 2; election safety: figure 3.
+
+A server that restarts without its term and vote violates Raft: its term goes back, and it can vote
+twice in a term. Both are reported, and so is a second leader that results from them, even if the
+scenario asks for this loss of state: its purpose is to show the consequences.
+"""
+
+from __future__ import annotations
+
+from array import array
+
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+
+
+class Safety:
+    """The invariants, and the last known role, term and vote of every server.
+
+    `violations` counts violations, and `broken` holds the violated invariants (bits). A leader or a
+    kept vote in the term `terms` or above sets `overflowed`.
+
+    - `vote_count[i]` counts the votes cast for server i in the term `vote_term[i]`.
+    - `leader_of_term[term]` is the id of the leader plus 1, or 0.
+    - `close_check_limit`: a leader needs a closer check if twice its votes do not exceed this.
+
+    `voters` is 1 for the servers that vote. If some do not, or servers can lose their vote and so
+    vote twice (`loses_state`), `keeps_votes` is 1. Two more arrays then hold the votes of every
+    term, at term * nodes + server: `votes_cast` is the id that the server voted for last plus 1,
+    `votes_received` the number of votes that the server got from voters.
+    """
+
+    def __init__(self, voters: list[int], loses_state: int, terms: int) -> None:
+        nodes = len(voters)
+        self.nodes = nodes
+        self.voter = integers(voters)
+        self.voters = sum(voters)
+        self.terms = terms
+        self.keeps_votes = int(loses_state or self.voters < nodes)
+        # `vote_count` includes votes of servers that do not vote: check every leader closely.
+        self.close_check_limit = 2 * nodes if self.keeps_votes else nodes
+        self.highest_term = 0
+        self.role = [0] * SERVERS_SIZE
+        self.term = [0] * SERVERS_SIZE
+        self.voted_for = [0] * SERVERS_SIZE
+        self.vote_count = [0] * SERVERS_SIZE
+        self.vote_term = [0] * SERVERS_SIZE
+        self.leader_of_term = array("i", bytes(4 * terms))
+        self.last_vote_term = 0
+        kept = terms * nodes if self.keeps_votes else 1
+        self.votes_cast = array("h", bytes(2 * kept))
+        self.votes_received = array("h", bytes(2 * kept))
+        self.clear()
+
+    def clear(self) -> None:
+        """Start a trial: no term has had a leader, and nothing is violated."""
+        self.overflowed = 0
+        self.violations = 0
+        self.broken = 0
+        for term in range(self.highest_term + 1):
+            self.leader_of_term[term] = 0
+        self.highest_term = 0
+
+    def start_votes(self) -> None:
+        """Start a trial that keeps votes, with those that the servers cast before it."""
+        for i in range((self.last_vote_term + 1) * self.nodes):
+            self.votes_cast[i] = 0
+            self.votes_received[i] = 0
+        self.last_vote_term = 0
+        for server in range(self.nodes):
+            self.record_vote(server, self.term[server], self.voted_for[server])
+
+    def set_follower(self, server: int, term: int, voted_for: int) -> None:
+        """Set the initial state of a follower, without checks."""
+        self.role[server] = FOLLOWER
+        self.term[server] = term
+        self.voted_for[server] = voted_for
+        self.vote_term[server] = NO_TERM
+
+    def set_leader(self, server: int, term: int) -> None:
+        """Set the initial state of the leader of `term`, without checks."""
+        self.set_follower(server, term, server)
+        self.role[server] = LEADER
+        self.record_leader(server, term)
+
+    def record_leader(self, server: int, term: int) -> None:
+        """Record that `server` was elected in `term`, without checks."""
+        if term < self.terms:
+            self.leader_of_term[term] = server + 1
+            if term > self.highest_term:
+                self.highest_term = term
+
+    # Checks of a change.
+
+    def check_change(self, server: int, term: int, voted_for: int) -> None:
+        """Check a new term or vote: terms only rise, and a server votes once in a term.
+
+        Must be called only if one of them has changed, else it reports a second vote.
+        """
+        old_term = self.term[server]
+        old_vote = self.voted_for[server]
+        self.term[server] = term
+        self.voted_for[server] = voted_for
+        if term < old_term:
+            self.report(TERM_WENT_BACK)
+        elif term == old_term and old_vote != NONE:
+            self.report(VOTED_TWICE)
+        if voted_for != NONE:
+            # A vote in a term that the candidate has left no longer matters.
+            if self.vote_term[voted_for] < term:
+                self.vote_term[voted_for] = term
+                self.vote_count[voted_for] = 0
+            if self.vote_term[voted_for] == term:
+                self.vote_count[voted_for] += 1
+
+    def set_votes(self, candidate: int, term: int, votes: int) -> None:
+        """Set how many servers have voted for `candidate` in `term`, its own vote included."""
+        self.vote_term[candidate] = term
+        self.vote_count[candidate] = votes
+
+    def check_vote(self, server: int, term: int, voted_for: int) -> None:
+        """Report a second vote in a term if the server has lost its first one.
+
+        Must be called before `check_change`, and only if votes are kept.
+        """
+        has_voted = term == self.term[server] and self.voted_for[server] != NONE
+        # If the server remembers its first vote, `check_change` reports the second.
+        if self.record_vote(server, term, voted_for) and not has_voted:
+            self.report(VOTED_TWICE)
+
+    def record_vote(self, server: int, term: int, voted_for: int) -> int:
+        """Keep a vote, and return whether the server's last vote in this term was for another.
+
+        Repeating the last vote changes nothing: the candidate does not get a second one.
+        """
+        if voted_for == NONE:
+            return 0
+        if term >= self.terms:
+            self.overflowed = 1
+            return 0
+        earlier = self.votes_cast[term * self.nodes + server]
+        if earlier == voted_for + 1:
+            return 0
+        self.votes_cast[term * self.nodes + server] = voted_for + 1
+        self.votes_received[term * self.nodes + voted_for] += self.voter[server]
+        if term > self.last_vote_term:
+            self.last_vote_term = term
+        return earlier > 0
+
+    # Checks of a leader.
+
+    def check_leader(self, server: int, term: int, votes_granted: int) -> int:
+        """Check a new leader, and return 1 if it is the first of its term, else 0.
+
+        It must be the only leader of the term. A majority of the voters must have voted for it, and
+        it must have counted a majority itself (`votes_granted`).
+        """
+        if term >= self.terms:
+            self.overflowed = 1
+            return 0
+        votes = self.vote_count[server] if self.vote_term[server] == term else 0
+        if votes * 2 <= self.close_check_limit or votes_granted * 2 <= self.close_check_limit:
+            self.check_majority(server, term, votes, votes_granted)
+        if self.leader_of_term[term]:
+            if self.leader_of_term[term] != server + 1:
+                self.report(TWO_LEADERS)
+            return 0
+        self.record_leader(server, term)
+        return 1
+
+    def check_majority(self, server: int, term: int, votes: int, votes_granted: int) -> None:
+        """Report a leader that lacks a majority of the voters, in fact or by its own count."""
+        if self.keeps_votes:
+            votes = self.votes_received[term * self.nodes + server]
+        if votes * 2 <= self.voters or votes_granted * 2 <= self.voters:
+            self.report(NO_MAJORITY)
+
+    def had_leader(self, term: int) -> int:
+        """Return whether any server became leader in `term`."""
+        return term < self.terms and self.leader_of_term[term] != 0
+
+    def report(self, invariant: int) -> None:
+        """Count a violation of `invariant` (a bit)."""
+        self.violations += 1
+        self.broken |= invariant

@@ -1,0 +1,146 @@
+"""The stop rules of `[stop]`: when a trial ends, and with which leader."""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..primitives.functions import *
+from ..world.network import Network
+
+
+class Stop:
+    """The stop rule of a scenario, and how far a trial is from meeting it.
+
+    - STOP_ON_LEADER ends a trial when the first leader is elected.
+    - STOP_ON_FOLLOWED ends it when all servers that the new leader could reach follow it.
+    - STOP_ON_STABLE ends it when a leader has stayed for `stable_ns`.
+    - STOP_ON_DURATION ends it after `duration_ns`. The winner is the first leader.
+
+    A trial that reaches `limit_ns` before that, or that had no leader at all, is censored: it has
+    no winner.
+
+    The event loop stops before the first event at or after `until` (ns). `ended` is 1 once the
+    trial has ended, at `at_ns`. Only a leader with a higher term than all leaders before it counts.
+    If servers can lose their term (`loses_state`), that rule starts afresh whenever the current
+    leader steps down.
+    """
+
+    def __init__(self, network: Network, config: EngineConfig) -> None:
+        self.network = network
+        self.nodes = config.nodes
+        self.rule = config.stop_on
+        self.ends_with_leader = int(self.rule == STOP_ON_LEADER and not config.steady)
+        self.loses_state = config.loses_state
+        self.stable_ns = config.stable_ns
+        self.duration_ns = config.duration_ns
+        self.limit_ns = config.limit_ns
+        if self.rule == STOP_ON_DURATION and self.duration_ns < self.limit_ns:
+            self.limit_ns = self.duration_ns
+        self.at_ns = 0
+        self.followers_awaited = 0
+        self.is_awaited = [0] * SERVERS_SIZE
+        self.clear()
+
+    def clear(self) -> None:
+        """Start a trial without a leader."""
+        self.ended = 0
+        self.until = self.limit_ns
+        self.leader = NONE
+        self.leader_term = NO_TERM
+        self.winner = NONE
+        self.election_ns = -1
+        self.followed_ns = -1
+        self.censored = 0
+
+    def start_with_leader(self, server: int, term: int) -> None:
+        """Start a trial with `server` as the leader of `term`."""
+        self.leader = server
+        self.leader_term = term
+        self.winner = server
+        self.election_ns = 0
+
+    def record_leader(self, server: int, term: int, at: int) -> None:
+        """Apply the stop rule to a new leader, elected at `at` (ns)."""
+        if term <= self.leader_term:
+            return
+        self.leader = server
+        self.leader_term = term
+        if self.rule == STOP_ON_LEADER:
+            self.end(server, at, at)
+        elif self.rule == STOP_ON_DURATION:
+            if self.winner == NONE:
+                self.winner = server
+                self.election_ns = at
+        else:
+            self.election_ns = at
+            if self.rule == STOP_ON_FOLLOWED:
+                self.await_followers(at)
+            else:
+                self.until = min(at + self.stable_ns, self.limit_ns)
+
+    def await_followers(self, at: int) -> None:
+        """Wait until all servers that the leader can reach now follow it, learners included.
+
+        If it can reach no server, the trial ends at once.
+        """
+        self.followers_awaited = 0
+        for i in range(self.nodes):
+            self.is_awaited[i] = 0
+            if i != self.leader and self.network.can_reach(self.leader, i):
+                self.is_awaited[i] = 1
+                self.followers_awaited += 1
+        if self.followers_awaited == 0:
+            self.followed_ns = at
+            self.end(self.leader, at, at)
+
+    def record_follower(self, server: int, leader: int, term: int, at: int) -> None:
+        """Record that `server` accepted an append request of `leader` at `at` (ns)."""
+        if (
+            self.rule == STOP_ON_FOLLOWED
+            and leader == self.leader
+            and term == self.leader_term
+            and self.is_awaited[server]
+        ):
+            self.is_awaited[server] = 0
+            self.followers_awaited -= 1
+            if self.followers_awaited == 0:
+                self.followed_ns = at
+                self.end(leader, self.election_ns, at)
+
+    def record_step_down(self, server: int) -> None:
+        """Record that `server` stepped down as leader or crashed."""
+        if server == self.leader:
+            self.leader = NONE
+            self.until = self.limit_ns
+            if self.loses_state:
+                self.leader_term = NO_TERM
+
+    def finish(self) -> None:
+        """End the trial at `until`, as its stop rule says, or as censored.
+
+        Does nothing if the trial has already ended.
+        """
+        if self.ended:
+            return
+        if self.rule == STOP_ON_STABLE and self.leader >= 0 and self.until < self.limit_ns:
+            self.end(self.leader, self.election_ns, self.until)
+        elif self.rule == STOP_ON_DURATION and self.until == self.duration_ns and self.winner >= 0:
+            self.end(self.winner, self.election_ns, self.until)
+        else:
+            self.censored = 1
+            self.end(NONE, -1, self.until)
+
+    def end(self, winner: int, election_ns: int, at: int) -> None:
+        """End the trial at `at` (ns) with a winner that was elected at `election_ns`.
+
+        If the trial is censored, these are NONE and -1.
+        """
+        self.winner = winner
+        self.election_ns = election_ns
+        self.at_ns = at
+        self.end_now()
+
+    def end_now(self) -> None:
+        """Make the event loop stop before the next event."""
+        self.ended = 1
+        self.until = -NEVER

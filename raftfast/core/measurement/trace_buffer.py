@@ -1,0 +1,90 @@
+"""The trace of one trial, as rows of integers. `traces/events.py` reads them."""
+
+from __future__ import annotations
+
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+
+
+class TraceBuffer:
+    """Rows of eight integers: at_ns, event, server, peer, kind, term, payload, arrival_ns.
+
+    `event` is one of the TRACE_ constants. Some events use the columns in their own way:
+
+    - TRACE_SENT: `arrival_ns` is when the message will arrive.
+    - TRACE_RECEIVED: `arrival_ns` is the length of the receiver's log.
+    - TRACE_TIMEOUT: `kind` is the role of the server.
+    - TRACE_ROLE: `peer` is the old role, `kind` the new one.
+    - TRACE_VOTE: `peer` is the candidate that gets the vote.
+    - TRACE_INITIAL_CRASH, TRACE_INITIAL_LEADER: `arrival_ns` is when the leader sent its last
+      heartbeat.
+    - TRACE_WRITE: `arrival_ns` is when the write is done.
+    - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires.
+    - TRACE_LINKS: `kind` is the fault, PARTITION or a higher number, or its negative if the fault
+      ends. `server`, `peer` and `payload` are `who`, `to` and `amount` of its row in faults.py.
+
+    Callers must check `enabled` before they record anything.
+    """
+
+    def __init__(self, capacity: int, nodes: int) -> None:
+        self.enabled = 0
+        self.nodes = nodes
+        self.capacity = capacity
+        self.rows = integers(8 * capacity)
+        self.expiry = integers(nodes)  # of the election timer in the last TRACE_TIMER
+        self.clear()
+
+    def clear(self) -> None:
+        """Remove all rows."""
+        self.size = 0
+        self.overflowed = 0
+        if self.enabled:
+            for i in range(self.nodes):
+                self.expiry[i] = NEVER
+
+    def enable(self) -> None:
+        """Start tracing with the next trial."""
+        self.enabled = 1
+
+    def record(
+        self,
+        at: int,
+        event: int,
+        server: int,
+        peer: int,
+        kind: int,
+        term: int,
+        payload: int,
+        arrival: int,
+    ) -> None:
+        """Add a row. If the buffer is full, set `overflowed` instead."""
+        if self.size == self.capacity:
+            self.overflowed = 1
+            return
+        i = 8 * self.size
+        self.size += 1
+        self.rows[i] = at
+        self.rows[i + 1] = event
+        self.rows[i + 2] = server
+        self.rows[i + 3] = peer
+        self.rows[i + 4] = kind
+        self.rows[i + 5] = term
+        self.rows[i + 6] = payload
+        self.rows[i + 7] = arrival
+
+    def record_timer(self, at: int, server: int, expiry: int) -> None:
+        """Add a row if the election timer of `server` was set anew; NEVER is a stopped one."""
+        if expiry != self.expiry[server]:
+            self.expiry[server] = expiry
+            if expiry != NEVER:
+                self.record(at, TRACE_TIMER, server, NONE, 0, 0, 0, expiry)
+
+    def record_message(self, at: int, event: int, packet: int, term: int, arrival: int) -> None:
+        """Add a row for a message. `server` is its receiver for TRACE_RECEIVED, else its sender."""
+        server = sender_of(packet)
+        peer = receiver_of(packet)
+        if event == TRACE_RECEIVED:
+            self.record(at, event, peer, server, kind_of(packet), term, payload_of(packet), arrival)
+        else:
+            self.record(at, event, server, peer, kind_of(packet), term, payload_of(packet), arrival)

@@ -1,0 +1,1 @@
+"""The arrays, functions and vectors that have counterparts in C."""

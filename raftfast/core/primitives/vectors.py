@@ -1,0 +1,138 @@
+"""Values that hold one number for each of several trials, and the functions that work on them.
+
+Each trial has one *lane* of a vector. In Python, and on the portable path in C, a vector has a
+single lane and is a plain number. With AVX2 or AVX-512, the same code works on four or eight lanes
+at once: `_compiled/vectors.h` has these functions again, in C.
+
+Operators work lane by lane, and a plain number counts as the same number in every lane. A
+comparison gives a `Mask`. As lanes may disagree, a mask cannot decide an `if`: it can only be
+combined with `&` and `|`, or be passed to one of the functions below.
+"""
+
+from __future__ import annotations
+
+import math
+from operator import getitem, not_, setitem
+
+from ..constants import MASK_64
+from .functions import fold_product
+
+WIDTH = 1
+"""The number of lanes of a vector."""
+
+Ints = int
+"""A vector of signed 64-bit integers."""
+
+Words = int
+"""A vector of unsigned 64-bit integers."""
+
+Floats = float
+"""A vector of doubles."""
+
+Mask = int
+"""A vector of conditions."""
+
+every = int
+"""Return a vector that has the same integer in every lane."""
+
+negated = not_
+"""Return the opposite of a mask."""
+
+ones = int
+"""Return 1 in the lanes in which a mask holds, and 0 in the others."""
+
+any_lane = bool
+"""Return whether a mask holds in at least one lane."""
+
+earlier = min
+"""Return the smaller of two integers in each lane."""
+
+later = max
+"""Return the larger of two integers in each lane."""
+
+load_lanes = getitem
+"""`load_lanes(values, at)` returns a vector of `values[at]` and the values after it."""
+
+store_lanes = setitem
+"""`store_lanes(values, at, vector)` writes a vector to `values[at]` and the places after it."""
+
+gather = getitem
+"""`gather(values, places)` returns `values[place]` for the place in each lane."""
+
+scatter = setitem
+"""`scatter(values, places, vector)` writes each lane of a vector to its place."""
+
+to_signed = int
+"""Return `Words` below 2**63 as `Ints`."""
+
+to_floats = float
+"""Return `Ints` from 0 to 2**53 as `Floats`."""
+
+to_ints = int
+"""Return the integer parts of `Floats` from 0 to 2**51."""
+
+square_roots = math.sqrt
+"""Return the square root of each lane."""
+
+fold_products = fold_product
+"""Return `functions.fold_product` of each lane of two `Words`."""
+
+
+def pick(mask: Mask, yes: Ints, no: Ints) -> Ints:
+    """Return `yes` in the lanes in which `mask` holds, and `no` in the others."""
+    return yes if mask else no
+
+
+def lane_of(vector: Ints, lane: int) -> int:
+    """Return the integer in one lane."""
+    return vector
+
+
+def word_of(vector: Words, lane: int) -> int:
+    """Return the unsigned integer in one lane."""
+    return vector
+
+
+def server_keys(purpose: int, parts: Ints) -> Ints:
+    """Return `functions.random_key` for the server, or other part of a key, in each lane."""
+    return (purpose << 24) + parts
+
+
+def short_product(short: Ints, factor: int) -> Words:
+    """Return the product, modulo 2**64, of integers from 0 to 2**32 - 1 and a 64-bit factor."""
+    return (short * factor) & MASK_64
+
+
+def share_of(span: Ints, words: Words) -> Ints:
+    """Return `span` times the upper half of `words`, divided by 2**32. `span` is below 2**32."""
+    return ((words >> 32) * span) >> 32
+
+
+def ratios(dividends: Floats, divisors: Floats) -> Floats:
+    """Return the quotient of two `Floats` in each lane."""
+    return dividends / divisors
+
+
+def quotients(dividends: Ints, divisor: int) -> Ints:
+    """Return `dividends // divisor` for numbers that are not negative. This is slow."""
+    return dividends // divisor
+
+
+def clamped(x: Floats, low: float, high: float) -> Floats:
+    """Return the number from `low` to `high` that is nearest to each lane."""
+    return min(max(x, low), high)
+
+
+def floors(x: Floats) -> Floats:
+    """Return each lane rounded down to a whole number."""
+    return float(math.floor(x))
+
+
+def exponents(x: Floats) -> Floats:
+    """Return the binary logarithm of each lane, rounded down. The lanes must be above 2**-1022."""
+    return math.frexp(x)[1] - 1.0
+
+
+def powers_of_two(n: Floats) -> Floats:
+    """Return 2 to the power of each lane, which must be a whole number from -1022 to 1023."""
+    return math.ldexp(1.0, int(n))

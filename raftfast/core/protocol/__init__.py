@@ -1,0 +1,1 @@
+"""What a server does: the state machine of Raft and its timers."""

@@ -1,0 +1,201 @@
+"""Conditions that keep a server from campaigning when its timer expires.
+
+These are the backoff after lost elections, a priority that is too low, and the roles that never
+campaign: witnesses and learners. `Ensemble.on_timeout` asks `Backoff.should_campaign` first.
+"""
+
+from __future__ import annotations
+
+from ..config import BackoffConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from .raft import RaftServers
+from .timeouts import Timeouts
+
+
+class Backoff:
+    """The elections that each server lost in a row, and the priority that it needs to campaign.
+
+    `kind` is 0, or what counts as a lost election and what follows from it:
+
+    - BACKOFF_REJECTIONS: a candidacy that timed out with quorum - 1 refusals; the candidate's
+      timeout becomes `factor` times as long
+    - BACKOFF_FAILURES: any candidacy that timed out, with the same result
+    - BACKOFF_LOST_ELECTIONS: the same, but `step` is added to the timeout (ns or ticks)
+    - BACKOFF_KAFKA_2024: the same, or too many refusals to win; the server waits before its next
+      candidacy, in steps of `step_ns` and at most `wait_max_ns`
+
+    `decay` is 0, or a PRIORITY_DECAY constant: how the priority needed falls
+    (`lower_target_priority`).
+
+    A server that a longer log has refused waits `outdated_wait_ns` longer for its next campaign
+    (openraft, `smaller_log_timeout`).
+    """
+
+    def __init__(
+        self, timeouts: Timeouts, raft: RaftServers, settings: BackoffConfig, logs_can_differ: int
+    ) -> None:
+        nodes = raft.nodes
+        self.timeouts = timeouts
+        self.rng = self.timeouts.rng
+        self.raft = raft
+        self.nodes = nodes
+        self.kind = settings.kind
+        self.decay = settings.decay
+        self.factor = settings.factor
+        self.step = settings.step
+        self.step_ns = settings.step_ns
+        self.wait_max_ns = settings.wait_max_ns
+        self.top_priority = settings.top_priority
+        self.lost_elections = integers(nodes)
+        self.backing_off = integers(nodes)  # 1 during a wait of `start_backoff`
+        self.backoff_count = integers(nodes)  # such waits in this trial
+        self.target_priority = integers(nodes)  # needed to campaign
+        self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
+        self.passive = integers(settings.passive)  # 1 for witnesses and learners
+        self.outdated_wait_ns = settings.outdated_wait_ns if logs_can_differ else 0
+        self.is_outdated = integers(nodes)  # 1 from such a refusal until the wait begins
+        has_rule = self.kind > 0 or self.decay > 0 or self.outdated_wait_ns > 0
+        self.enabled = int(has_rule or max(settings.passive) > 0)
+
+    def clear(self) -> None:
+        """Begin a trial: no server has lost an election."""
+        for i in range(self.nodes):
+            self.lost_elections[i] = 0
+            self.backing_off[i] = 0
+            self.backoff_count[i] = 0
+            self.target_priority[i] = self.top_priority
+            self.skipped[i] = 0
+            self.is_outdated[i] = 0
+            self.timeouts.set_backoff(i, 1.0, 0)
+
+    def should_campaign(self, server: int, now: int) -> int:
+        """Return whether `server` acts on its expired timer. If not, the timer runs again."""
+        role = self.raft.role[server]
+        if role == LEADER:
+            return 1
+        if self.must_wait(server, now):
+            return 0
+
+        # A pre-candidate has not lost an election: it did not start one.
+        if self.kind and role == CANDIDATE:
+            if self.backing_off[server]:
+                self.backing_off[server] = 0
+                return 1
+            # Raft Refloated: a loss takes as many refusals as the votes needed from others.
+            if (
+                self.kind != BACKOFF_REJECTIONS
+                or self.raft.votes_refused[server] >= self.raft.quorum - 1
+            ):
+                self.count_loss(server)
+            if self.kind == BACKOFF_KAFKA_2024:
+                self.start_backoff(server, now)
+                return 0
+
+        if (
+            self.decay
+            and role == FOLLOWER
+            and self.raft.priority[server] < self.target_priority[server]
+        ):
+            self.lower_target_priority(server)
+            self.skip_campaign(server, now)
+            return 0
+        return 1
+
+    def must_wait(self, server: int, now: int) -> int:
+        """Return whether `server` is passive or outdated, and if so, restart its timer."""
+        if self.passive[server]:
+            # A witness has no data to lead with, and a learner is not a voter.
+            self.skip_campaign(server, now)
+            return 1
+        if self.is_outdated[server]:
+            self.is_outdated[server] = 0
+            self.timeouts.start_fixed(server, self.outdated_wait_ns, now)
+            return 1
+        return 0
+
+    def skip_campaign(self, server: int, now: int) -> None:
+        """Restart the timer of `server` without a campaign."""
+        self.raft.forget_leader(server)
+        self.timeouts.apply(server, CAMPAIGN_SKIPPED | TIMER_EXPIRED, now)
+
+    def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
+        """Update the backoff after a handler of `server` reported `timer_events`.
+
+        The count of lost elections ends when the server wins, steps down or hears from a leader.
+        """
+        if timer_events & LOG_OUTDATED:
+            self.is_outdated[server] = 1
+        if timer_events & (
+            CANDIDATE_STEP_DOWN | LEADER_STEP_DOWN | FOLLOW_LEADER | HEARTBEAT_SENT | CONTACT
+        ):
+            self.backing_off[server] = 0
+            if self.lost_elections[server] > 0:
+                self.lost_elections[server] = 0
+                self.timeouts.set_backoff(server, 1.0, 0)
+            if timer_events & CONTACT:
+                self.target_priority[server] = self.top_priority
+                self.skipped[server] = 0
+        elif (
+            timer_events & ELECTION_LOST
+            and self.kind == BACKOFF_KAFKA_2024
+            and self.raft.role[server] == CANDIDATE
+        ):
+            self.count_loss(server)
+            self.start_backoff(server, now)
+
+    def count_loss(self, server: int) -> None:
+        """Count a lost election and lengthen the server's timeouts as a candidate.
+
+        BACKOFF_KAFKA_2024 has a wait of its own instead: see `start_backoff`.
+        """
+        self.lost_elections[server] += 1
+        if self.kind == BACKOFF_LOST_ELECTIONS:
+            self.timeouts.set_backoff(
+                server, 1.0, self.capped_product(self.lost_elections[server], self.step)
+            )
+        elif self.kind == BACKOFF_REJECTIONS or self.kind == BACKOFF_FAILURES:
+            scale = self.timeouts.scale[server]
+            # Bounded, as it would become infinite in a long trial without a quorum.
+            self.timeouts.set_backoff(server, scale * self.factor if scale < 1e9 else scale, 0)
+
+    def capped_product(self, count: int, step: int) -> int:
+        """Return count * step, but at most DURATION_MAX_NS, so that it fits 64 bits."""
+        if step > 0 and count > DURATION_MAX_NS // step:
+            return DURATION_MAX_NS
+        return count * step
+
+    def start_backoff(self, server: int, now: int) -> None:
+        """Wait before the next candidacy, as Kafka did in October 2024.
+
+        The wait is min(step_ns * randint(0, 2^min(21, lost_elections) - 1), wait_max_ns), from
+        `KafkaRaftClient.binaryExponentialElectionBackoffMs`.
+        """
+        power = self.lost_elections[server] if self.lost_elections[server] < 21 else 21
+        span = 1
+        span <<= power
+        times = self.rng.below(random_key(DRAW_BACKOFF, server), self.backoff_count[server], span)
+        self.backoff_count[server] += 1
+        timeout = self.capped_product(times, self.step_ns)
+        self.backing_off[server] = 1
+        self.timeouts.start_fixed(
+            server, timeout if timeout < self.wait_max_ns else self.wait_max_ns, now
+        )
+
+    def lower_target_priority(self, server: int) -> None:
+        """Lower the priority that `server` needs to campaign.
+
+        PRIORITY_DECAY is from redpanda (`consensus.cc`), PRIORITY_DECAY_FIXED from NuRaft
+        (`handle_priority.cxx`), and PRIORITY_DECAY_AFTER_SKIP from sofa-jraft
+        (`decayTargetPriority`).
+        """
+        target = self.target_priority[server]
+        if self.decay == PRIORITY_DECAY:
+            self.target_priority[server] = target * (self.nodes - 1) // self.nodes
+            return
+        if self.decay == PRIORITY_DECAY_AFTER_SKIP and not self.skipped[server]:
+            self.skipped[server] = 1
+            return
+        decrement = target // 5 if target > 50 else 10
+        self.target_priority[server] = target - decrement if target - decrement > 1 else 1

@@ -1,0 +1,107 @@
+"""Failure detectors: election timeouts derived from the gaps between a leader's heartbeats."""
+
+from __future__ import annotations
+
+from math import sqrt
+
+from ..constants import *
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+from .dynatune import Dynatune
+
+
+class Detector:
+    """The last GAPS_MAX heartbeat gaps of each follower, in ns, and the timeout that they suggest.
+
+    The first gap is the configured heartbeat interval, so there is always one. `kind` is 0 or
+
+    - DETECTOR_EWMA: 3 times the moving average (alpha 1/5), from 100 to 2000 ms (TigerBeetle,
+      `fault_detector.zig`)
+    - DETECTOR_PHI: the silence that a gap exceeds with a probability of 10^-8, in a normal
+      distribution with the mean of the gaps plus 3 s and their standard deviation, at least 100 ms
+      (Akka's phi accrual detector with its defaults: threshold 8, acceptable pause 3 s)
+    - DETECTOR_ATEN: 1.5 times the gap that 99 % of all gaps do not exceed (rabbitmq/aten)
+    - DETECTOR_DYNATUNE: see dynatune.py, which does all the work and has this `capacity`
+    """
+
+    def __init__(self, nodes: int, kind: int, heartbeat_ns: int, capacity: int) -> None:
+        self.kind = kind
+        self.heartbeat_ns = heartbeat_ns
+        self.dynatune = Dynatune(nodes, int(kind == DETECTOR_DYNATUNE), heartbeat_ns, capacity)
+        slots = nodes * GAPS_MAX if kind > 0 and not self.dynatune.enabled else 1
+        self.gaps = integers(slots)
+        self.count = integers(nodes)
+        self.last_heartbeat = integers(nodes)
+        self.average = floats(nodes)
+        # The sums of the gaps and of their squares.
+        self.total = integers(nodes)
+        self.squares = floats(nodes)
+
+    def start(self, server: int, now: int) -> None:
+        """Forget the gaps of `server`, which was last in contact with a leader at `now`."""
+        if self.dynatune.enabled:
+            self.dynatune.reset_follower(server)
+            return
+        self.count[server] = 0
+        self.total[server] = 0
+        self.squares[server] = 0.0
+        self.average[server] = self.heartbeat_ns * 1.0
+        self.add_gap(server, self.heartbeat_ns)
+        self.last_heartbeat[server] = now
+
+    def on_heartbeat(self, server: int, now: int) -> None:
+        """Record a heartbeat that `server` received at `now`."""
+        self.add_gap(server, now - self.last_heartbeat[server])
+        self.last_heartbeat[server] = now
+
+    def add_gap(self, server: int, gap: int) -> None:
+        """Add a gap, in ns, in place of the oldest one if there are GAPS_MAX."""
+        self.average[server] += (gap - self.average[server]) * GAP_WEIGHT
+        index = server * GAPS_MAX + self.count[server] % GAPS_MAX
+        if self.count[server] >= GAPS_MAX:
+            old = self.gaps[index]
+            self.total[server] -= old
+            self.squares[server] -= old * 1.0 * old
+        self.gaps[index] = gap
+        self.total[server] += gap
+        self.squares[server] += gap * 1.0 * gap
+        self.count[server] += 1
+
+    def timeout(self, server: int) -> int:
+        """Return after how long a silence `server` suspects the leader, in ns."""
+        if self.kind == DETECTOR_EWMA:
+            timeout = 3.0 * self.average[server]
+            timeout = timeout if timeout > 1e8 else 1e8
+            return to_int(timeout if timeout < 2e9 else 2e9)
+        count = self.count[server] if self.count[server] < GAPS_MAX else GAPS_MAX
+        if self.kind == DETECTOR_ATEN:
+            return self.gap_percentile(server, count) * 3 // 2
+        mean = self.total[server] * 1.0 / count
+        variance = self.squares[server] / count - mean * mean
+        deviation = sqrt(variance) if variance > 0.0 else 0.0
+        deviation = deviation if deviation > 1e8 else 1e8
+        # The standard normal quantile at 1 - 10^-8.
+        return to_int(mean + 3e9 + 5.612001244174789 * deviation)
+
+    def gap_percentile(self, server: int, count: int) -> int:
+        """Return the smallest gap that more than 99 % of the last `count` gaps do not exceed."""
+        rank = (count - 1) // 100
+        bound = -1
+        base = server * GAPS_MAX
+        # Search for the (rank + 1)-th largest gap, from the largest down: in ten steps at most,
+        # as `count` is at most GAPS_MAX.
+        remaining = rank + 1
+        previous = 1 << 62
+        while remaining > 0:
+            bound = -1
+            for i in range(count):
+                gap = self.gaps[base + i]
+                if gap < previous and gap > bound:
+                    bound = gap
+            occurrences = 0
+            for i in range(count):
+                if self.gaps[base + i] == bound:
+                    occurrences += 1
+            remaining -= occurrences
+            previous = bound
+        return bound

@@ -1,0 +1,331 @@
+"""Dynatune: election timeouts and heartbeat intervals that adapt to the measured network.
+
+Shiozaki and Nakamura 2025, "Dynatune: Dynamic Tuning of Raft Election Parameters Using Network
+Measurement" (arXiv 2507.15154). A leader numbers its heartbeats to each follower, measures the
+round trip from the response, and reports it with the next heartbeat. A follower lists the last
+round trips and heartbeat numbers. Missing numbers are lost heartbeats. It then sets
+
+    timeout  = mean round trip + 2 standard deviations
+    interval = timeout / K, K = ceil(log_p(0.001)), p = share of heartbeats lost
+
+so that at least one of K heartbeats arrives with a probability of 0.999. Its responses ask the
+leader for heartbeats at this interval.
+
+The 2 and the 0.999 are from the authors' code (distsys-lab/dynatune, a fork of etcd, and its
+README), as are the lists of at most 1000 entries, and the configured values until both have 10. A
+summary of the paper says that each follower has its own interval and that an election discards the
+measurements. The full text was not available, so the rest are choices of this implementation:
+
+- A follower discards its measurements when its timer expires or it adopts a higher term.
+- The timeout is drawn from [timeout, 2 * timeout), as in etcd, and anew at every contact.
+- Candidates draw from the configured range.
+- K is 1, the limit of the formula, if no heartbeat was lost.
+- The standard deviation is that of the list as a population.
+- A heartbeat counts once and in the order of its number, even if it arrives late or twice.
+- A round trip is reported once, with the first heartbeat after it was measured.
+- An interval counts from the last heartbeat to the follower; if it is over, the next one is sent at
+  once. The configured interval applies until a follower asks for one.
+- An interval is at least 1 ms, and a timeout at least K ms: without latency, both would be 0 and
+  heartbeats would never end.
+- Round trips are measured by an exact clock.
+- The tuned timeout replaces the minimum timeout in leases, and twice that the maximum.
+- If a trial begins with a leader, it has already sent 1000 heartbeats to each follower, with the
+  latency and loss of the scenario.
+"""
+
+from __future__ import annotations
+
+from math import log, sqrt
+
+from ..constants import *
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+
+
+class Dynatune:
+    """The measurements of followers, the heartbeat schedules of leaders, and message attachments.
+
+    `timeout[i]` and `interval[i]` are what follower i has tuned, in ns, or 0 before that.
+
+    A packet is one integer and has no space for measurements. It has the number of an attachment
+    instead, which is stored here, in one of `capacity` slots that are used in turn. Reading an
+    attachment whose slot was used again sets `overflowed`, and the trial has no result.
+    """
+
+    def __init__(self, nodes: int, enabled: int, heartbeat_ns: int, capacity: int) -> None:
+        self.nodes = nodes
+        self.enabled = enabled
+        self.heartbeat_ns = heartbeat_ns
+        self.overflowed = 0
+        # Followers: the lists of round trips (as differences from the first one) and of heartbeat
+        # numbers, LIST_MAX each, with their lengths and sums.
+        slots = nodes * LIST_MAX if enabled else 1
+        self.round_trips = integers(slots)
+        self.sequence_numbers = integers(slots)
+        self.round_trip_count = integers(nodes)
+        self.first_round_trip = integers(nodes)
+        self.total = integers(nodes)
+        self.squares = floats(nodes)
+        self.heartbeat_count = integers(nodes)
+        self.oldest = integers(nodes)
+        self.timeout = integers(nodes)
+        self.interval = integers(nodes)
+
+        # Leaders: what they know of each follower, at leader * nodes + follower.
+        pairs = nodes * nodes if enabled else 1
+        self.last_sent = integers(pairs)
+        self.sent_at = integers(pairs)
+        self.due = integers(pairs)
+        self.is_due = integers(pairs)
+        self.requested_interval = integers(pairs)
+        self.measured_round_trip = integers(pairs)  # not yet reported, or -1
+        self.reported_round_trip = integers(pairs)  # with the last heartbeat, or -1
+
+        # Attachments, and the content of the one read last: when the heartbeat left, its number,
+        # and the round trip reported or, in a response, the interval wanted.
+        self.attachment_count = 0
+        self.received_at = integers(nodes)
+        self.received_number = 0
+        self.received_value = 0
+        self.capacity = capacity
+        slots = capacity if self.enabled else 1
+        self.attachment = integers(slots)
+        self.attachment_at = integers(slots)
+        self.attachment_number = integers(slots)
+        self.attachment_value = integers(slots)
+
+    def clear(self) -> None:
+        """Begin a trial without attachments."""
+        self.attachment_count = 0
+        self.received_number = 0
+        self.overflowed = 0
+
+    def on_timer_events(self, server: int, timer_events: int) -> None:
+        """Update the measurements after a handler of `server` reported `timer_events`.
+
+        The attachment of the message that it handled must have been read before.
+        """
+        if timer_events & (
+            NEW_TERM
+            | CANDIDATE_STEP_DOWN
+            | LEADER_STEP_DOWN
+            | CAMPAIGN_SKIPPED
+            | PRE_CAMPAIGN
+            | CAMPAIGN
+        ):
+            self.reset_follower(server)
+        if timer_events & CAMPAIGN:
+            self.reset_leader(server)
+        if timer_events & CONTACT:
+            self.on_heartbeat(server)
+
+    # Followers.
+
+    def reset_follower(self, server: int) -> None:
+        """Discard the measurements of `server`, which returns to the configured values."""
+        self.round_trip_count[server] = 0
+        self.total[server] = 0
+        self.squares[server] = 0.0
+        self.heartbeat_count[server] = 0
+        self.oldest[server] = 0
+        self.timeout[server] = 0
+        self.interval[server] = 0
+
+    def on_heartbeat(self, server: int) -> None:
+        """Add what the last heartbeat reported, and tune `server`."""
+        self.add_measurement(server, self.received_number, self.received_value)
+        self.tune(server)
+
+    def add_measurement(self, server: int, number: int, round_trip: int) -> None:
+        """Add the number of a heartbeat and the round trip it reported, in ns (-1: none)."""
+        if not self.add_number(server, number) or round_trip < 0:
+            return
+        if self.round_trip_count[server] == 0:
+            # Squares of whole round trips would lose the digits that the deviation depends on.
+            self.first_round_trip[server] = round_trip
+        round_trip -= self.first_round_trip[server]
+
+        index = server * LIST_MAX + self.round_trip_count[server] % LIST_MAX
+        if self.round_trip_count[server] >= LIST_MAX:
+            old = self.round_trips[index]
+            self.total[server] -= old
+            self.squares[server] -= old * 1.0 * old
+        self.round_trips[index] = round_trip
+        self.total[server] += round_trip
+        self.squares[server] += round_trip * 1.0 * round_trip
+        self.round_trip_count[server] += 1
+
+    def add_number(self, server: int, number: int) -> int:
+        """Insert the number of a heartbeat in order; return 0 if it is a duplicate or too old."""
+        base = server * LIST_MAX
+        first = self.oldest[server]
+        received = self.heartbeat_count[server]
+        index = received
+        while index > 0 and self.sequence_numbers[base + (first + index - 1) % LIST_MAX] > number:
+            index -= 1
+        if index > 0 and self.sequence_numbers[base + (first + index - 1) % LIST_MAX] == number:
+            return 0
+
+        if received == LIST_MAX:
+            if index == 0:
+                return 0
+            first = (first + 1) % LIST_MAX
+            self.oldest[server] = first
+            received -= 1
+            index -= 1
+
+        for i in range(received, index, -1):
+            self.sequence_numbers[base + (first + i) % LIST_MAX] = self.sequence_numbers[
+                base + (first + i - 1) % LIST_MAX
+            ]
+        self.sequence_numbers[base + (first + index) % LIST_MAX] = number
+        self.heartbeat_count[server] = received + 1
+        return 1
+
+    def tune(self, server: int) -> None:
+        """Set the timeout and interval of `server`, if there are enough measurements."""
+        if self.round_trip_count[server] < LIST_MIN or self.heartbeat_count[server] < LIST_MIN:
+            return
+        count = min(self.round_trip_count[server], LIST_MAX)
+        mean = self.total[server] * 1.0 / count
+        variance = self.squares[server] / count - mean * mean
+        deviation = sqrt(variance) if variance > 0.0 else 0.0
+        wanted_ns = self.first_round_trip[server] + mean + TIMEOUT_SIGMAS * deviation
+
+        timeout = to_int(wanted_ns) if wanted_ns < DURATION_MAX_NS else DURATION_MAX_NS
+        heartbeats = self.heartbeats_per_timeout(server)
+        if timeout < heartbeats * HEARTBEAT_MIN_NS:
+            timeout = heartbeats * HEARTBEAT_MIN_NS
+        self.timeout[server] = timeout
+        self.interval[server] = timeout // heartbeats
+
+    def heartbeats_per_timeout(self, server: int) -> int:
+        """Return K, the number of heartbeats per timeout."""
+        base = server * LIST_MAX
+        first = self.oldest[server]
+        last = (first + self.heartbeat_count[server] - 1) % LIST_MAX
+        sent = self.sequence_numbers[base + last] - self.sequence_numbers[base + first] + 1
+        lost = sent - self.heartbeat_count[server]
+        if lost == 0:
+            return 1
+        # The ceiling. Without the 1e-9, a whole quotient would be rounded up: for p = 0.001 to 2.
+        return to_int(log(ALL_LOST_ONCE_IN) / log(sent * 1.0 / lost) - 1e-9) + 1
+
+    # Leaders.
+
+    def reset_leader(self, server: int) -> None:
+        """Forget what `server` knew of its followers as a leader. It campaigns for a new term.
+
+        If it wins, heartbeats to all followers are due at once.
+        """
+        for i in range(self.nodes):
+            pair = server * self.nodes + i
+            self.last_sent[pair] = 0
+            self.sent_at[pair] = 0
+            self.due[pair] = -NEVER
+            self.is_due[pair] = 0
+            self.requested_interval[pair] = 0
+            self.measured_round_trip[pair] = -1
+            self.reported_round_trip[pair] = -1
+
+    def set_history(self, server: int, follower: int, sent_at: int) -> None:
+        """Record that `server` sent LIST_MAX heartbeats to `follower`, the last at `sent_at`."""
+        pair = server * self.nodes + follower
+        self.last_sent[pair] = LIST_MAX
+        self.sent_at[pair] = sent_at
+        self.requested_interval[pair] = self.interval[follower]
+
+    def interval_of(self, follower: int) -> int:
+        """Return the heartbeat interval that `follower` wants, or the configured one, in ns."""
+        return self.interval[follower] if self.interval[follower] > 0 else self.heartbeat_ns
+
+    def interval_by_clock(self, pair: int, rate: float) -> int:
+        """Return how long the interval of a leader and follower lasts by the leader's clock, in ns.
+
+        `pair` is leader * nodes + follower; `rate` is `Clock.rate` of the leader.
+        """
+        return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
+
+    def send_due(self, server: int, rate: float, now: int) -> int:
+        """Mark the followers that get a heartbeat at `now`, and return when the next one is due."""
+        for i in range(self.nodes):
+            pair = server * self.nodes + i
+            self.is_due[pair] = 0
+            if i != server and self.due[pair] <= now:
+                self.is_due[pair] = 1
+                self.last_sent[pair] += 1
+                self.sent_at[pair] = now
+                self.due[pair] = now + self.interval_by_clock(pair, rate)
+                self.reported_round_trip[pair] = self.measured_round_trip[pair]
+                self.measured_round_trip[pair] = -1
+        return self.next_due(server)
+
+    def next_due(self, server: int) -> int:
+        """Return when a leader has to send its next heartbeat, or NEVER without followers."""
+        earliest = NEVER
+        for i in range(self.nodes):
+            if i != server and self.due[server * self.nodes + i] < earliest:
+                earliest = self.due[server * self.nodes + i]
+        return earliest
+
+    def schedule(self, server: int, rate: float) -> int:
+        """Schedule the heartbeats after `set_history`, and return when the next one is due."""
+        for i in range(self.nodes):
+            pair = server * self.nodes + i
+            self.due[pair] = self.sent_at[pair] + self.interval_by_clock(pair, rate)
+        return self.next_due(server)
+
+    def on_response(self, server: int, follower: int, rate: float, now: int) -> int:
+        """Measure the round trip and take over the interval wanted; return when to send next."""
+        pair = server * self.nodes + follower
+        self.measured_round_trip[pair] = now - self.received_at[server]
+        self.requested_interval[pair] = self.received_value
+        self.due[pair] = self.sent_at[pair] + self.interval_by_clock(pair, rate)
+        return self.next_due(server)
+
+    # Attachments.
+
+    def attach(self, packet: int, at: int) -> int:
+        """Return `packet`, sent at `at`, with an attachment if it is a heartbeat or response.
+
+        A message that TCP sends again keeps its attachment.
+        """
+        if payload_of(packet) > 1:
+            return packet
+        sender = sender_of(packet)
+        kind = kind_of(packet)
+        if kind == APPEND_REQUEST:
+            pair = sender * self.nodes + receiver_of(packet)
+            return packet + self.write_attachment(
+                at, self.last_sent[pair], self.reported_round_trip[pair]
+            )
+        if kind == APPEND_RESPONSE:
+            return packet + self.write_attachment(
+                self.received_at[sender], 0, self.interval[sender]
+            )
+        return packet
+
+    def write_attachment(self, at: int, number: int, value: int) -> int:
+        """Store an attachment and return its number as a payload, to be added to a packet."""
+        self.attachment_count += 1
+        slot = self.attachment_count % self.capacity
+        self.attachment[slot] = self.attachment_count
+        self.attachment_at[slot] = at
+        self.attachment_number[slot] = number
+        self.attachment_value[slot] = value
+        return make_packet(0, 0, 0, 2 * self.attachment_count)
+
+    def read_attachment(self, packet: int) -> None:
+        """Read the attachment of `packet`, if it has one, into the `received_` attributes."""
+        kind = kind_of(packet)
+        # The lowest bit is the payload that the message has without Dynatune.
+        attachment = payload_of(packet) >> 1
+        if (kind != APPEND_REQUEST and kind != APPEND_RESPONSE) or attachment == 0:
+            return
+        slot = attachment % self.capacity
+        if self.attachment[slot] != attachment:
+            self.overflowed = 1
+            return
+        self.received_at[receiver_of(packet)] = self.attachment_at[slot]
+        self.received_number = self.attachment_number[slot]
+        self.received_value = self.attachment_value[slot]

@@ -1,0 +1,76 @@
+"""Evaluates a formula of timeouts, which `scenarios/formulas.py` has turned into a program."""
+
+from __future__ import annotations
+
+from math import exp, isnan, log, sqrt
+
+from ..config import FormulaConfig
+from ..constants import *
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+
+
+class Formula:
+    """A program, and `frames` copies of its registers, so that each can keep results of its own.
+
+    The registers are the inputs, the constants, and then the result of each instruction. Programs
+    do not branch: both sides of a condition are computed. An operation without a result, such as a
+    division by zero, gives nan, and so does every operation that uses a nan.
+    """
+
+    def __init__(self, config: FormulaConfig, frames: int) -> None:
+        self.program = integers(config.program)
+        self.end = len(config.program)
+        self.varying = config.varying
+        self.frame_size = len(config.registers)
+        self.registers = floats(list(config.registers) * frames)
+        self.nan: float = float("nan")
+        self.infinity: float = float("inf")
+
+    @inline
+    def run(self, frame: int, start: int) -> float:
+        """Run the program from `start` on in the registers from `frame` on; return its result."""
+        x = 0.0
+        at = start
+        while at < self.end:
+            x = self.registers[frame + self.program[at + 2]]
+            y = self.registers[frame + self.program[at + 3]]
+            z = self.registers[frame + self.program[at + 4]]
+            if self.program[at] == OPERATION_MULTIPLY_ADD:
+                x = x * y + z
+            else:
+                x = self.apply(self.program[at], x, y, z)
+            self.registers[frame + self.program[at + 1]] = x
+            at += INSTRUCTION_SIZE
+        return x
+
+    def apply(self, operation: int, x: float, y: float, z: float) -> float:  # noqa: PLR0912
+        """Return the result of a less common operation."""
+        if operation == OPERATION_SELECT and not isnan(x):
+            return y if x != 0.0 else z
+        if isnan(x) or isnan(y):
+            return self.nan
+        result = self.nan
+        if operation == OPERATION_MINIMUM:
+            result = y if y < x else x
+        elif operation == OPERATION_MAXIMUM:
+            result = y if y > x else x
+        elif operation == OPERATION_LESS:
+            result = 1.0 if x < y else 0.0
+        elif operation == OPERATION_AT_MOST:
+            result = 1.0 if x <= y else 0.0
+        elif operation == OPERATION_EQUAL:
+            result = 1.0 if x == y else 0.0
+        elif operation == OPERATION_DIVIDE and y != 0.0:
+            result = x / y
+        elif operation == OPERATION_MODULO and y != 0.0 and -self.infinity < y < self.infinity:
+            result = x % y
+        elif operation == OPERATION_POWER and (x != 0.0 or y >= 0.0):
+            result = power(x, y)
+        elif operation == OPERATION_SQRT and x >= 0.0:
+            result = sqrt(x)
+        elif operation == OPERATION_LOG and x > 0.0:
+            result = log(x)
+        elif operation == OPERATION_EXP:
+            result = exp(x) if x < EXP_MAX else self.infinity
+        return result

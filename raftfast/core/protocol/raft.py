@@ -1,0 +1,792 @@
+"""The state machine of Raft's leader election: votes, heartbeats, pre-votes and step-downs.
+
+`RaftServers` has a handler for each kind of message and one for an expired timer. It does no I/O,
+reads no clock and draws no random numbers: the caller passes the time as `now`, in ns. A handler
+changes the state of one server and leaves the rest to the caller, in attributes that the next
+handler overwrites:
+
+- `timer_events`: what happened that may restart the server's timer (bits, see constants.py)
+- `to_persist`: what the server has to write to disk (PERSIST_ bits)
+- `has_message`, `out_packet`, `out_to`, `out_term`: the message to send, at most one
+
+In a simulation, `Ensemble.apply_effects` takes them from there. `raftfast.runs.live` runs the same code
+as one server of a real cluster.
+
+Sources: Ongaro and Ousterhout 2014, sections 5.2 and 5.4.1 (elections); Ongaro's dissertation,
+sections 3.10 (leadership transfer), 4.2.3 (leader lease) and 9.6 (pre-vote).
+"""
+
+from __future__ import annotations
+
+from array import array
+
+from ..config import VotingConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+
+
+class RaftServers:
+    """The state of servers 0 .. nodes - 1, one column per field: `term[i]` is the term of server i.
+
+    A candidate needs `quorum` votes, its own included. All times are in ns.
+
+    `pre_vote` is 0 if servers campaign without a pre-vote, or what decides whether one is granted,
+    besides term and log:
+
+    - PRE_VOTE_BY_LEASE: the voter has not heard from a leader for `lease_ns`
+    - PRE_VOTE_BY_LOG: nothing else
+    - PRE_VOTE_HEARTBEAT_DEAD: the voter knows no leader
+
+    `checks_quorum` makes a leader step down if no quorum responds to it. It checks when a heartbeat
+    is due. With QUORUM_CHECK_BY_AGE, it steps down at the first heartbeat after `check_quorum_ns`
+    without responses from a quorum. With QUORUM_CHECK_PERIODIC, it checks at every
+    `heartbeats_per_check`-th heartbeat whether a quorum has responded since the last check, and so
+    tolerates up to two of these periods (etcd, `tickHeartbeat` and MsgCheckQuorum).
+    """
+
+    def __init__(self, voting: VotingConfig) -> None:
+        nodes = len(voting.voters)
+        self.nodes = nodes
+        self.quorum = voting.quorum
+        self.pre_vote = voting.pre_vote
+        self.voter = integers(voting.voters)  # Learners (0) only follow and answer a leader.
+        self.voters = sum(voting.voters)  # how many servers vote
+        self.vote_targets = ALL_PEERS if self.voters == nodes else ALL_VOTERS
+        self.heartbeat_targets = HEARTBEAT_DUE if voting.own_intervals else ALL_PEERS
+
+        # Options of real systems that the paper does not have: see `VotingConfig`.
+        self.explicit_leases = 0  # leases end at `lease_until` and `sticky_until`
+        self.sticky = voting.sticky
+        self.silent_refusals = voting.silent_refusals
+        self.tie_break = voting.tie_break
+        self.refuses_new_term = voting.refuses_new_term
+        self.restart_on_response = voting.restart_on_response
+        self.ignores_responses = voting.ignores_responses
+        self.votes_for_leader = voting.votes_for_leader
+        self.persists_pre_votes = voting.persists_pre_votes
+        self.counts_refusals = voting.counts_refusals
+        self.steps_down_on_rejection = voting.steps_down_on_rejection
+        self.wait_for = voting.wait_for
+        self.checks_quorum = voting.checks_quorum
+        self.checks_again = voting.checks_again
+        self.pre_votes_own_term = voting.pre_votes_own_term
+        self.pre_votes_any_log = voting.pre_votes_any_log
+        self.ignores_shorter_logs = voting.ignores_shorter_logs
+        self.reports_outdated_log = voting.reports_outdated_log
+        # Whether on_vote_request has more to check than the paper's rules.
+        self.extra_vote_rules = int(
+            self.tie_break > 0
+            or self.refuses_new_term > 0
+            or self.sticky > 0
+            or self.silent_refusals > 0
+            or self.ignores_shorter_logs > 0
+            or voting.transfers > 0
+        )
+        self.priority = integers(voting.priorities)
+        self.set_times(voting)
+        self.entry_shift = ENTRY_SHIFT
+        self.logs_grow = 0  # leaders append an entry when elected, and followers copy their log
+        self.new_entries = 0  # clients have written since the last append request
+        self.newest_term = 0  # in which a leader was elected
+        self.got_unknown = 0
+
+        self.role = [0] * SERVERS_SIZE
+        self.term = [0] * SERVERS_SIZE
+        self.voted_for = [0] * SERVERS_SIZE
+        self.leader = [0] * SERVERS_SIZE
+        self.log = [0] * SERVERS_SIZE
+        self.contact = [0] * SERVERS_SIZE  # when the server last heard from a leader
+        self.votes_granted = [0] * SERVERS_SIZE
+        self.votes_refused = [0] * SERVERS_SIZE
+        self.term_step = [0] * SERVERS_SIZE  # by how much a campaign raises the term
+        for i in range(nodes):
+            self.term_step[i] = voting.term_steps[i]
+        # Who granted and who refused: a set of BALLOT_WORDS 64-bit words per server.
+        self.granted_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
+        self.refused_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
+        # When a follower last responded, at leader * nodes + follower.
+        self.last_response = integers(nodes * nodes if self.checks_quorum else 1)
+        # For QUORUM_CHECK_PERIODIC: when a leader last checked, and after how many heartbeats it
+        # checks again.
+        self.checked_at = integers(nodes)
+        self.heartbeats_left = integers(nodes)
+        # Whether a leader missed its quorum when it looked last (`checks_again`).
+        self.missed_quorum = integers(nodes)
+        # The term in which a server campaigns because its leader asked it to.
+        self.transfer_term = integers(nodes)
+        # The term in which a leader is transferring its leadership, and so refuses entries.
+        self.transferring_in = integers([NO_TERM] * nodes)
+        self.lease_until = integers(nodes)
+        self.sticky_until = integers(nodes)
+
+        # What the last handler left for the caller: see the module's docstring.
+        self.clear_outputs(0)
+        self.out_packet = 0
+        self.out_to = 0
+        self.out_term = 0
+
+    def become_follower(
+        self, server: int, term: int, voted_for: int, leader: int, contact: int
+    ) -> None:
+        """Make `server` a follower that last heard from a leader at `contact`.
+
+        `voted_for` and `leader` are server ids or NONE.
+        """
+        self.role[server] = FOLLOWER
+        self.term[server] = term
+        self.voted_for[server] = voted_for
+        self.leader[server] = leader
+        self.contact[server] = contact
+
+    def forget_leader(self, server: int) -> None:
+        """Clear the leader of `server`, whose timer expired without a campaign."""
+        self.leader[server] = NONE
+
+    def stop(self, server: int) -> None:
+        """Reset the role and leader of a crashed server. Its term, vote and log are kept."""
+        self.role[server] = FOLLOWER
+        self.leader[server] = NONE
+        self.clear_outputs(self.now)
+
+    def start_as_leader(self, server: int, term: int, now: int, heartbeats_left: int) -> None:
+        """Make `server` the leader of `term`, as if all servers had elected it before the trial.
+
+        `heartbeats_left` counts down to its next quorum check, if that is periodic.
+        """
+        self.become_follower(server, term, server, server, now)
+        self.role[server] = LEADER
+        self.votes_granted[server] = self.nodes
+        if self.checks_quorum:
+            self.start_quorum_checks(server, now)
+            self.heartbeats_left[server] = heartbeats_left
+            # All followers have responded since the last check.
+            self.checked_at[server] = now - 1
+
+    def lose_state(self, server: int) -> None:
+        """Clear the term and vote of `server`, which restarts and had not written them to disk."""
+        self.term[server] = 0
+        self.voted_for[server] = NONE
+        self.transfer_term[server] = 0
+
+    def set_lease(self, server: int, until: int, sticky_until: int) -> None:
+        """Set when `server` grants pre-votes (`until`) and votes (`sticky_until`) again.
+
+        Both count only after `use_explicit_leases`.
+        """
+        self.lease_until[server] = until
+        self.sticky_until[server] = sticky_until
+
+    def set_log(self, server: int, log: int) -> None:
+        """Set the length of a server's log. Only the order of the lengths matters."""
+        self.log[server] = log
+
+    def let_logs_grow(self, end_ns: int) -> None:
+        """Let leaders append entries: one when elected, and more when `new_entries` is 1.
+
+        Logs must be shorter than the number of servers at the start of a trial, which lasts until
+        `end_ns` at most.
+        """
+        self.logs_grow = 1
+        # The length of a log must leave room for TRANSFER_FLAG in a packet.
+        while (end_ns >> self.entry_shift) + self.nodes >= TRANSFER_FLAG:
+            self.entry_shift += 1
+
+    def forget_entries(self) -> None:
+        """Start a trial in which no leader has appended an entry yet."""
+        self.newest_term = 0
+        self.new_entries = 0
+
+    def append_entry(self, server: int) -> None:
+        """Append an entry to a leader's log, whose length becomes the time of its last entry.
+
+        Entries that an old leader appends cannot make its log more up to date than that of a newer
+        one, whose entries have a higher term.
+        """
+        if self.term[server] >= self.newest_term:
+            self.newest_term = self.term[server]
+            self.log[server] = self.nodes + (self.now >> self.entry_shift)
+
+    def copy_log(self, server: int, log: int) -> None:
+        """Give a follower the log that its leader had when it sent a request.
+
+        An older request that arrives late removes no entries. Only logs of before the trial, which
+        are shorter than the number of servers, can become shorter.
+        """
+        if log > self.log[server] or self.log[server] < self.nodes:
+            self.log[server] = log
+
+    # Options of real systems that the paper does not have.
+
+    def set_times(self, voting: VotingConfig) -> None:
+        """Set how long leases last and how often the quorum is checked; all else is fixed."""
+        self.lease_ns = integers(voting.lease_ns)
+        self.sticky_ns = integers(voting.sticky_ns)
+        self.check_quorum_ns = integers(voting.check_quorum_ns)
+        self.heartbeats_per_check = integers(voting.heartbeats_per_check)
+
+    def use_explicit_leases(self) -> None:
+        """Let leases end at the times given to `set_lease`, not a fixed time after a contact.
+
+        Servers whose clocks tick or drift need this, and tuned timeouts (see leases.py).
+        """
+        self.explicit_leases = 1
+
+    # Handlers.
+
+    @inline
+    def step(self, server: int, packet: int, term: int, now: int) -> None:
+        """Handle a message. functions.py describes the format of `packet`.
+
+        A packet that is no message sets `got_unknown`, and the trial has no result.
+        """
+        kind = kind_of(packet)
+        sender = sender_of(packet)
+        payload = payload_of(packet)
+        if kind == VOTE_REQUEST:
+            self.on_vote_request(server, sender, term, payload, now)
+        elif kind == VOTE_RESPONSE:
+            self.on_vote_response(server, sender, term, payload, now)
+        elif kind == APPEND_REQUEST:
+            self.on_append_request(server, sender, term, now)
+            if self.logs_grow and payload != self.log[server] and self.timer_events & CONTACT:
+                self.copy_log(server, payload)
+        elif kind == APPEND_RESPONSE:
+            self.on_append_response(server, sender, term, now)
+        elif kind == PRE_VOTE_REQUEST:
+            self.on_pre_vote_request(server, sender, term, payload, now)
+        elif kind == PRE_VOTE_RESPONSE:
+            self.on_pre_vote_response(server, sender, term, payload, now)
+        elif kind == TIMEOUT_NOW:
+            self.on_timeout_now(server, term, payload, now)
+        else:
+            self.clear_outputs(now)
+            self.got_unknown = 1
+
+    def on_timeout(self, server: int, now: int) -> None:
+        """Handle an expired timer: a leader sends heartbeats, any other server campaigns."""
+        self.clear_outputs(now)
+        self.timer_events = TIMER_EXPIRED
+        if self.role[server] == LEADER:
+            if unlikely(self.checks_quorum) and self.has_lost_quorum(server):
+                self.miss_quorum(server)
+            else:
+                self.send_heartbeat(server)
+        # A candidate waits for more answers than a quorum of votes only until its timer expires.
+        elif (
+            unlikely(self.wait_for)
+            and self.role[server] >= PRE_CANDIDATE
+            and self.has_vote_quorum(server)
+        ):
+            self.win(server)
+        elif self.pre_vote:
+            self.become_pre_candidate(server)
+        else:
+            self.become_candidate(server)
+
+    def on_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
+        """Vote for the first candidate of a term whose log is at least as long as the server's.
+
+        `log` is the length of the candidate's log, plus TRANSFER_FLAG if its leader made it
+        campaign.
+        """
+        self.clear_outputs(now)
+        if unlikely(self.extra_vote_rules):
+            if log & TRANSFER_FLAG:
+                # The leader itself asked for this election, so its lease does not prevent it
+                # (dissertation, section 4.2.3; etcd, `raft.go`, Step, campaignTransfer).
+                log -= TRANSFER_FLAG
+            elif self.protects_leader(server, sender):
+                if not self.silent_refusals:
+                    self.send(VOTE_RESPONSE, server, sender, self.term[server], 0)
+                return
+            if term < self.term[server] and self.silent_refusals:
+                return
+            if self.ignores_shorter_logs and log < self.log[server]:
+                # openraft compares logs before terms (`handle_vote_req`).
+                self.send(VOTE_RESPONSE, server, sender, self.term[server], 0)
+                return
+        # Before `step_down`: one of the rules applies to candidates only.
+        granted = self.grants_vote(server, sender, term, log)
+        if term > self.term[server]:
+            self.step_down(server, term)
+        if granted:
+            self.record_vote(server, sender)
+        self.send(VOTE_RESPONSE, server, sender, self.term[server], granted)
+
+    def on_vote_response(self, server: int, sender: int, term: int, granted: int, now: int) -> None:
+        """Count a vote for the current term, once per sender, and become leader with a quorum."""
+        self.clear_outputs(now)
+        if unlikely(not granted and self.reports_outdated_log):
+            self.compare_logs(server, sender)
+        if unlikely(term > self.term[server]):
+            self.on_higher_term(server, term)
+        elif self.role[server] != CANDIDATE:
+            return
+        elif term == self.term[server] and granted:
+            self.count_vote(server, sender)
+            if self.has_won(server):
+                self.become_leader(server)
+        elif (
+            unlikely(self.counts_refusals)
+            and not granted
+            # A voter that protects its leader does not adopt the term and responds with its own.
+            and (term == self.term[server] or self.sticky or self.ignores_shorter_logs)
+        ):
+            self.count_refusal(server, sender)
+
+    def on_append_request(self, server: int, sender: int, term: int, now: int) -> None:
+        """Follow the leader of the current or a higher term; reject a leader of an older term.
+
+        The response has the server's own term, so that an old leader steps down.
+        """
+        self.clear_outputs(now)
+        if term > self.term[server]:
+            self.step_down(server, term)
+        # A leader does not follow another one of its own term, which safety.py reports.
+        success = 0
+        if term == self.term[server] and self.role[server] != LEADER:
+            success = 1
+            if self.role[server] != FOLLOWER:
+                self.role[server] = FOLLOWER
+                self.timer_events |= FOLLOW_LEADER
+            self.leader[server] = sender
+            self.contact[server] = now
+            self.timer_events |= CONTACT
+        self.send(APPEND_RESPONSE, server, sender, self.term[server], success)
+
+    def on_timeout_now(self, server: int, term: int, log: int, now: int) -> None:
+        """Campaign at once, without a pre-vote, for a leadership transfer (dissertation, 3.10).
+
+        `log` is the length of the leader's log: it has sent all missing entries before.
+        """
+        self.clear_outputs(now)
+        if term > self.term[server]:
+            self.step_down(server, term)
+        if term == self.term[server] and self.role[server] == FOLLOWER:
+            self.copy_log(server, log)
+            self.timer_events |= CAMPAIGN_TRANSFER
+            self.become_candidate(server)
+            if self.role[server] == CANDIDATE:
+                self.transfer_term[server] = self.term[server]
+                # With the flag, voters ignore the lease of the leader that asked for this.
+                self.out_packet += make_packet(0, 0, 0, TRANSFER_FLAG)
+
+    def on_append_response(self, server: int, sender: int, term: int, now: int) -> None:
+        """Step down if the response has a higher term; otherwise note it for check-quorum."""
+        self.clear_outputs(now)
+        if term > self.term[server]:
+            if not self.ignores_responses:
+                self.step_down(server, term)
+        elif unlikely(self.checks_quorum) and term == self.term[server]:
+            self.last_response[server * self.nodes + sender] = now
+
+    def on_pre_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
+        """Answer whether `server` would vote for `sender` in `term`, which is not adopted.
+
+        The payload of the response is `term` if the pre-vote is granted, and 0 if not.
+        """
+        self.clear_outputs(now)
+        answer = self.answer_pre_vote(server, sender, term, log)
+        if answer != SILENT:
+            granted_term = term if answer == GRANTED else 0
+            self.send(PRE_VOTE_RESPONSE, server, sender, self.term[server], granted_term)
+
+    def on_pre_vote_response(
+        self, server: int, sender: int, term: int, granted_term: int, now: int
+    ) -> None:
+        """Count a pre-vote, once per sender, and start the election with a quorum.
+
+        `granted_term` is the term for which the pre-vote was granted, 0 for a refusal.
+        """
+        self.clear_outputs(now)
+        proposed = self.term[server] + self.term_step[server]
+        if term > (proposed if self.pre_votes_own_term else self.term[server]):
+            self.on_higher_term(server, term)
+        elif self.role[server] == PRE_CANDIDATE:
+            if granted_term == proposed:
+                self.count_vote(server, sender)
+                if self.has_won(server):
+                    self.become_candidate(server)
+            elif granted_term == 0 and self.counts_refusals:
+                self.count_refusal(server, sender)
+
+    # How voters decide.
+
+    def grants_vote(self, server: int, sender: int, term: int, log: int) -> int:
+        """Return whether `server`, which protects no leader, votes for `sender` in `term`."""
+        if unlikely(self.extra_vote_rules) and self.refuses_vote(server, sender, term, log):
+            return 0
+        free = self.voted_for[server] == NONE or self.voted_for[server] == sender
+        return log >= self.log[server] and (
+            term > self.term[server] or (term == self.term[server] and free)
+        )
+
+    def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
+        """Return how `server` answers a pre-vote request that arrives now: GRANTED, for example."""
+        if (
+            self.in_leader_lease(server) or self.in_pre_vote_lease(server)
+        ) and not self.is_own_leader(server, sender):
+            return SILENT if self.silent_refusals else REFUSED
+        if (
+            (term > self.term[server] or (self.pre_votes_own_term and term == self.term[server]))
+            and (log >= self.log[server] or self.pre_votes_any_log)
+            and not (self.tie_break and self.outranks(server, sender, log))
+        ):
+            return GRANTED
+        return REFUSED
+
+    def in_leader_lease(self, server: int) -> int:
+        """Return whether `server` refuses votes because of a leader (dissertation, 4.2.3).
+
+        STICKY_BY_AGE protects a leader for `sticky_ns` after the last contact, STICKY_UNTIL_TIMEOUT
+        until the server's own timer expires.
+        """
+        if self.sticky == 0:
+            return 0
+        if self.role[server] == LEADER:
+            return 1
+        if self.leader[server] == NONE:
+            return 0
+        if self.sticky == STICKY_UNTIL_TIMEOUT:
+            return 1
+        if self.explicit_leases:
+            return self.now < self.sticky_until[server]
+        return self.now - self.contact[server] < self.sticky_ns[server]
+
+    def protects_leader(self, server: int, sender: int) -> int:
+        """Return whether `server` refuses `sender` its vote because of a leader."""
+        return self.in_leader_lease(server) and not self.is_own_leader(server, sender)
+
+    def is_own_leader(self, server: int, sender: int) -> int:
+        """Return whether `server` may vote for `sender`, as that is the leader it still knows.
+
+        So hashicorp/raft elects a leader again that has stepped down (`requestVote`).
+        """
+        return self.votes_for_leader and self.leader[server] == sender
+
+    def in_pre_vote_lease(self, server: int) -> int:
+        """Return whether `server` refuses pre-votes because of a leader (see the class)."""
+        # Even a leader agrees: asked for its vote, it would step down.
+        if self.pre_vote == PRE_VOTE_BY_LOG:
+            return 0
+        if self.pre_vote == PRE_VOTE_HEARTBEAT_DEAD:
+            return self.leader[server] != NONE
+        if self.role[server] == LEADER:
+            return 1
+        if self.explicit_leases:
+            return self.now < self.lease_until[server]
+        return self.now - self.contact[server] < self.lease_ns[server]
+
+    def refuses_vote(self, server: int, sender: int, term: int, log: int) -> int:
+        """Return whether an option makes `server` refuse a vote that the paper would grant."""
+        if self.refuses_new_term and term > self.term[server] and self.is_campaigning(server):
+            return 1
+        return self.tie_break and self.outranks(server, sender, log)
+
+    def outranks(self, server: int, sender: int, log: int) -> int:
+        """Return whether `server` has a higher priority than `sender` and an equally long log.
+
+        raft-rs and Ratis (`VoteContext`) refuse the vote in this case.
+        """
+        return log == self.log[server] and self.priority[server] > self.priority[sender]
+
+    def on_higher_term(self, server: int, term: int) -> None:
+        """Handle a vote or pre-vote response with a higher term: step down."""
+        if self.ignores_responses:
+            return
+        self.step_down(server, term)
+        # Every timer policy draws a new timeout for this event.
+        if self.restart_on_response:
+            self.timer_events |= LEADER_STEP_DOWN
+
+    # Options of candidates and leaders.
+
+    def compare_logs(self, server: int, voter: int) -> None:
+        """Report LOG_OUTDATED if a candidate was refused by a voter with a longer log.
+
+        A real response carries the voter's last entry. Packets have no room for it, so this reads
+        the voter's current log.
+        """
+        if self.role[server] == CANDIDATE and self.log[voter] > self.log[server]:
+            self.timer_events |= LOG_OUTDATED
+
+    def has_won(self, server: int) -> int:
+        """Return whether a candidate has a quorum of votes and needs no further answers.
+
+        It needs none, unless `wait_for` is WAIT_FOR_ALL (all voters must have answered) or
+        WAIT_FOR_HIGHER (all voters of higher priority).
+        """
+        if not self.has_vote_quorum(server):
+            return 0
+        if unlikely(self.wait_for):
+            if self.wait_for == WAIT_FOR_HIGHER:
+                return self.has_higher_priority_answers(server)
+            return self.votes_granted[server] + self.votes_refused[server] >= self.voters
+        return 1
+
+    def has_higher_priority_answers(self, server: int) -> int:
+        """Return whether every voter with a higher priority than `server` has answered."""
+        for i in range(self.nodes):
+            if (
+                self.voter[i]
+                and self.priority[i] > self.priority[server]
+                and self.answer_of(server, i) == SILENT
+            ):
+                return 0
+        return 1
+
+    def has_vote_quorum(self, server: int) -> int:
+        """Return whether `server` has a quorum of votes or pre-votes."""
+        return self.votes_granted[server] >= self.quorum
+
+    def win(self, server: int) -> None:
+        """Move on with a quorum: a candidate becomes leader, a pre-candidate becomes candidate."""
+        if self.role[server] == CANDIDATE:
+            self.become_leader(server)
+        else:
+            self.become_candidate(server)
+
+    def count_refusal(self, server: int, sender: int) -> None:
+        """Count a refusal, once per sender, and end the election if that decides it."""
+        word = server * BALLOT_WORDS + (sender >> 6)
+        bit = bit_of(sender)
+        if self.refused_by[word] & bit:
+            return
+        self.refused_by[word] |= bit
+        self.votes_refused[server] += 1
+
+        vetoed = self.wait_for == WAIT_FOR_HIGHER and self.priority[sender] > self.priority[server]
+        if vetoed:
+            # In Ratis (`LeaderElection`), one refusal by a higher priority loses the election.
+            self.timer_events |= ELECTION_LOST | LEADER_STEP_DOWN
+            self.role[server] = FOLLOWER
+        elif self.wait_for and self.has_won(server):
+            self.win(server)
+        # This refusal puts a quorum out of reach. Later ones are not reported again.
+        elif self.votes_refused[server] == self.voters - self.quorum + 1:
+            self.timer_events |= ELECTION_LOST
+            if self.steps_down_on_rejection:
+                self.role[server] = FOLLOWER
+                self.timer_events |= LEADER_STEP_DOWN
+
+    def answer_of(self, server: int, sender: int) -> int:
+        """Return how `sender` answered the current request: GRANTED, for example."""
+        word = server * BALLOT_WORDS + (sender >> 6)
+        bit = bit_of(sender)
+        if self.granted_by[word] & bit:
+            return GRANTED
+        return REFUSED if self.refused_by[word] & bit else SILENT
+
+    def is_campaigning(self, server: int) -> int:
+        """Return whether `server` is a candidate or pre-candidate."""
+        return self.role[server] == CANDIDATE or self.role[server] == PRE_CANDIDATE
+
+    def repoll(self, server: int, now: int) -> None:
+        """Repeat the current vote or pre-vote request to voters that have not answered.
+
+        With `repoll_denied`, the network sends it to those that refused as well.
+        """
+        self.clear_outputs(now)
+        kind = VOTE_REQUEST
+        term = self.term[server]
+        if self.role[server] == PRE_CANDIDATE:
+            kind = PRE_VOTE_REQUEST
+            term += self.term_step[server]
+        log = self.log[server]
+        if self.transfer_term[server] == term:
+            log += TRANSFER_FLAG
+        self.send(kind, server, UNANSWERED, term, log)
+
+    def start_quorum_checks(self, server: int, now: int) -> None:
+        """Begin to check the quorum of a new leader, which nobody could respond to yet."""
+        self.checked_at[server] = now
+        self.heartbeats_left[server] = self.heartbeats_per_check[server]
+        self.missed_quorum[server] = 0
+        for i in range(self.nodes):
+            self.last_response[server * self.nodes + i] = now
+
+    def has_lost_quorum(self, server: int) -> int:
+        """Return whether a leader whose heartbeat is due steps down instead."""
+        if self.checks_quorum == QUORUM_CHECK_BY_AGE:
+            if not self.has_quorum_responded(server, self.now - self.check_quorum_ns[server]):
+                return 1
+            self.missed_quorum[server] = 0
+            return 0
+        self.heartbeats_left[server] -= 1
+        if self.heartbeats_left[server] > 0:
+            return 0
+        since = self.checked_at[server]
+        self.checked_at[server] = self.now
+        self.heartbeats_left[server] = self.heartbeats_per_check[server]
+        return not self.has_quorum_responded(server, since)
+
+    def miss_quorum(self, server: int) -> None:
+        """Let a leader step down that has lost its quorum.
+
+        With `checks_again`, it first sends heartbeats, which a leader that was paused has missed,
+        and looks again when the caller says so. That restarts the followers' timers in any case.
+        """
+        if self.checks_again and not self.missed_quorum[server]:
+            self.missed_quorum[server] = 1
+            self.timer_events |= QUORUM_MISSED
+            self.send_heartbeat(server)
+        else:
+            self.resign(server)
+
+    def has_quorum_responded(self, server: int, since: int) -> int:
+        """Return whether a quorum, with `server` itself, has responded after `since` (ns)."""
+        count = 1
+        for i in range(self.nodes):
+            recent = self.last_response[server * self.nodes + i] > since
+            if recent and i != server and self.voter[i]:
+                count += 1
+        return count >= self.quorum
+
+    def transfer_leadership(self, server: int, transferee: int, now: int) -> None:
+        """Ask `transferee` to campaign. `server` leads until it hears of the higher term.
+
+        It sends all entries before, and accepts no others: `new_entries` must stay 0.
+        """
+        self.clear_outputs(now)
+        if self.logs_grow and self.new_entries:
+            self.append_entry(server)
+            self.new_entries = 0
+        self.transferring_in[server] = self.term[server]
+        self.send(TIMEOUT_NOW, server, transferee, self.term[server], self.log[server])
+
+    def is_transferring(self, server: int) -> int:
+        """Return whether `server` is handing over its leadership."""
+        return self.transferring_in[server] == self.term[server]
+
+    def clear_transfers(self) -> None:
+        """Forget the leadership transfers of the previous trial."""
+        for i in range(self.nodes):
+            self.transfer_term[i] = 0
+            self.transferring_in[i] = NO_TERM
+
+    def resign(self, server: int) -> None:
+        """Make a leader a follower in its current term."""
+        self.role[server] = FOLLOWER
+        self.leader[server] = NONE
+        self.timer_events |= LEADER_STEP_DOWN
+
+    # Changes of role.
+
+    def become_pre_candidate(self, server: int) -> None:
+        """Ask the voters for pre-votes for the next term, without entering it."""
+        self.role[server] = PRE_CANDIDATE
+        self.leader[server] = NONE
+        self.timer_events |= PRE_CAMPAIGN
+        if unlikely(self.persists_pre_votes):
+            self.to_persist |= PERSIST_CANDIDACY
+        self.reset_votes(server)
+        if self.has_vote_quorum(server):
+            self.become_candidate(server)
+        else:
+            term = self.term[server] + self.term_step[server]
+            self.send(PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
+
+    def become_candidate(self, server: int) -> None:
+        """Enter the next term, vote for itself and ask the voters for their votes."""
+        self.role[server] = CANDIDATE
+        self.term[server] += self.term_step[server]
+        self.voted_for[server] = server
+        self.leader[server] = NONE
+        self.to_persist |= PERSIST_CANDIDACY
+        self.timer_events |= CAMPAIGN
+        self.reset_votes(server)
+        if self.has_vote_quorum(server):
+            self.become_leader(server)
+        else:
+            self.send(VOTE_REQUEST, server, self.vote_targets, self.term[server], self.log[server])
+
+    def become_leader(self, server: int) -> None:
+        """Become the leader of the current term and send the first heartbeat."""
+        self.role[server] = LEADER
+        self.leader[server] = server
+        self.to_persist |= PERSIST_LEAD
+        if unlikely(self.checks_quorum):
+            self.start_quorum_checks(server, self.now)
+        if unlikely(self.logs_grow):
+            self.append_entry(server)
+        self.send_heartbeat(server)
+
+    def step_down(self, server: int, term: int) -> None:
+        """Adopt a higher term, as a follower that has not voted and knows no leader."""
+        if self.role[server] == LEADER:
+            self.timer_events |= LEADER_STEP_DOWN
+        elif self.role[server] == FOLLOWER:
+            self.timer_events |= NEW_TERM
+        else:
+            self.timer_events |= CANDIDATE_STEP_DOWN
+        self.role[server] = FOLLOWER
+        self.term[server] = term
+        self.voted_for[server] = NONE
+        self.leader[server] = NONE
+        self.to_persist |= PERSIST_TERM
+
+    def record_vote(self, server: int, candidate: int) -> None:
+        """Vote for `candidate` in the current term."""
+        self.timer_events |= VOTE_GRANTED
+        # A repeated request gets the same vote again, which is on disk already.
+        if self.voted_for[server] != candidate:
+            self.voted_for[server] = candidate
+            self.to_persist |= PERSIST_VOTE
+
+    # Votes and the outbox.
+
+    def clear_outputs(self, now: int) -> None:
+        """Clear what the previous handler left for the caller. Every handler begins with this."""
+        self.now = now
+        self.timer_events = 0
+        self.to_persist = 0
+        self.has_message = 0
+
+    def reset_votes(self, server: int) -> None:
+        """Start counting votes: `server` has its own and no answers."""
+        self.votes_granted[server] = 1
+        self.votes_refused[server] = 0
+        for word in range(server * BALLOT_WORDS, server * BALLOT_WORDS + (self.nodes + 63) // 64):
+            self.granted_by[word] = 0
+            self.refused_by[word] = 0
+
+    def count_vote(self, server: int, sender: int) -> None:
+        """Count a granted vote, once per sender."""
+        word = server * BALLOT_WORDS + (sender >> 6)
+        bit = bit_of(sender)
+        if not self.granted_by[word] & bit:
+            self.granted_by[word] |= bit
+            self.votes_granted[server] += 1
+
+    def send_heartbeat(self, server: int) -> None:
+        """Send a heartbeat, an append request, to the followers."""
+        self.timer_events |= HEARTBEAT_SENT
+        self.send_append(server)
+
+    def send_append(self, server: int) -> None:
+        """Send an append request to the followers, with the length of the leader's log."""
+        log = 0
+        if unlikely(self.logs_grow):
+            if self.new_entries:
+                self.append_entry(server)
+                self.new_entries = 0
+            log = self.log[server]
+        self.send(APPEND_REQUEST, server, self.heartbeat_targets, self.term[server], log)
+
+    def replicate(self, server: int, now: int) -> None:
+        """Let a leader send a client's entry to its followers."""
+        self.clear_outputs(now)
+        self.new_entries = 1
+        self.send_append(server)
+
+    def send(self, kind: int, server: int, to: int, term: int, payload: int) -> None:
+        """Put a message in the outbox, which holds one.
+
+        `to` is a server or a group that the network resolves: ALL_PEERS, ALL_VOTERS (but the
+        sender), UNANSWERED (see `repoll`) or HEARTBEAT_DUE. `out_packet` has no receiver yet.
+        """
+        self.out_packet = make_packet(kind, server, 0, payload)
+        self.out_to = to
+        self.out_term = term
+        self.has_message = 1

@@ -1,0 +1,563 @@
+"""Server timers: when each one expires, and which events restart it.
+
+Handlers of the state machine (raft.py) report what happened as `timer_events`, a set of bits. A
+timer policy (timer_policies.py) says for each event whether the timer starts again with a new
+timeout, starts again with the last one, or runs on. It is two sets of bits, `redraw_on` and
+`restart_on`, so the state machine is the same for all policies.
+
+A leader uses its timer for heartbeats, every other server for its election timeout.
+"""
+
+from __future__ import annotations
+
+from ..constants import *
+from ..primitives.functions import *
+from .timer_settings import TimerSettings
+
+
+class Timeouts(TimerSettings):
+    """One timer per server. `due[i]` is when the timer of server i expires, in ns, or NEVER.
+
+    Most timers are restarted long before they expire, so drawing a timeout is deferred. Until then
+    `draw_pending[i]` is 1 and `due[i]` is a lower bound. The result is the same, because a random
+    number depends on its key (rng.py) and not on when it is drawn.
+    """
+
+    # The start of a trial, and of a server.
+
+    def clear(self, broadcast_ns: int) -> None:
+        """Begin a trial. `start`, `start_leader` or `start_stopped` must follow for every server.
+
+        `broadcast_ns` <= 0 is when a leader sent its last heartbeat before the trial, 0 without
+        one.
+        """
+        # Unknown until `find_first`.
+        self.first = NONE
+        self.first_at = -NEVER
+        self.starts = self.nodes
+        if unlikely(not self.clock.exact):
+            self.clock.start(broadcast_ns)
+
+    def start(self, server: int, now: int, boots: int) -> int:
+        """Start the timer of a follower at `now`, which may be below 0; return when it is due.
+
+        `boots` is 1 if the server boots, and 0 if it has been running for a long time.
+        """
+        self.election_draws[server] = 1
+        self.candidacy_draws[server] = 0
+        self.timeout_kind[server] = DRAW_ELECTION
+        self.draw_pending[server] = 1
+        if unlikely(not self.fast_start):
+            at = self.start_special(server, now, boots)
+        else:
+            at = now + self.draw(server)
+        self.due[server] = at
+        self.start_number[server] = server
+        return at
+
+    def start_special(self, server: int, now: int, boots: int) -> int:
+        """Return when the first timer of `server` is due, for settings beyond `start`.
+
+        By a fast clock, a timeout of few ticks, or one tuned by Dynatune, may expire before the
+        next heartbeat. It then waits for time 0, as nothing can happen earlier.
+        """
+        self.started_at[server] = now
+        self.lost[server] = 0
+        if self.starts_by_clock:
+            if self.bounds_formula:
+                self.draw_pending[server] = 0
+                self.timeout[server] = self.draw_by_formula(server)
+                return max(0, now + self.timeout[server])
+            return max(0, self.clock.expiry_seen_at(server, self.draw(server), 0, now))
+        if self.strategy.has_history:
+            self.start_history(server, not boots, now)
+        # A follower that did not boot keeps what Dynatune measured before the trial.
+        if self.detector.kind > 0 and (boots or not self.dynatune.enabled):
+            self.detector.start(server, now)
+
+        timeout = self.draw(server)
+        delay = self.rank_delay * self.rank[server]
+        draws = self.election_draws[server] - 1  # so that a restart draws other numbers
+        uses_first_range = boots and self.has_first_ranges
+        if uses_first_range:
+            low = self.first_low[server]
+            high = self.first_high[server]
+            timeout = delay + low
+            timeout += self.rng.below(random_key(DRAW_FIRST_TIMEOUT, server), draws, high - low)
+            self.timeout[server] = timeout
+
+        if self.jitter_window:
+            # The current jitter window began at a random time before `now`.
+            self.drawn_at[server] = now - self.rng.below(
+                random_key(DRAW_JITTER_WINDOW, server), draws, self.election_span[server]
+            )
+            if uses_first_range:
+                # The first timeout has no jitter window: the next restart must draw another.
+                self.drawn_at[server] = now - DURATION_MAX_NS
+
+        if self.free_running:
+            self.last_contact[server] = now
+            self.slow_until[server] = 0
+            if boots and self.start_factor > 1.0:
+                self.slow_until[server] = self.clock.expiry_seen_at(
+                    server, self.slow_timeout(server, draws), 0, now
+                )
+                return self.slow_expiry(server, now)
+            if not uses_first_range:
+                # The timer has been running for a long time: time 0 is a random moment within
+                # one of its timeouts.
+                low = delay + self.election_low[server]
+                high = low + self.election_span[server]
+                key = random_key(DRAW_JITTER_WINDOW, server)
+                self.timeout[server] = self.clock.interval(key, 2 * draws, low, high)
+                timeout = self.rng.below(key, 2 * draws + 1, self.timeout[server])
+                if boots and self.fast_forward > 0:
+                    timeout = timeout - self.fast_forward if timeout > self.fast_forward else 0
+                return self.clock.next_poll(server, timeout + (now if boots else 0), now)
+
+        if boots and self.fast_forward > 0:
+            timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
+        return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
+
+    def start_history(self, server: int, has_leader: int, now: int) -> None:
+        """Let the strategy forget what `server` has seen, including its last timeout."""
+        self.timeout[server] = 0
+        self.strategy.start(server, self.heartbeat_ns, has_leader, now)
+
+    def slow_timeout(self, server: int, draws: int) -> int:
+        """Return how long the timeouts of `server` stay longer after its start."""
+        key = random_key(DRAW_SLOW_START, server)
+        wait = self.election_low[server] + self.rng.below(key, draws, self.election_span[server])
+        return to_int(wait * self.start_factor)
+
+    def slow_expiry(self, server: int, now: int) -> int:
+        """Return when a timeout that starts at `now`, soon after a start of `server`, expires."""
+        timeout = to_int(self.timeout[server] * self.start_factor)
+        at = self.clock.expiry_seen_at(server, timeout, 0, now)
+        return at if at < self.slow_until[server] else self.slow_until[server]
+
+    def boot(self, server: int, now: int) -> None:
+        """Start the timer of a server that restarts after a crash."""
+        self.forget_suspended(server)
+        self.request_draw(server, 0)
+        at = self.start_special(server, now, 1)
+        self.set_due(server, at if at > now else now)
+
+    def start_leader(self, server: int, at: int) -> None:
+        """Start the timer of a leader whose next heartbeat is due at `at`, by an exact clock."""
+        self.start_stopped(server)
+        self.timeout_kind[server] = DRAW_ELECTION
+        self.start_number[server] = server
+        due = self.clock.next_heartbeat(server, self.heartbeat_ns, 1, at - self.heartbeat_ns)
+        self.due[server] = due if due > 0 else 0
+        # A free-running timer needs the last contact if the leader steps down.
+        self.last_contact[server] = at - self.heartbeat_ns
+        self.slow_until[server] = 0
+        if self.dynatune.enabled and self.nodes > 1:
+            at = self.dynatune.schedule(server, self.clock.rate[server])
+            self.due[server] = at if at > 0 else 0
+
+    def start_stopped(self, server: int) -> None:
+        """Begin a trial with the timer of `server` stopped, as if it were down."""
+        if unlikely(self.detector.kind > 0):
+            self.detector.start(server, 0)
+        if unlikely(self.strategy.has_history):
+            self.start_history(server, 0, 0)
+        self.due[server] = NEVER
+        self.draw_pending[server] = 0
+        self.election_draws[server] = 0
+        self.candidacy_draws[server] = 0
+
+    def start_all(self) -> None:
+        """Begin a trial at time 0, with the timers of all servers that are up."""
+        self.clear(0)
+        first = NONE
+        earliest = NEVER
+        for i in range(self.nodes):
+            if unlikely(not self.up[i]):
+                self.start_stopped(i)
+                continue
+            at = self.start(i, 0, 1)
+            first = i if at < earliest else first
+            earliest = at if at < earliest else earliest
+        self.first = first
+        self.first_at = earliest
+
+    # Events.
+
+    def apply(self, server: int, timer_events: int, now: int) -> None:
+        """Update the timer of `server` for the `timer_events` that a handler reported at `now`.
+
+        An event that draws a new timeout takes precedence over one that restarts the last one.
+        """
+        if unlikely(self.tracks_contact):
+            self.record_contact(server, timer_events, now)
+
+        if unlikely(timer_events & HEARTBEAT_SENT):
+            self.draw_pending[server] = 0
+            at = now + self.heartbeat_ns
+            if unlikely(not self.fast_restart):
+                at = self.next_heartbeat(server, timer_events & TIMER_EXPIRED, now)
+            self.set_due(server, at)
+        elif timer_events & self.redraw_on or (
+            # A follower must not keep a timeout that it drew as a candidate.
+            timer_events & self.restart_draws_on and self.timeout_kind[server] == DRAW_CANDIDACY
+        ):
+            low = self.election_low[server]
+            if timer_events & (CAMPAIGN | PRE_CAMPAIGN):
+                low = self.candidate_low[server]
+            self.request_draw(server, timer_events & (CAMPAIGN | PRE_CAMPAIGN))
+            if unlikely(not self.fast_restart):
+                self.restart_by_clock(server, timer_events, now)
+            else:
+                self.started_at[server] = now
+                self.set_due(server, now + low)
+        elif unlikely(timer_events & self.restart_on):
+            self.restart(server, timer_events, now)
+
+    def record_contact(self, server: int, timer_events: int, now: int) -> None:
+        """Record a contact, for free-running timers and for timeouts that depend on heartbeats."""
+        if unlikely(self.strategy.has_history):
+            self.strategy.on_timer_events(server, timer_events, now)
+        if self.dynatune.enabled:
+            self.dynatune.on_timer_events(server, timer_events)
+        elif self.free_running:
+            if timer_events & (CONTACT | VOTE_GRANTED):
+                self.last_contact[server] = now
+            elif timer_events & (CAMPAIGN | PRE_CAMPAIGN):
+                self.slow_until[server] = 0
+        elif timer_events & CONTACT and self.detector.kind > 0:
+            self.detector.on_heartbeat(server, now)
+
+    def next_heartbeat(self, server: int, expired: int, now: int) -> int:
+        """Return when a leader that sends heartbeats at `now` sends the next ones.
+
+        `expired` is above 0 if its timer expired at `now`.
+        """
+        if self.dynatune.enabled and self.nodes > 1:
+            at = self.dynatune.send_due(server, self.clock.rate[server], now)
+            return self.clock.next_poll(server, at, now)
+        return self.clock.next_heartbeat(server, self.heartbeat_ns, expired, now)
+
+    def on_heartbeat_response(self, server: int, follower: int, now: int) -> None:
+        """Reschedule a leader's heartbeats after a response, which may ask for another interval.
+
+        Only Dynatune needs this.
+        """
+        at = self.dynatune.on_response(server, follower, self.clock.rate[server], now)
+        at = self.clock.next_poll(server, at if at > now else now, now)
+        # NEVER: the timer has expired, but the server is busy. It sends the heartbeat as soon as
+        # it is free; starting the timer again would cancel that.
+        if at != self.due[server] and self.due[server] < NEVER:
+            self.set_due(server, at)
+
+    def restart(self, server: int, timer_events: int, now: int) -> None:
+        """Start the timer of `server` again with the last timeout."""
+        if self.jitter_window:
+            self.redraw_jitter(server, timer_events, now)
+        elif timer_events & PRE_CAMPAIGN:
+            # As a follower again, the server draws a new timeout: see `apply`.
+            self.timeout_kind[server] = DRAW_CANDIDACY
+        if not self.fast_restart:
+            self.restart_by_clock(server, timer_events, now)
+        elif not self.draw_pending[server]:
+            self.set_due(server, now + self.timeout[server])
+        else:
+            self.started_at[server] = now
+            if self.timeout_kind[server] == DRAW_ELECTION:
+                self.set_due(server, now + self.election_low[server])
+            else:
+                self.set_due(server, now + self.candidate_low[server])
+
+    def redraw_jitter(self, server: int, timer_events: int, now: int) -> None:
+        """Draw a new timeout if the jitter window is over, or if another range applies now."""
+        campaigns = timer_events & (CAMPAIGN | PRE_CAMPAIGN)
+        ranges_differ = self.has_backoff or (
+            self.candidate_low[server] != self.election_low[server]
+            or self.candidate_span[server] != self.election_span[server]
+        )
+        range_changes = ranges_differ and (campaigns or self.timeout_kind[server] == DRAW_CANDIDACY)
+        window_end = self.clock.expires_at(
+            server, self.election_span[server], 0, self.drawn_at[server]
+        )
+        if now >= window_end or range_changes:
+            self.request_draw(server, campaigns)
+
+    @inline
+    def request_draw(self, server: int, campaigns: int) -> None:
+        """Let `server` need a new timeout: that of a candidate if it `campaigns`."""
+        self.draw_pending[server] = 1
+        if campaigns:
+            self.candidacy_draws[server] += 1
+            self.timeout_kind[server] = DRAW_CANDIDACY
+        else:
+            self.election_draws[server] += 1
+            self.timeout_kind[server] = DRAW_ELECTION
+
+    def restart_by_clock(self, server: int, timer_events: int, now: int) -> None:
+        """Start the timer of `server` where `fast_restart` is 0, and take a pending draw."""
+        if self.draw_pending[server]:
+            self.drawn_at[server] = now
+            self.started_at[server] = now
+            if self.timeout_kind[server] != DRAW_CANDIDACY:
+                self.lost[server] = 0
+            elif timer_events & TIMER_EXPIRED:
+                self.lost[server] += 1
+        elif unlikely(timer_events & PRE_CAMPAIGN):
+            self.lost[server] += 1
+        if self.bounds_formula and self.draw_pending[server]:
+            self.set_due(server, now + self.strategy.shortest[self.frame_of(server)])
+            return
+        timeout = self.draw(server)
+        self.set_due(
+            server, self.clock.expiry_seen_at(server, timeout, timer_events & TIMER_EXPIRED, now)
+        )
+
+    def is_overdue(self, server: int, now: int) -> int:
+        """Return whether a follower's free-running timer, which expired, starts a campaign.
+
+        If the last contact is too recent (see `free_running`), the timer starts again instead.
+        """
+        age_min = self.election_low[server] if self.free_running == 1 else self.timeout[server]
+        if now < self.slow_until[server]:
+            age_min = to_int(age_min * self.start_factor)
+        if now >= self.clock.expires_at(server, age_min, 0, self.last_contact[server]):
+            return 1
+        self.request_draw(server, 0)
+        self.restart_by_clock(server, TIMER_EXPIRED, now)
+        if now < self.slow_until[server]:
+            self.set_due(server, self.slow_expiry(server, now))
+        else:
+            self.slow_until[server] = 0
+        return 0
+
+    def run_on(self, server: int, end: int) -> int:
+        """Let a follower's free-running timer expire again and again while it hears from a leader.
+
+        It is then due at `end` or later. Returns how often it expired, each time as in `is_overdue`
+        if that returns 0. The clock must be exact.
+        """
+        if self.slow_until[server] > 0:
+            return 0
+        due = self.deadline(server)
+        key = random_key(DRAW_ELECTION, server)
+        first = self.election_draws[server]
+        draws = first
+        low = self.election_low[server]
+        span = self.election_span[server]
+        timeout = self.timeout[server]
+        while due < end:
+            timeout = low + self.rng.below(key, draws, span)
+            due += timeout
+            draws += 1
+        if draws > first:
+            self.election_draws[server] = draws
+            self.timeout[server] = timeout
+            self.started_at[server] = due - timeout
+            self.set_due(server, due)
+        return draws - first
+
+    # Timeouts.
+
+    @inline
+    def draw(self, server: int) -> int:
+        """Return the timeout of `server`, in ns or ticks, after drawing it if that is pending."""
+        if self.draw_pending[server]:
+            self.draw_pending[server] = 0
+            if unlikely(self.special_draw):
+                self.timeout[server] = self.draw_special(server)
+            elif self.timeout_kind[server] == DRAW_ELECTION:
+                self.timeout[server] = self.election_low[server] + self.rng.below(
+                    random_key(DRAW_ELECTION, server),
+                    self.election_draws[server] - 1,
+                    self.election_span[server],
+                )
+            else:
+                self.timeout[server] = self.candidate_low[server] + self.rng.below(
+                    random_key(DRAW_CANDIDACY, server),
+                    self.candidacy_draws[server] - 1,
+                    self.candidate_span[server],
+                )
+        return self.timeout[server]
+
+    def draw_special(self, server: int) -> int:
+        """Draw a timeout for settings that `draw` does not cover."""
+        low = self.election_low[server]
+        span = self.election_span[server]
+        purpose = DRAW_ELECTION
+        ordinal = self.election_draws[server] - 1
+
+        if self.timeout_kind[server] == DRAW_ELECTION:
+            if self.dynatune.enabled:
+                # The range is [timeout, 2 * timeout) once a timeout was tuned.
+                if self.dynatune.timeout[server] > 0:
+                    low = self.dynatune.timeout[server]
+                    span = low
+            elif self.detector.kind > 0:
+                low = self.detector.timeout(server)
+        else:
+            low = self.candidate_low[server]
+            span = self.candidate_span[server]
+            if self.own_candidate_range:
+                purpose = DRAW_CANDIDACY
+            ordinal = self.candidacy_draws[server] - 1
+        if self.single_draw:
+            ordinal = 0
+
+        key = random_key(purpose, server)
+        timeout = low
+        if self.has_strategy:
+            timeout = self.draw_by_strategy(server, low, span, key, ordinal)
+        elif self.each_tick and span > 0:
+            # `survival` is the probability that the timer has not expired by this tick.
+            survival = 1.0
+            u = self.rng.draw(key, ordinal) * UNIT_SCALE
+            while u < survival:
+                timeout += 1
+                survival *= 1.0 - (timeout - low) * 1.0 / span
+        else:
+            timeout += self.rng.below(key, ordinal, span)
+
+        if self.has_backoff and self.timeout_kind[server] == DRAW_CANDIDACY:
+            timeout = self.apply_backoff(server, timeout)
+        return timeout + self.rank_delay * self.rank[server]
+
+    def draw_by_strategy(self, server: int, low: int, span: int, key: int, ordinal: int) -> int:
+        """Return a timeout from the custom strategy, which gets the random number of this key."""
+        campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
+        lost = max(0, self.lost[server] - 1)
+        u = self.rng.draw(key, ordinal) * UNIT_SCALE
+        uniform = low + self.rng.below(key, ordinal, span)
+        if unlikely(self.strategy.has_history):
+            self.strategy.previous[server] = self.timeout[server]
+        now = self.started_at[server]
+        return self.strategy.timeout(server, campaigning, lost, now, low, span, u, uniform)
+
+    @inline
+    def frame_of(self, server: int) -> int:
+        """Return the formula's frame for the next timeout of `server`, prepared for its range."""
+        campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
+        lost = max(0, self.lost[server] - 1)
+        if unlikely(self.strategy.frame_lost[2 * server + campaigning] != lost):
+            low = self.candidate_low[server] if campaigning else self.election_low[server]
+            span = self.candidate_span[server] if campaigning else self.election_span[server]
+            self.strategy.find_shortest(server, campaigning, lost, low, span)
+        return 2 * server + campaigning
+
+    @inline
+    def draw_by_formula(self, server: int) -> int:
+        """Return what `draw_special` would, faster, for a follower if `bounds_formula`."""
+        frame = self.frame_of(server)
+        if unlikely(self.strategy.shortest[frame] == 0):
+            return self.draw_special(server)
+        key = random_key(DRAW_ELECTION, server)
+        ordinal = self.election_draws[server] - 1
+        u = self.rng.draw(key, ordinal) * UNIT_SCALE
+        offset = self.rng.below(key, ordinal, self.election_span[server])
+        return self.strategy.quick_timeout(frame, u, self.election_low[server] + offset)
+
+    def apply_backoff(self, server: int, timeout: int) -> int:
+        """Return a candidate's timeout with the backoff of `set_backoff`, at most `timeout_max`.
+
+        A timeout that is longer than `timeout_max` already stays as it is.
+        """
+        timeout_max = timeout if timeout > self.timeout_max else self.timeout_max
+        # Compared as a float: a conversion that does not fit 64 bits is undefined in C.
+        scaled = timeout * self.scale[server]
+        if scaled >= timeout_max:
+            return timeout_max
+        longer = to_int(scaled) + self.extra[server]
+        return longer if longer < timeout_max else timeout_max
+
+    def set_due(self, server: int, at: int) -> None:
+        """Let the timer of `server` expire at `at`, in ns; NEVER stops it.
+
+        `first_at` stays a lower bound for all timers. If the timer that was first now expires
+        later, `first` becomes NONE, and `find_first` searches for the first one when it is needed.
+        """
+        self.due[server] = at
+        self.renumber(server)
+        first = self.first
+        earliest = self.first_at
+        first = NONE if first == server else first
+        self.first = server if at < earliest else first
+        self.first_at = at if at < earliest else earliest
+
+    def start_fixed(self, server: int, wait_ns: int, now: int) -> None:
+        """Let the timer of `server` expire after `wait_ns` by its clock, without a draw."""
+        self.draw_pending[server] = 0
+        at = now + to_int(wait_ns * self.clock.rate[server])
+        self.set_due(server, self.clock.next_poll(server, at, now))
+
+    def stop(self, server: int) -> None:
+        """Stop the timer of `server`."""
+        self.draw_pending[server] = 0
+        self.set_due(server, NEVER)
+
+    def suspend(self, server: int) -> None:
+        """Stop an expired timer until `skip_stall`: the server is paused, and its ticks stop."""
+        self.suspended_due[server] = self.due[server]
+        self.stop(server)
+
+    def forget_suspended(self, server: int) -> None:
+        """Forget a suspended timer, because `server` starts anew."""
+        self.suspended_due[server] = NEVER
+
+    def skip_stall(self, server: int, since: int) -> None:
+        """Postpone the timer of `server` by the ticks that it missed since `since` (ns)."""
+        at = self.due[server]
+        if self.suspended_due[server] != NEVER:
+            at = self.suspended_due[server]
+            self.suspended_due[server] = NEVER
+        if at != NEVER:
+            self.set_due(server, self.clock.after_stall(server, at, since))
+
+    def renumber(self, server: int) -> None:
+        """Count the timer of `server` as the last one that was started."""
+        self.start_number[server] = self.starts
+        self.starts += 1
+
+    def find_first(self) -> None:
+        """Find the timer that expires first; of several at one time, the one started first."""
+        first = 0
+        earliest = self.due[0]
+        for i in range(1, self.nodes):
+            at = self.due[i]
+            if unlikely(at == earliest) and self.start_number[i] < self.start_number[first]:
+                first = i
+            first = i if at < earliest else first
+            earliest = at if at < earliest else earliest
+        self.first = first
+        self.first_at = earliest
+
+    def next_in_turn(self, now: int) -> int:
+        """Return which of the timers that are due at `now` the polling loop finds first.
+
+        Each pass visits the servers in a new random order.
+        """
+        first = NONE
+        earliest_turn = NEVER
+        for i in range(self.nodes):
+            if self.due[i] == now:
+                turn = self.rng.below(random_key(DRAW_TURN, i), now, SHORT_SPAN - 1)
+                if turn < earliest_turn:
+                    first = i
+                    earliest_turn = turn
+        return first
+
+    def deadline(self, server: int) -> int:
+        """Return when the timer of `server` expires, in ns, or NEVER. Draws a pending timeout."""
+        if self.draw_pending[server]:
+            self.due[server] = self.started_at[server] + self.draw(server)
+            self.first = NONE
+        return self.due[server]
+
+    def expected_expiry(self, server: int) -> int:
+        """Return what `deadline` would return now, but leave a pending timeout pending."""
+        if not self.draw_pending[server]:
+            return self.due[server]
+        last = self.timeout[server]
+        at = self.started_at[server] + self.draw(server)
+        self.timeout[server] = last
+        self.draw_pending[server] = 1
+        return at

@@ -1,0 +1,1 @@
+"""Ways to get the results of the event loop without running it."""

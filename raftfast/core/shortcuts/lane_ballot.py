@@ -1,0 +1,137 @@
+"""The requests for votes, or for pre-votes, and their responses, in each lane of a vector."""
+
+from __future__ import annotations
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from .lane_servers import LaneServers
+
+
+class LaneBallot:
+    """The messages of one kind between the rivals, which are in the first slots, and all servers.
+
+    The arrays for messages are indexed by `cell`. A message that is not sent, or that is lost,
+    arrives at LATE or later.
+    """
+
+    def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
+        self.servers = servers
+        self.links = self.servers.links
+        self.batch = self.links.batch
+        self.slots = self.servers.slots
+        self.needed = config.quorum - 1  # the votes that a rival needs besides its own
+        self.silent_refusals = config.silent_refusals
+        self.sent_at: list[Ints] = [0] * LANE_RIVALS  # when a rival sends its requests
+        self.refuses_until: list[Ints] = [0] * LANE_SERVERS  # because of the old leader
+        self.asked_at: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # when a request arrives
+        self.way_back: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # the response's latency
+        self.earliest: list[Ints] = [0] * LANE_SERVERS  # the votes for one rival, in order
+        self.has_tie = every(0) != 0  # whether the order of two events at a server is unknown
+
+    @inline
+    def cell(self, rival: int, slot: int) -> int:
+        """Return the index of the request from `rival` to `slot`, and of its response."""
+        return rival * LANE_SERVERS + slot
+
+    @inline
+    def voter(self, rival: int, i: int) -> int:
+        """Return the slot of the i-th server that is not `rival`."""
+        return i + (i >= rival)
+
+    @inline
+    def start(self, kind: int) -> None:
+        """Begin a ballot with requests of `kind`."""
+        self.has_tie = every(0) != 0
+        for slot in range(self.slots):
+            self.refuses_until[slot] = self.servers.refuses_until(slot, kind)
+
+    @inline
+    def send_requests(self, kind: int, rival: int, at: Ints, ordinal: Ints) -> None:
+        """Let `rival` send its requests to all other servers."""
+        self.sent_at[rival] = at
+        sender = self.servers.id[rival]
+        for i in range(self.slots - 1):
+            receiver = self.servers.id[self.voter(rival, i)]
+            self.links.address(i, DRAW_LATENCY, kind, sender, receiver, ordinal)
+        self.links.draw_delays(self.slots - 1)
+        self.asked_at[self.cell(rival, rival)] = every(LATE)
+        for i in range(self.slots - 1):
+            slot = self.voter(rival, i)
+            asked_at = at + self.batch.times[i]
+            self.asked_at[self.cell(rival, slot)] = earlier(asked_at, LATE)
+            self.has_tie |= asked_at == self.servers.due[slot]
+
+    @inline
+    def cancel_requests(self, rival: int, cancels: Mask) -> None:
+        """Take back the requests of `rival` in the lanes of `cancels`."""
+        self.sent_at[rival] = pick(cancels, LATE, self.sent_at[rival])
+        for cell in range(self.cell(rival, 0), self.cell(rival, self.slots)):
+            self.asked_at[cell] = pick(cancels, LATE, self.asked_at[cell])
+
+    @inline
+    def is_accepted(self, rival: int, slot: int) -> Mask:
+        """Return whether a request arrives when the old leader no longer counts against it."""
+        return self.asked_at[self.cell(rival, slot)] >= self.refuses_until[slot]
+
+    @inline
+    def first_accepted(self, rivals: int, slot: int) -> Ints:
+        """Return when the first request arrives at `slot` that `is_accepted`, or LATE."""
+        first = every(LATE)
+        for rival in range(rivals):
+            asked_at = self.asked_at[self.cell(rival, slot)]
+            first = earlier(first, pick(self.is_accepted(rival, slot), asked_at, LATE))
+        return first
+
+    @inline
+    def responds(self, slot: int, asked_at: Ints) -> Mask:
+        """Return whether a server responds to a request that arrives at `asked_at`."""
+        if self.silent_refusals:
+            return (asked_at < LATE) & (asked_at >= self.refuses_until[slot])
+        return asked_at < LATE
+
+    @inline
+    def send_responses(self, kind: int, rivals: int, rival: int) -> None:
+        """Set `way_back` to how long the responses to `rival` take, where there are any."""
+        for i in range(self.slots - 1):
+            slot = self.voter(rival, i)
+            ordinal = self.earlier_responses(rivals, rival, slot)
+            if kind == PRE_VOTE_RESPONSE:
+                ordinal += self.servers.pre_vote_responses[slot]
+            sender = self.servers.id[slot]
+            self.links.address(i, DRAW_LATENCY, kind, sender, self.servers.id[rival], ordinal)
+        self.links.draw_delays(self.slots - 1)
+        for i in range(self.slots - 1):
+            self.way_back[self.cell(rival, self.voter(rival, i))] = self.batch.times[i]
+
+    @inline
+    def earlier_responses(self, rivals: int, rival: int, slot: int) -> Ints:
+        """Return to how many other rivals a server responds before the request of `rival`."""
+        asked_at = self.asked_at[self.cell(rival, slot)]
+        responses = every(0)
+        for other in range(rivals):
+            if other != rival and other != slot:
+                other_at = self.asked_at[self.cell(other, slot)]
+                responses += ones((other_at < asked_at) & self.responds(slot, other_at))
+                self.has_tie |= (other_at == asked_at) & (asked_at < LATE)
+        return responses
+
+    @inline
+    def clear_votes(self) -> None:
+        """Begin to collect the votes for one rival."""
+        for place in range(self.needed):
+            self.earliest[place] = every(LATE)
+
+    @inline
+    def add_vote(self, at: Ints) -> None:
+        """Add a vote that reaches the rival at `at`."""
+        for place in range(self.needed):
+            other = self.earliest[place]
+            self.earliest[place] = earlier(at, other)
+            at = later(at, other)
+
+    @inline
+    def quorum_at(self) -> Ints:
+        """Return when the rival has a quorum of votes, or LATE."""
+        return self.earliest[self.needed - 1]

@@ -1,0 +1,438 @@
+"""An election that ends in its first term, computed without an event queue and without branches.
+
+A *rival* is a server whose timer expires during the election. If the rivals are known, all times
+follow from the latencies, because every server *enters* the new term only once: as a candidate, or
+by voting for the first candidate that reaches it. The server then writes its term and vote, and
+sends nothing until the write is done.
+
+`LaneElection.play` assumes a set of rivals, computes these times, and then checks its assumptions.
+Where one of them fails, or where the order of two simultaneous events would matter, the lane is
+*unsure*, and its trial is left to another attempt or to the event loop. Doubt therefore costs only
+time. An event that does not happen has the time LATE or a later one.
+
+This module states Raft's rules a second time, for servers with equal logs. raft.py is the
+definition: `Ensemble.run` replays a sample of the trials with it.
+"""
+
+from __future__ import annotations
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from .lane_ballot import LaneBallot
+from .lane_servers import LaneServers
+
+
+class LaneElection:
+    """Plays one election in each lane of a vector (vectors.py). All times are in ns."""
+
+    def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
+        self.servers = servers
+        self.batch = self.servers.batch
+        self.pre_votes = LaneBallot(servers, config)
+        self.votes = LaneBallot(servers, config)
+        self.slots = self.servers.slots
+        self.nodes = config.nodes
+        self.quorum = config.quorum
+        self.limit_ns = config.limit_ns
+        self.longest_ns = config.longest_ns
+        self.pre_vote = config.pre_vote
+        self.knows_next_timeout = config.knows_next_timeout
+        self.steps_down_on_rejection = config.steps_down_on_rejection
+        self.voting_restarts = config.voting_restarts
+        self.tcp = config.tcp
+        self.write = config.write
+        self.writes_block_receiving = config.writes_block_receiving
+
+        # When a rival becomes a candidate, when a server enters the term, and when it has written.
+        self.campaign_at: list[Ints] = [0] * LANE_RIVALS
+        self.entered_at: list[Ints] = [0] * LANE_SERVERS
+        self.written_at: list[Ints] = [0] * LANE_SERVERS
+
+        # The results, which are valid unless the lane is unsure.
+        self.is_unsure: Mask = every(0) != 0
+        self.next_rival = every(NONE)  # of an unsure lane: a server that should have been a rival
+        self.detect_at = every(0)
+        self.won_at = every(0)
+        self.leader = every(0)
+        self.campaigns = every(0)
+        self.pre_campaigns = every(0)
+        self.sent = every(0)
+        self.lost = every(0)  # messages that a link lost; TCP would send them again
+        self.dropped = every(0)  # messages to servers that do not run
+        self.events = every(0)
+
+    @inline
+    def play(self, rivals: int, others: Ints) -> None:
+        """Play the trials that the random numbers are set to, with this number of rivals.
+
+        The first rival is the server whose timer expires first. `others` has the ids of the other
+        rivals in RIVAL_BITS bits each, with the second rival in the lowest bits.
+        """
+        self.start()
+        if self.pre_vote:
+            self.pass_lost_pre_votes()
+        for rival in range(1, rivals):
+            self.servers.move_to_slot((others >> RIVAL_BITS * (rival - 1)) & RIVAL_MASK, rival)
+        if not self.pre_vote:
+            for rival in range(rivals):
+                self.campaign_at[rival] = self.servers.due[rival]
+        elif rivals > 1:
+            self.collect_pre_votes(rivals)
+        self.request_votes(rivals)
+        self.collect_votes(rivals)
+        for rival in range(rivals):
+            self.count_votes(rival)
+            if self.pre_vote:
+                self.count_pre_votes(rival)
+        self.check_timers(rivals)
+        if self.tcp:
+            self.check_retransmissions(rivals)
+
+    @inline
+    def start(self) -> None:
+        """Start the servers, and find the first timer."""
+        self.servers.start()
+        self.servers.move_first_timer_to_front()
+        self.detect_at = self.servers.due[0]
+        # A timer that would expire before the trial waits for its start.
+        self.is_unsure = self.servers.is_unsure | (self.detect_at <= 0)
+        self.campaigns = every(0)
+        self.pre_campaigns = every(0)
+        self.sent = every(0)
+        self.lost = every(0)
+        self.dropped = every(0)
+        self.events = every(0)
+
+    # Pre-votes.
+
+    @inline
+    def collect_pre_votes(self, rivals: int) -> None:
+        """Set `campaign_at` to when each rival has a quorum of pre-votes.
+
+        This assumes that no server has entered the new term; `count_pre_votes` checks that.
+        """
+        self.pre_votes.start(PRE_VOTE_REQUEST)
+        for rival in range(rivals):
+            ordinal = self.servers.pre_campaigns[rival]
+            self.pre_votes.send_requests(PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal)
+        for rival in range(rivals):
+            self.pre_votes.send_responses(PRE_VOTE_RESPONSE, rivals, rival)
+            self.pre_votes.clear_votes()
+            for slot in range(self.slots):
+                if slot != rival:
+                    cell = self.pre_votes.cell(rival, slot)
+                    answered_at = self.pre_votes.asked_at[cell] + self.pre_votes.way_back[cell]
+                    is_granted = self.pre_votes.is_accepted(rival, slot)
+                    self.pre_votes.add_vote(pick(is_granted, answered_at, LATE))
+            self.campaign_at[rival] = self.pre_votes.quorum_at()
+        self.is_unsure |= self.pre_votes.has_tie
+
+    @inline
+    def pass_lost_pre_votes(self) -> None:
+        """Move past the pre-campaigns that fail before any other timer expires.
+
+        Afterwards, `campaign_at[0]` is that of the next pre-campaign, if it has no rival.
+        """
+        rounds = 0
+        while True:
+            self.collect_pre_votes(1)
+            rounds += 1
+            is_lost = self.campaign_at[0] == LATE
+            if not (any_lane(is_lost) and self.knows_next_timeout and rounds < LANE_ROUNDS):
+                return
+            if not any_lane(self.pass_pre_vote(is_lost)):
+                return
+            self.servers.move_first_timer_to_front()
+
+    @inline
+    def pass_pre_vote(self, is_lost: Mask) -> Mask:
+        """Count the lost pre-campaign of slot 0, and restart its timer.
+
+        Returns the lanes in which that was possible; the other lanes do not change.
+        """
+        next_due = self.servers.due_after_pre_campaign()
+        next_timer = next_due
+        last_event = self.servers.due[0]
+        requests = every(0)  # that arrive
+        responses = every(0)  # that are sent
+        answers = every(0)  # responses that arrive
+        refusals = every(0)
+        for slot in range(1, self.slots):
+            asked_at = self.pre_votes.asked_at[slot]
+            responds = self.pre_votes.responds(slot, asked_at)
+            answers_too = responds & (self.pre_votes.way_back[slot] < LATE)
+            requests += ones(asked_at < LATE)
+            responses += ones(responds)
+            answers += ones(answers_too)
+            refusals += ones(answers_too & negated(self.pre_votes.is_accepted(0, slot)))
+            arrival = pick(answers_too, asked_at + self.pre_votes.way_back[slot], asked_at)
+            last_event = later(last_event, pick(arrival < LATE, arrival, 0))
+            next_timer = earlier(next_timer, self.servers.due[slot])
+        lost = (self.slots - 1 - requests) + (responses - answers)
+        passes = is_lost & (last_event < next_timer)
+        if self.tcp:
+            passes &= lost == 0
+        if self.steps_down_on_rejection:
+            passes &= refusals <= self.nodes - self.quorum
+
+        self.count_broadcast(passes)
+        self.pre_campaigns += ones(passes)
+        self.sent += pick(passes, responses, 0)
+        self.lost += pick(passes, lost, 0)
+        self.events += pick(passes, 1 + requests + answers, 0)
+        for slot in range(1, self.slots):
+            responds = self.pre_votes.responds(slot, self.pre_votes.asked_at[slot])
+            self.servers.count_pre_vote_response(slot, passes & responds)
+        self.servers.lose_pre_campaign(passes, next_due)
+        return passes
+
+    # Votes.
+
+    @inline
+    def request_votes(self, rivals: int) -> None:
+        """Let the candidates send their requests, and find when each server enters the term."""
+        self.votes.start(VOTE_REQUEST)
+        self.draw_writes()  # When each write starts is added below.
+        for rival in range(rivals):
+            sent_at = self.campaign_at[rival] + self.written_at[rival]
+            self.votes.send_requests(VOTE_REQUEST, rival, earlier(sent_at, LATE), every(0))
+        # A pre-candidate that is asked for its vote gives up its own campaign.
+        for rival in range(rivals if rivals > 1 else 0):
+            self.votes.cancel_requests(
+                rival, self.votes.first_accepted(rivals, rival) < self.campaign_at[rival]
+            )
+        for slot in range(self.slots):
+            entered_at = self.votes.first_accepted(rivals, slot)
+            if slot < rivals:
+                entered_at = self.enter_as_rival(slot, entered_at)
+            self.entered_at[slot] = entered_at
+            self.written_at[slot] += entered_at
+
+    @inline
+    def draw_writes(self) -> None:
+        """Set `written_at` to how long each server takes to write its term and vote."""
+        if self.write != NONE:
+            self.servers.set_keys(DRAW_WRITE, 0)
+            self.batch.sample(self.write, self.slots)
+        for slot in range(self.slots):
+            self.written_at[slot] = pick(every(self.write) == NONE, 0, self.batch.times[slot])
+
+    @inline
+    def enter_as_rival(self, rival: int, asked_at: Ints) -> Ints:
+        """Return when a rival enters the term, which another candidate first asks at `asked_at`."""
+        campaign_at = self.campaign_at[rival]
+        is_candidate = self.votes.sent_at[rival] < LATE
+        # The request that made a rival give up may have been cancelled in its turn.
+        gives_up_in_vain = negated(is_candidate) & (campaign_at < asked_at)
+        is_tied = (campaign_at == asked_at) & (asked_at < LATE)
+        self.is_unsure |= gives_up_in_vain | is_tied | (asked_at <= self.servers.due[rival])
+        self.campaign_at[rival] = pick(is_candidate, campaign_at, LATE)
+        return earlier(campaign_at, asked_at)
+
+    @inline
+    def collect_votes(self, rivals: int) -> None:
+        """Find the leader, and when it has a quorum. At most one candidate can have a majority."""
+        self.won_at = every(LATE)
+        for rival in range(rivals):
+            self.votes.send_responses(VOTE_RESPONSE, rivals, rival)
+            self.votes.clear_votes()
+            for slot in range(self.slots):
+                if slot != rival:
+                    way_back = self.votes.way_back[self.votes.cell(rival, slot)]
+                    answered_at = self.written_at[slot] + way_back
+                    self.votes.add_vote(pick(self.votes_for(rival, slot), answered_at, LATE))
+            self.leader = pick(self.votes.quorum_at() < LATE, self.servers.id[rival], self.leader)
+            self.won_at = earlier(self.won_at, self.votes.quorum_at())
+        self.is_unsure |= self.votes.has_tie | (self.won_at >= self.limit_ns)
+
+    @inline
+    def votes_for(self, rival: int, slot: int) -> Mask:
+        """Return whether a server votes for `rival`, whose request then makes it enter the term."""
+        return self.votes.asked_at[self.votes.cell(rival, slot)] == self.entered_at[slot]
+
+    # The messages and events before the leader is elected.
+
+    @inline
+    def count_votes(self, rival: int) -> None:
+        """Count the timer of a rival, its campaign, and the responses to its vote requests."""
+        campaign_at = self.campaign_at[rival]
+        sent_at = self.votes.sent_at[rival]
+        is_leader = self.servers.id[rival] == self.leader
+        is_sent = self.happens(sent_at)
+        self.count_broadcast(is_sent)
+        self.campaigns += ones(self.happens(campaign_at))
+        # The leader handles its timer and as many votes as it needs, even if more arrive at once.
+        self.events += pick(is_leader, self.quorum, 1) + ones(is_sent & (sent_at > campaign_at))
+        for slot in range(self.slots):
+            if slot != rival:
+                cell = self.votes.cell(rival, slot)
+                asked_at = self.votes.asked_at[cell]
+                self.lost += ones(is_sent & (asked_at == LATE))
+                responds = self.votes.responds(slot, asked_at)
+                replied_at = self.reply_time(
+                    slot, asked_at, responds, asked_at < self.entered_at[slot]
+                )
+                answered_at = self.count_response(asked_at, replied_at, self.votes.way_back[cell])
+                is_counted = is_leader & self.votes_for(rival, slot)
+                if self.write == NONE:
+                    # With constant latencies, refusals arrive together with the last votes.
+                    is_tied = is_leader & negated(is_counted) & (answered_at == self.won_at)
+                    if any_lane(is_tied):
+                        self.events += ones(is_tied & self.precedes_quorum(rival, slot))
+                        is_counted |= is_tied
+                else:
+                    self.is_unsure |= (answered_at == sent_at) & is_sent
+                self.events += ones(self.happens(pick(is_counted, LATE, answered_at)))
+
+    def precedes_quorum(self, rival: int, slot: int) -> Mask:
+        """Return whether the leader handles a refusal at `won_at` before the last vote it needs.
+
+        Responses that arrive together are handled in the order in which they were sent. Without
+        writes, that is the order in which the requests arrived, and then that of the servers' ids.
+        """
+        asked_at = self.votes.asked_at[self.votes.cell(rival, slot)]
+        votes_before = every(0)
+        for voter in range(self.slots):
+            if voter != rival:
+                voted_at = self.entered_at[voter]
+                answered_at = voted_at + self.votes.way_back[self.votes.cell(rival, voter)]
+                has_lower_id = self.servers.id[voter] < self.servers.id[slot]
+                is_sent_before = (voted_at < asked_at) | ((voted_at == asked_at) & has_lower_id)
+                is_before = (answered_at < self.won_at) | (
+                    (answered_at == self.won_at) & is_sent_before
+                )
+                votes_before += ones(self.votes_for(rival, voter) & is_before)
+        return votes_before < self.quorum - 1
+
+    @inline
+    def count_pre_votes(self, rival: int) -> None:
+        """Count the last pre-campaign of a rival, and check what `collect_pre_votes` assumed."""
+        self.count_broadcast(every(0) == 0)
+        self.pre_campaigns += 1
+        entered_at = self.entered_at[rival]
+        written_at = self.written_at[rival]
+        is_candidate = self.campaign_at[rival] < LATE
+        is_busy = (entered_at < written_at) & (written_at < self.won_at)
+        for slot in range(self.slots):
+            if slot != rival:
+                cell = self.pre_votes.cell(rival, slot)
+                asked_at = self.pre_votes.asked_at[cell]
+                way_back = self.pre_votes.way_back[cell]
+                is_granted = self.pre_votes.is_accepted(rival, slot)
+                self.lost += ones(asked_at == LATE)
+                is_early = asked_at < self.entered_at[slot]
+                # A server in the new term answers otherwise, which matters unless the rival has
+                # entered the term by then. Entering also changes the leases of a server.
+                self.is_unsure |= (
+                    negated(is_early)
+                    & (asked_at < self.won_at)
+                    & (
+                        (asked_at + way_back <= earlier(entered_at, self.won_at))
+                        | (self.entered_at[slot] < self.pre_votes.refuses_until[slot])
+                        | (self.entered_at[slot] == asked_at)
+                    )
+                )
+                if self.tcp:
+                    # TCP delivers a lost message right before the next one on its link.
+                    is_early |= asked_at == LATE
+                    asked_at = pick(asked_at == LATE, self.votes.asked_at[cell], asked_at)
+                replied_at = self.reply_time(
+                    slot, asked_at, self.pre_votes.responds(slot, asked_at), is_early
+                )
+                answered_at = self.count_response(asked_at, replied_at, way_back)
+                if self.tcp:
+                    is_resent = (way_back == LATE) & (replied_at < self.won_at)
+                    answered_at = pick(is_resent, self.vote_answered_at(slot), answered_at)
+                self.events += ones(self.happens(answered_at))
+                if self.write != NONE and self.writes_block_receiving:
+                    # A response that arrives during the write of the rival waits for its end.
+                    is_counted = is_candidate & is_granted
+                    waits = (answered_at < written_at) & (is_counted | (answered_at > entered_at))
+                    self.events += ones(is_busy & waits)
+                    is_tied = (answered_at == entered_at) & negated(is_counted)
+                    self.is_unsure |= is_busy & (is_tied | (answered_at == written_at))
+        if self.write != NONE and self.writes_block_receiving:
+            # The pre-votes that made the quorum were counted above, but did not wait.
+            self.events -= pick(is_busy & is_candidate, self.quorum - 1, 0)
+
+    @inline
+    def vote_answered_at(self, slot: int) -> Ints:
+        """Return when the response of a server to the vote request of the first rival arrives."""
+        asked_at = self.votes.asked_at[slot]
+        replied_at = pick(self.votes_for(0, slot), self.written_at[slot], asked_at)
+        return pick(
+            self.votes.responds(slot, asked_at), replied_at + self.votes.way_back[slot], LATE
+        )
+
+    @inline
+    def reply_time(self, slot: int, asked_at: Ints, responds: Mask, is_early: Mask) -> Ints:
+        """Return when a server sends its response. A request `is_early` before its write."""
+        if self.write == NONE:
+            return pick(responds, asked_at, LATE)
+        written_at = self.written_at[slot]
+        self.is_unsure |= (asked_at == written_at) & (asked_at < LATE)
+        return pick(responds, pick(is_early, asked_at, later(asked_at, written_at)), LATE)
+
+    @inline
+    def count_response(self, asked_at: Ints, replied_at: Ints, way_back: Ints) -> Ints:
+        """Count the arrival of a request and the response to it; return when that arrives."""
+        is_sent = self.happens(replied_at)
+        # A response that waits for a write is one more event.
+        self.events += ones(self.happens(asked_at)) + ones(is_sent & (replied_at > asked_at))
+        self.sent += ones(is_sent)
+        self.lost += ones(is_sent & (way_back == LATE))
+        return replied_at + way_back
+
+    @inline
+    def count_broadcast(self, is_sent: Mask) -> None:
+        """Count the requests of one server to all others."""
+        self.sent += pick(is_sent, self.nodes - 1, 0)
+        self.dropped += pick(is_sent, self.nodes - self.slots, 0)
+
+    @inline
+    def happens(self, at: Ints) -> Mask:
+        """Return whether an event happens before the leader is elected. A tie is unsure."""
+        self.is_unsure |= at == self.won_at
+        return at < self.won_at
+
+    # The remaining assumptions.
+
+    @inline
+    def check_timers(self, rivals: int) -> None:
+        """Check that the timers of the rivals expire, each once, and that no other timer does."""
+        began_at = self.servers.due[0]
+        # Every timer that starts after this beginning runs for longer than `longest_ns`.
+        end = began_at + self.longest_ns
+        first = earlier(self.won_at, end)
+        self.next_rival = every(NONE)
+        for slot in range(1, self.slots):
+            due = self.servers.due[slot]
+            if slot < rivals:
+                self.is_unsure |= due >= self.won_at
+                continue
+            expires = due < first
+            if self.voting_restarts:
+                expires &= due < self.entered_at[slot]
+            self.next_rival = pick(expires, self.servers.id[slot], self.next_rival)
+            first = pick(expires, due, first)
+        self.is_unsure |= (self.next_rival != NONE) | (self.won_at > end)
+        if self.servers.free_running:
+            for slot in range(self.slots):
+                expiry = self.servers.idle_expiry[slot]
+                self.events += ones(expiry < self.won_at)
+                if self.write != NONE:
+                    self.is_unsure |= (began_at <= expiry) & (expiry <= self.won_at)
+
+    @inline
+    def check_retransmissions(self, rivals: int) -> None:
+        """Check that TCP delivers lost messages only in the way that `count_pre_votes` knows."""
+        is_unknown = self.won_at - self.servers.due[0] >= RETRANSMIT_MIN_NS
+        is_unknown |= every(rivals) > 1
+        if self.pre_vote:
+            for slot in range(1, self.slots):
+                asked_at = self.pre_votes.asked_at[slot]
+                is_unknown |= (asked_at < LATE) & (asked_at >= self.votes.asked_at[slot])
+        self.is_unsure |= is_unknown & (self.lost > 0)
+        self.lost = every(0)

@@ -1,0 +1,100 @@
+"""The latencies and losses of network.py, for one trial in each lane of a vector (vectors.py)."""
+
+from __future__ import annotations
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from .lane_distributions import LaneDistributions
+
+
+class LaneLinks:
+    """Says how long messages take. The arrays have one entry for all links, or one for each."""
+
+    def __init__(self, batch: LaneDistributions, config: LaneConfig) -> None:
+        self.batch = batch
+        self.rng = self.batch.rng
+        self.nodes = config.nodes
+        self.per_link = int(len(config.latencies) > 1)
+        self.rows = integers(len(config.latencies))
+        self.loss_ends = integers(len(config.loss_ends))
+        self.lows = integers(len(config.latencies))
+        self.spans = integers(len(config.latencies))
+        self.configure(config)
+
+    def configure(self, config: LaneConfig) -> None:
+        """Read the latencies and the losses of as many links as before."""
+        for link in range(len(config.loss_ends)):
+            self.loss_ends[link] = config.loss_ends[link]
+        self.is_lossy = int(max(config.loss_ends) > 0)
+        self.are_uniform = 1
+        self.are_constant = 1
+        for link in range(len(config.latencies)):
+            self.rows[link] = config.latencies[link]
+            row = self.rows[link]
+            if self.batch.table.is_uniform(row):
+                self.lows[link] = self.batch.table.low_of(row)
+                self.spans[link] = self.batch.table.span_of(row)
+            else:
+                self.are_uniform = 0
+            self.are_constant &= self.batch.table.kind[row] == CONSTANT
+
+    @inline
+    def address(
+        self, i: int, purpose: int, kind: int, senders: Ints, receivers: Ints, ordinals: Ints
+    ) -> None:
+        """Describe message `i` of a batch.
+
+        `ordinals` is the number of messages of this kind that the sender has sent before.
+        """
+        # The key is that of `functions.link_key`.
+        self.batch.keys[i] = server_keys(purpose, kind + (senders << 4) + (receivers << 14))
+        self.batch.ordinals[i] = ordinals
+
+    @inline
+    def draw_delays(self, count: int) -> None:
+        """Set `batch.times` to how long `count` messages take in ns, or to LATE for lost ones."""
+        self.draw_latencies(count)
+        if self.is_lossy:
+            self.draw_losses(count)
+
+    @inline
+    def draw_latencies(self, count: int) -> None:
+        """Do what `draw_delays` does, for messages that cannot be lost."""
+        if self.per_link:
+            self.draw_link_latencies(count)
+        else:
+            self.batch.sample(self.rows[0], count)
+
+    def draw_link_latencies(self, count: int) -> None:
+        """Do what `draw_latencies` does, if each link has a distribution of its own."""
+        for i in range(count):
+            links = self.links_of(i)
+            if self.are_constant:
+                self.batch.times[i] = gather(self.lows, links)
+            elif self.are_uniform:
+                spans = gather(self.spans, links)
+                draw = self.rng.below(self.batch.keys[i], self.batch.ordinals[i], spans)
+                self.batch.times[i] = gather(self.lows, links) + draw
+            else:
+                self.batch.times[i] = every(-1)
+                self.batch.sample_missing(gather(self.rows, links), i)
+
+    def draw_losses(self, count: int) -> None:
+        """Replace the latencies of lost messages by LATE."""
+        ends = every(self.loss_ends[0])
+        for i in range(count):
+            if self.per_link:
+                ends = gather(self.loss_ends, self.links_of(i))
+            keys = server_keys(DRAW_LOSS - DRAW_LATENCY, self.batch.keys[i])
+            is_lost = self.rng.draw(keys, self.batch.ordinals[i]) < ends
+            self.batch.times[i] = pick(is_lost, LATE, self.batch.times[i])
+
+    @inline
+    def links_of(self, i: int) -> Ints:
+        """Return the place in the arrays of the link that message `i` takes."""
+        senders = (self.batch.keys[i] >> 4) & 1023
+        receivers = (self.batch.keys[i] >> 14) & 1023
+        return to_signed(short_product(senders, self.nodes)) + receivers

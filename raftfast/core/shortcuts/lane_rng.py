@@ -1,0 +1,58 @@
+"""The random numbers of rng.py, for one trial in each lane of a vector (vectors.py)."""
+
+from __future__ import annotations
+
+from ..constants import *
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from ..world.rng import Rng
+
+
+class LaneRng:
+    """Returns in each lane what `Rng` returns for the trial of that lane.
+
+    Keys and ordinals must be below 2**32.
+    """
+
+    def __init__(self) -> None:
+        self.rng = Rng()
+        self.first: uint64 = 0
+        self.base = short_product(every(0), 0)
+
+    def start_run(self, seed: uint64, first: int) -> None:
+        """Select the seed, and the trial from which `start_trials` counts."""
+        self.first = (self.rng.mix((seed + STEP_ID) & MASK_64) + first * STEP_TRIAL) & MASK_64
+
+    @inline
+    def start_trials(self, rows: Ints) -> None:
+        """Select the numbers of the trials `first + rows`."""
+        x = (self.first + short_product(rows, STEP_TRIAL)) & MASK_64
+        x = ((x ^ (x >> 30)) * MIX_1) & MASK_64
+        x = ((x ^ (x >> 27)) * MIX_2) & MASK_64
+        self.base = x ^ (x >> 31)
+
+    def select_lane(self, lane: int) -> None:
+        """Let `rng` draw the numbers of the trial in one lane."""
+        self.rng.base = word_of(self.base, lane)
+
+    @inline
+    def words(self, keys: Ints, ordinals: Ints) -> Words:
+        """Return all 64 random bits, of which `Rng.draw` keeps the upper 53."""
+        steps = (short_product(keys, STEP_ID) + short_product(ordinals, STEP_ORDINAL)) & MASK_64
+        x = (self.base + steps) & MASK_64
+        return fold_products(x, x ^ MIX_1)
+
+    @inline
+    def draw(self, keys: Ints, ordinals: Ints) -> Ints:
+        """Return integers that are uniform over 0 .. 2**53 - 1."""
+        return to_signed(self.words(keys, ordinals) >> 11)
+
+    @inline
+    def below(self, keys: Ints, ordinals: Ints, spans: Ints) -> Ints:
+        """Return integers that are uniform over 0 .. span - 1, or 0 where the span is 0."""
+        words = self.words(keys, ordinals)
+        is_long = spans >= SHORT_SPAN
+        if not any_lane(is_long):
+            return share_of(spans, words)
+        scaled = to_floats(to_signed(words >> 11)) * (to_floats(spans) * UNIT_SCALE)
+        return pick(is_long, to_ints(scaled), share_of(pick(is_long, 0, spans), words))

@@ -1,0 +1,157 @@
+"""Lanes: a shortcut that settles most elections of a run, several at once, in vector registers.
+
+Each trial is first played with one rival (lane_election.py). If another timer expires during that
+election, the trial is played again with that server as a second rival, and so on. The event loop
+runs the trials that remain. lane_config.py says to which scenarios lanes apply.
+"""
+
+from __future__ import annotations
+
+from array import array
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from .lane_distributions import LaneDistributions
+from .lane_election import LaneElection
+from .lane_links import LaneLinks
+from .lane_rng import LaneRng
+from .lane_servers import LaneServers
+
+
+class Lanes:
+    """Settles the trials of one scenario, and writes their results."""
+
+    def __init__(self, config: LaneConfig) -> None:
+        self.rng = LaneRng()
+        self.links = LaneLinks(LaneDistributions(self.rng, config), config)
+        self.election = LaneElection(LaneServers(self.links, config), config)
+        self.crash = config.crash
+        self.columns = integers(1)
+        self.events = integers(1)
+        self.stride = 1
+        # The trials of a block that wait for an attempt. Each entry has the row of the trial in its
+        # lower ROW_BITS bits, and above them the rivals that are known besides the first.
+        self.waiting = integers(LANE_BLOCK + WIDTH)
+
+    def reconfigure_network(self, config: LaneConfig) -> None:
+        """Change to a configuration that differs only in `lane_config.network_settings`."""
+        self.links.batch.table.load(config.distributions, config.pool)
+        self.links.configure(config)
+
+    def settle(
+        self, seed: uint64, first: int, count: int, columns: array[int], events: array[int]
+    ) -> None:
+        """Settle as many of the trials first .. first + count - 1 as possible.
+
+        `columns` is as for `Ensemble.run`. `events[i]` becomes the number of events of the trial
+        first + i, or 0 if the trial is not settled; its columns are then undefined. Lanes give up
+        on the remaining trials if they have settled less than half of those before.
+        """
+        self.columns = columns
+        self.events = events
+        self.stride = count
+        with nogil:
+            self.rng.start_run(seed, first)
+            done = 0
+            settled = 0
+            while done < count and 2 * settled >= done:
+                size = min(count - done, LANE_BLOCK if done else LANE_PROBE)
+                settled += self.settle_block(done, size)
+                done += size
+            for row in range(done, count):
+                self.events[row] = 0
+
+    def settle_block(self, start: int, size: int) -> int:
+        """Settle the trials of `size` rows from `start` on; return how many are settled."""
+        self.write_constants(start, start + size)
+        for i in range(size):
+            self.waiting[i] = start + i
+        count = self.attempt(1, size)
+        for rivals in range(2, min(LANE_RIVALS, self.election.slots) + 1):
+            count = self.attempt(rivals, count)
+        settled = 0
+        for row in range(start, start + size):
+            settled += self.events[row] > 0
+        return settled
+
+    def attempt(self, rivals: int, count: int) -> int:
+        """Play the `count` waiting trials with `rivals`; return how many still wait."""
+        if count == 0:
+            return 0
+        # The last trial also fills the spare lanes of the last vector.
+        store_lanes(self.waiting, count, self.waiting[count - 1])
+        at = 0
+        while at < count:
+            entries = load_lanes(self.waiting, at)
+            rows = entries & ROW_MASK
+            self.rng.start_trials(rows)
+            if rivals == 1:
+                # The constant lets the compiler drop the loops over rivals from the common case.
+                self.election.play(1, entries)
+            else:
+                self.election.play(rivals, entries >> ROW_BITS)
+            self.write_rows(rows, rivals == 1 and at + WIDTH <= count)
+            rival = self.election.next_rival
+            entries += later(rival, 0) << ROW_BITS + RIVAL_BITS * (rivals - 1)
+            store_lanes(self.waiting, at, pick(rival == NONE, NONE, entries))
+            at += WIDTH
+        left = 0
+        for i in range(count):
+            entry = self.waiting[i]
+            self.waiting[left] = entry
+            left += entry != NONE
+        return left
+
+    def write_constants(self, start: int, end: int) -> None:
+        """Write the columns that are the same for all trials that lanes can settle."""
+        self.fill(COLUMN_FOLLOWED_MS, start, end, -1)
+        self.fill(COLUMN_TERMS, start, end, 1)
+        self.fill(COLUMN_SPLIT_TERMS, start, end, 0)
+        self.fill(COLUMN_LEADER_CHANGES, start, end, self.crash)
+        self.fill(COLUMN_CENSORED, start, end, 0)
+        self.fill(COLUMN_VIOLATIONS, start, end, 0)
+        self.fill(COLUMN_SPLIT_FIRST_TERM, start, end, 0)
+        self.fill(COLUMN_NEEDLESS_CAMPAIGNS, start, end, 0)
+        self.fill(COLUMN_LOST_LEASES, start, end, 0)
+        self.fill(COLUMN_LEASELESS_MS, start, end, 0)
+
+    def fill(self, column: int, start: int, end: int, value: int) -> None:
+        """Write one value to the rows start .. end - 1 of a column."""
+        at = column * self.stride + start
+        end += column * self.stride
+        while at + WIDTH <= end:
+            store_lanes(self.columns, at, value)
+            at += WIDTH
+        for place in range(at, end):
+            self.columns[place] = value
+
+    @inline
+    def write_rows(self, rows: Ints, in_order: int) -> None:
+        """Write the results of the election. Rows that are `in_order` follow each other."""
+        events = pick(self.election.is_unsure, 0, self.election.events)
+        if in_order:
+            store_lanes(self.events, lane_of(rows, 0), events)
+        else:
+            scatter(self.events, rows, events)
+        self.write_column(COLUMN_ELECTION_MS, rows, in_order, self.election.won_at)
+        self.write_column(COLUMN_DETECT_MS, rows, in_order, self.election.detect_at)
+        self.write_column(COLUMN_CAMPAIGNS, rows, in_order, self.election.campaigns)
+        self.write_column(COLUMN_PRE_CAMPAIGNS, rows, in_order, self.election.pre_campaigns)
+        self.write_column(COLUMN_FIRST_TERM_CANDIDATES, rows, in_order, self.election.campaigns)
+        self.write_column(COLUMN_MESSAGES, rows, in_order, self.election.sent)
+        self.write_column(COLUMN_LOST, rows, in_order, self.election.lost + self.election.dropped)
+        self.write_column(COLUMN_LEADER, rows, in_order, self.election.leader)
+        self.write_column(COLUMN_UNAVAILABLE_MS, rows, in_order, self.election.won_at)
+        self.write_column(COLUMN_LONGEST_OUTAGE_MS, rows, in_order, self.election.won_at)
+
+    @inline
+    def write_column(self, column: int, rows: Ints, in_order: int, values: Ints) -> None:
+        """Write a value for each lane to a column."""
+        start = column * self.stride
+        if in_order:
+            store_lanes(self.columns, start + lane_of(rows, 0), values)
+        else:
+            scatter(self.columns, start + rows, values)

@@ -1,0 +1,407 @@
+"""Quiet time: heartbeats that change nothing are counted, not simulated.
+
+A healthy cluster does nothing but exchange heartbeats. Each one replaces what the last one left:
+the followers' timers and leases, and when they answered. So only the last heartbeats before the
+next event matter (a fault, a slow write, the end of the trial). Of the others only the number
+matters, because random numbers depend on their ordinal (rng.py) and not on when they are drawn.
+
+`QuietTime.skip` moves a leader whose heartbeat is due to a later heartbeat, so long before the next
+event that all answers arrive in time. Every result is the same as without it, to the last bit. It
+applies while
+
+- all servers that run follow the leader, are idle, and wait for nothing but heartbeats;
+- no message is doubled, or takes longer than a known time;
+- that time and an interval between heartbeats are shorter than every timeout that a heartbeat
+  restarts, and than the time after which the leader would miss the answers. If messages are lost at
+  random, that also holds for the few intervals without one that arrives.
+
+In any other case, and where this file does not know a feature, the event loop does everything.
+"""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..measurement.stop import Stop
+from ..primitives.functions import *
+from ..world.disks import Disks
+from .lost_heartbeats import LostHeartbeats
+
+
+class QuietTime:
+    """Skips the heartbeats of one ensemble. `enabled` is 0 if that is never possible."""
+
+    def __init__(self, disks: Disks, stop: Stop) -> None:
+        self.disks = disks
+        self.clock = self.disks.clock
+        self.queue = self.disks.queue
+        self.raft = self.disks.raft
+        self.timeouts = self.disks.timeouts
+        self.network = self.disks.network
+        self.server_queue = self.disks.server_queue
+        self.stop = stop
+        self.lost = LostHeartbeats(self.network)
+        self.nodes = self.disks.nodes
+        self.enabled = 0
+        self.events = 0  # skipped in this trial
+        # Of the quiet time that `is_quiet` has just found:
+        self.latency_ns = 0  # no message takes longer
+        self.misses_max = 0  # heartbeats in a row that a server can miss
+        self.followers = 0  # that run
+        self.events_each = 0  # events of a heartbeat and its answers
+
+    def configure(self, config: EngineConfig) -> None:
+        """Find out whether trials of `config`, an `EngineConfig`, can have quiet time at all."""
+        self.enabled = int(
+            not config.every_event
+            and not self.stop.ends_with_leader
+            # Each heartbeat matters to these.
+            and not config.detector
+            and not (config.timers.jitter_window and config.tick_ns > 0)
+            and not config.strategy.kind
+            # Each message takes a random time, or may close a connection.
+            and self.server_queue.process < 0
+            and config.poll_range[0] == config.poll_range[1]
+            and not config.polled_by_loop
+            and config.idle_timeout_ns == 0
+            # Otherwise a trial could count more messages than `Network` has numbers for.
+            and config.limit_ns // SENDS_MAX < config.heartbeat_ns
+        )
+
+    def skip(self, leader: int, now: int) -> int:
+        """Postpone the heartbeat that is due at `now` (ns) if nothing else happens until then.
+
+        Returns 0 if the event loop has to handle the expired timer of `leader`, else 1.
+        """
+        end = self.queue.next_at if self.queue.next_at < self.stop.until else self.stop.until
+        heartbeat_ns = self.timeouts.heartbeat_ns
+        if (
+            end - now < 2 * heartbeat_ns
+            or self.raft.role[leader] != LEADER
+            or self.network.trace_buffer.enabled
+        ):
+            return 0
+        period = self.clock.next_heartbeat(leader, heartbeat_ns, 1, now) - now
+        if not self.is_quiet(leader, now, period):
+            return 0
+        # Less 1: a fault comes before a heartbeat of the same time.
+        rounds = (end - now - self.settling_time(period) - 1) // period
+        if self.timeouts.free_running or self.disks.interval != NONE or self.lost.size > 0:
+            rounds = rounds if rounds < ROUNDS_MAX else ROUNDS_MAX
+        if rounds > 0 and self.lost.running > 0:
+            rounds = self.lost.rounds_without(rounds, self.misses_max)
+        if rounds > 0 and self.timeouts.free_running:
+            rounds = self.run_timers(leader, now, period, rounds)
+        if rounds <= 0:
+            return 0
+        if self.raft.checks_quorum == QUORUM_CHECK_PERIODIC:
+            self.count_checks(leader, rounds, now, period)
+        if self.disks.interval != NONE:
+            self.append_entries(leader, rounds, now, period)
+        if self.timeouts.jitter_window:
+            self.redraw_jitter(leader, rounds, now, period)
+        self.count_heartbeats(leader, rounds)
+        self.restart_timers(leader, rounds, now, period)
+        return 1
+
+    def settling_time(self, period: int) -> int:
+        """Return how long after a heartbeat the state is that of a cluster without skipped ones.
+
+        This takes a round trip. If one can be longer than `period`, skipped messages would still be
+        on their way, and could be overtaken. Then there are three steps: the requests before that
+        heartbeat have arrived, so that the answers have the same ordinals again; the answers to
+        earlier requests have arrived; and all servers have received another message. A link that
+        keeps messages in order delays each step by a latency at most.
+        """
+        round_trip = 2 * self.latency_ns
+        return round_trip if round_trip < period else 2 * round_trip + period
+
+    # When time is quiet.
+
+    def is_quiet(self, leader: int, now: int, period: int) -> int:
+        """Return whether `leader` and its followers do nothing but exchange heartbeats."""
+        after = now + period
+        if (
+            # A heartbeat after a stall is not at a regular time.
+            self.clock.next_heartbeat(leader, self.timeouts.heartbeat_ns, 1, after) - after
+            != period
+            or not self.is_idle(leader, now)
+        ):
+            return 0
+        self.latency_ns = 0
+        self.followers = 0
+        self.events_each = 1
+        voters = 1
+        for i in range(self.nodes):
+            if i == leader:
+                continue
+            if not self.network.alive[i]:
+                # A message to a server that can restart is only lost when it arrives.
+                if self.network.can_restart(i):
+                    self.events_each += 1
+                    if not self.is_reliable(leader, i):
+                        return 0
+                continue
+            if (
+                self.raft.role[i] != FOLLOWER
+                or self.raft.leader[i] != leader
+                or self.raft.term[i] != self.raft.term[leader]
+                or not self.is_idle(i, now)
+                or not self.is_reliable(leader, i)
+                or not self.is_reliable(i, leader)
+            ):
+                return 0
+            self.followers += 1
+            self.events_each += 2
+            voters += self.raft.voter[i]
+        self.lost.find_links(leader)
+        return (
+            self.is_in_time(leader, now, period)
+            and (not self.raft.checks_quorum or self.keeps_quorum(leader, voters, now, period))
+            and not self.queue.has_messages()
+        )
+
+    def is_idle(self, server: int, now: int) -> int:
+        """Return whether `server` handles messages at once, and has no write to schedule."""
+        if self.server_queue.can_be_busy:
+            if not self.server_queue.is_free(server, now):
+                return 0
+            if (
+                self.server_queue.writes_block == WRITES_BLOCK_SENDING
+                and self.server_queue.writing_until[server] > now
+            ):
+                return 0
+        return self.disks.interval == NONE or not self.disks.idle[server]
+
+    def is_reliable(self, sender: int, to: int) -> int:
+        """Return whether no message on a link arrives twice, and note how long one can take."""
+        if not self.network.is_reliable(sender, to):
+            return 0
+        longest = self.network.longest_latency(sender, to)
+        self.latency_ns = longest if longest > self.latency_ns else self.latency_ns
+        return 1
+
+    def is_in_time(self, leader: int, now: int, period: int) -> int:
+        """Return whether no follower's timer can start a campaign between two heartbeats."""
+        shortest = NEVER
+        for i in range(self.nodes):
+            if i != leader and self.network.alive[i]:
+                timeout = self.shortest_timeout(i)
+                shortest = timeout if timeout < shortest else shortest
+        self.misses_max = self.find_misses_max(period, shortest)
+        next_contact = self.misses_max * period + self.latency_ns
+        if self.misses_max < 0 or next_contact + period >= shortest:
+            return 0
+        # After a stall, a timer may expire before the next heartbeat arrives.
+        for i in range(self.nodes):
+            if i != leader and self.network.alive[i]:
+                expires_at = self.timeouts.due[i]
+                if self.timeouts.free_running:
+                    expires_at = self.timeouts.last_contact[i] + self.shortest_timeout(i)
+                if (
+                    expires_at <= now + next_contact
+                    or self.timeouts.timeout_kind[i] != DRAW_ELECTION
+                ):
+                    return 0
+        return 1
+
+    def find_misses_max(self, period: int, shortest: int) -> int:
+        """Return how many heartbeats in a row can be lost, or -1 if none may be skipped.
+
+        `shortest` is that of the followers' timeouts, in ns.
+        """
+        overlaps = 2 * self.latency_ns >= period
+        if self.lost.size == 0:
+            # `redraw_jitter` needs the heartbeats in order.
+            return -1 if self.timeouts.jitter_window and overlaps else 0
+        # `settling_time` and `redraw_jitter` do not know which ones are lost.
+        if self.timeouts.jitter_window or overlaps:
+            return -1
+        if self.network.tcp:
+            # Lost messages are sent again, also to servers that are down: the first loss ends quiet
+            # time.
+            return -1 if self.lost.size > self.lost.running else 0
+        misses = (shortest - self.latency_ns - 1) // period - 1
+        return misses if misses < MISSES_MAX else MISSES_MAX
+
+    def shortest_timeout(self, server: int) -> int:
+        """Return the least time, in ns, after which a follower can miss its leader."""
+        timeout = self.timeouts.election_low[server]
+        if not self.timeouts.draw_pending[server] and self.timeouts.timeout[server] < timeout:
+            timeout = self.timeouts.timeout[server]  # the first one after a start can be shorter
+        return self.clock.shortest(server, timeout)
+
+    def keeps_quorum(self, leader: int, voters: int, now: int, period: int) -> int:
+        """Return whether `leader` always finds that a quorum has answered (check-quorum)."""
+        next_answer = self.misses_max * period + 2 * self.latency_ns
+        window = self.raft.check_quorum_ns[leader]
+        since = now + next_answer - window
+        if self.raft.checks_quorum == QUORUM_CHECK_PERIODIC:
+            window = self.raft.heartbeats_per_check[leader] * period
+            since = self.raft.checked_at[leader]
+        return (
+            voters >= self.raft.quorum
+            and window > next_answer + period
+            and self.raft.has_quorum_responded(leader, since)
+        )
+
+    # What the skipped heartbeats leave.
+
+    def run_timers(self, leader: int, now: int, period: int, rounds: int) -> int:
+        """Let free-running timers expire, and return how many heartbeats can be skipped.
+
+        They run on when a heartbeat arrives, but do not count after one: each draws its next
+        timeout.
+        """
+        end = now + rounds * period
+        if self.clock.exact and not self.timeouts.special_draw:
+            self.run_timers_on(leader, end, period)
+        seen = 0  # heartbeats before the last expired timer
+        while True:
+            first = leader
+            at = end
+            for i in range(self.nodes):
+                due = self.timeouts.deadline(i)
+                if i != leader and (
+                    due < at
+                    or (
+                        due == at
+                        and first != leader
+                        and self.timeouts.start_number[i] < self.timeouts.start_number[first]
+                    )
+                ):
+                    first = i
+                    at = due
+            heartbeats = (at - now) // period
+            # If a timer expires together with the leader's, the event loop decides on their order.
+            if first == leader or heartbeats * period == at - now:
+                break
+            if heartbeats >= seen:
+                seen = heartbeats + 1
+                self.timeouts.renumber(leader)
+            self.timeouts.last_contact[first] = at
+            self.timeouts.is_overdue(first, at)
+            self.events += 1
+        if heartbeats > seen:
+            self.timeouts.renumber(leader)
+        return heartbeats
+
+    def run_timers_on(self, leader: int, end: int, period: int) -> None:
+        """Do most of `run_timers` in less time, for one server after the other.
+
+        If two timers expire together, their order depends on when they started. So each one is left
+        to expire once more before `end` (ns), and similar timeouts, which expire together again and
+        again, are left out.
+        """
+        for i in range(self.nodes):
+            span = self.timeouts.election_span[i]
+            if i != leader and self.network.alive[i] and span >= period:
+                self.events += self.timeouts.run_on(i, end - self.timeouts.election_low[i] - span)
+
+    def redraw_jitter(self, leader: int, rounds: int, now: int, period: int) -> None:
+        """Draw the timeouts that heartbeats draw after a jitter window (MongoDB).
+
+        The time of each such heartbeat matters, as the next window begins then.
+        """
+        first = self.network.count_of(make_packet(APPEND_REQUEST, leader, 0, 0))
+        for i in range(self.nodes):
+            if i == leader or not self.network.alive[i]:
+                continue
+            window = self.clock.drifted(i, self.timeouts.election_span[i])
+            drawn_at = self.timeouts.drawn_at[i]
+            draws = 0
+            heartbeat = 0
+            while heartbeat < rounds:
+                packet = make_packet(APPEND_REQUEST, leader, i, 0)
+                at = now + heartbeat * period + self.network.latency_of(packet, first + heartbeat)
+                if at >= drawn_at + window:
+                    drawn_at = at
+                    draws += 1
+                    if window + self.latency_ns <= period and heartbeat < rounds - 1:
+                        # All others draw, too, so only the last one matters.
+                        draws += rounds - heartbeat - 2
+                        heartbeat = rounds - 1
+                        continue
+                heartbeat += 1
+                # The first one that can arrive after the window.
+                earliest = drawn_at + window - self.latency_ns - now
+                if earliest > heartbeat * period:
+                    heartbeat = (earliest + period - 1) // period
+            if draws > 0:
+                self.timeouts.drawn_at[i] = drawn_at
+                self.timeouts.election_draws[i] = self.timeouts.election_draws[i] + draws
+                self.timeouts.draw_pending[i] = 1
+                self.timeouts.draw(i)
+
+    def count_checks(self, leader: int, rounds: int, now: int, period: int) -> None:
+        """Do what `RaftServers.has_lost_quorum` does at `rounds` heartbeats, the first at `now`."""
+        left = self.raft.heartbeats_left[leader]
+        left = left if left > 0 else 1
+        if rounds < left:
+            self.raft.heartbeats_left[leader] = left - rounds
+            return
+        every = self.raft.heartbeats_per_check[leader]
+        since = (rounds - left) % every
+        self.raft.heartbeats_left[leader] = every - since
+        self.raft.checked_at[leader] = now + (rounds - since - 1) * period
+
+    def append_entries(self, leader: int, rounds: int, now: int, period: int) -> None:
+        """Append what clients write until the last of `rounds` heartbeats, the first at `now`.
+
+        Followers copy the log from the next heartbeat.
+        """
+        at = self.disks.pass_entries(now, period, rounds)
+        if at != NEVER and self.raft.logs_grow:
+            self.raft.now = at
+            self.raft.append_entry(leader)
+
+    def count_heartbeats(self, leader: int, rounds: int) -> None:
+        """Count the messages of `rounds` heartbeats, and the timeouts that they draw."""
+        self.events += rounds * self.events_each - 1  # the event loop counts this one
+        self.network.count_messages(make_packet(APPEND_REQUEST, leader, 0, 0), rounds)
+        self.network.sent += rounds * (self.nodes - 1)
+        self.network.lost += rounds * (self.nodes - 1 - self.followers)
+        for i in range(self.nodes):
+            if i != leader and self.network.alive[i]:
+                self.count_answers(i, rounds)
+        # TCP: none of them is lost.
+        if self.lost.size > 0 and not self.network.tcp:
+            for j in range(self.lost.size):
+                self.count_lost(j, rounds)
+
+    def count_answers(self, server: int, heartbeats: int) -> None:
+        """Count heartbeats that reach `server`, and its answers; fewer than 0 are taken back."""
+        self.network.count_messages(make_packet(APPEND_RESPONSE, server, 0, 0), heartbeats)
+        self.network.sent += heartbeats
+        if self.timeouts.redraw_on & CONTACT:
+            self.timeouts.election_draws[server] = self.timeouts.election_draws[server] + heartbeats
+
+    def count_lost(self, link: int, rounds: int) -> None:
+        """Correct the counts for those of `rounds` heartbeats and answers that are lost."""
+        requests = self.lost.lost_requests(link, rounds)
+        self.events -= requests
+        if link < self.lost.running:
+            answers = self.lost.lost_answers(link, rounds - requests)
+            self.events -= requests + answers
+            self.network.lost += requests + answers
+            self.count_answers(self.lost.server[link], -requests)
+
+    def restart_timers(self, leader: int, rounds: int, now: int, period: int) -> None:
+        """Let the leader's timer expire `rounds` heartbeats later, and no other before that.
+
+        The next heartbeat replaces the approximate times that are set here.
+        """
+        last = now + (rounds - 1) * period
+        for i in range(self.nodes):
+            if i == leader or not self.network.alive[i]:
+                continue
+            if self.timeouts.free_running:
+                self.timeouts.last_contact[i] = last
+            else:
+                self.timeouts.started_at[i] = self.timeouts.started_at[i] + rounds * period
+                self.timeouts.due[i] = self.timeouts.due[i] + rounds * period
+            if self.raft.checks_quorum:
+                self.raft.missed_quorum[leader] = 0
+                self.raft.last_response[leader * self.nodes + i] = last
+        self.timeouts.due[leader] = last + period
+        self.timeouts.find_first()

@@ -1,0 +1,1 @@
+"""The simulated world around the servers: clocks, network, disks, faults and chance."""

@@ -1,0 +1,242 @@
+"""Server clocks: ticks, drift, and timers that are only polled.
+
+Simulated time is exact and in ns. A `Clock` converts a timeout, as a server measures it, to the
+simulated time at which the server notices that it is over.
+"""
+
+from __future__ import annotations
+
+from math import sqrt
+
+from ..config import EngineConfig
+from ..constants import *
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+from .rng import Rng
+
+
+class Clock:
+    """The clocks of all servers. Timeouts are in ticks if `tick_ns` is above 0, else in ns.
+
+    `exact` is 1 if no clock ticks, drifts or is polled. Timers can then do without this class.
+    """
+
+    def __init__(self, rng: Rng, nodes: int) -> None:
+        self.rng = rng
+        self.nodes = nodes
+        self.exact = 1
+        self.tick_ns = 0
+        self.aligned = 0
+        self.drift = 0.0
+        self.poll_low = 0
+        self.poll_high = 0
+        self.poll_step = 1
+        self.has_loop = 0
+        self.end_ns = NEVER
+        self.tick = integers(nodes)  # its length with drift, in ns
+        self.phase = integers(nodes)  # when one of the ticks is
+        self.last_tick = integers(nodes)  # at or before `looked_at`
+        self.looked_at = integers(nodes)
+        self.rate = floats([1.0] * nodes)  # ns that pass while the server's clock advances by one
+        self.stalled_from = integers(nodes)  # the last stall: see `stall`
+        self.stalled_until = integers(nodes)
+        self.next_poll_at = integers(nodes)
+        self.poll_count = integers(nodes)
+
+    def configure(self, config: EngineConfig) -> None:
+        """Apply the settings of a scenario, without which all clocks are exact.
+
+        With `aligned`, the ticks of all servers coincide but for drift, and so do their polls. Each
+        clock is fast or slow by up to `drift`, at random. Servers look at their timers only at
+        intervals in [poll_low, poll_high); 0, 0: always. With `has_loop`, one loop looks at the
+        timers of all servers in each pass, and its intervals differ by multiples of `poll_step`.
+        A trial ends at `end_ns` at the latest.
+        """
+        self.tick_ns = config.tick_ns
+        self.aligned = config.tick_aligned or config.polled_by_loop
+        self.drift = config.drift_ppm * 1e-6
+        self.poll_low, self.poll_high = config.poll_range
+        self.poll_step = max(1, config.poll_step_ns)
+        self.has_loop = config.polled_by_loop
+        self.end_ns = config.limit_ns
+        self.exact = int(not (self.tick_ns > 0 or self.drift > 0.0 or self.poll_high > 0))
+
+    def start(self, broadcast_ns: int) -> None:
+        """Begin a trial: draw the drift, the tick phase and the first poll of every server.
+
+        `broadcast_ns` <= 0 is when a leader sent its last heartbeat before the trial, 0 without
+        one.
+        """
+        for i in range(self.nodes):
+            phase_of = 0 if self.aligned else i
+            self.stalled_until[i] = -NEVER
+            if self.drift > 0.0:
+                u = self.rng.draw(random_key(DRAW_DRIFT, i), 0) * UNIT_SCALE
+                self.rate[i] = 1.0 + self.drift * (2.0 * u - 1.0)
+            if self.tick_ns > 0:
+                self.tick[i] = self.drifted(i, self.tick_ns)
+                offset = self.rng.below(random_key(DRAW_TICK_PHASE, phase_of), 0, self.tick[i])
+                # A tick before any timer starts, so that `expires_at` divides no negative numbers:
+                # C and Python round these differently.
+                self.phase[i] = broadcast_ns + offset - self.tick[i]
+                self.looked_at[i] = NEVER
+            if self.poll_high > 0:
+                self.poll_count[i] = 0
+                self.next_poll_at[i] = self.first_poll(phase_of, broadcast_ns)
+
+    def first_poll(self, phase_of: int, broadcast_ns: int) -> int:
+        """Return the time of the first poll of a trial. `broadcast_ns` is as for `start`."""
+        if not self.has_loop:
+            key = random_key(DRAW_POLL_PHASE, phase_of)
+            return self.residual(key, self.poll_low, self.poll_high)
+        if broadcast_ns == 0:
+            return FIRST_PASS_NS
+        return self.last_pass() + self.current_sleep()
+
+    def last_pass(self) -> int:
+        """Return the time of the loop's last pass before a trial that starts with a leader."""
+        return -1 - self.rng.below(random_key(DRAW_POLL_PHASE, 0), 0, self.current_sleep())
+
+    def current_sleep(self) -> int:
+        """Return the length of the loop's interval that contains time 0, in ns.
+
+        A random moment is more likely to be in a long interval. Intervals are therefore drawn until
+        one is accepted, with a probability in proportion to its length.
+        """
+        key = random_key(DRAW_POLL_PHASE, 1)
+        ordinal = 0
+        while self.rng.below(key, ordinal + 1, self.poll_high) >= self.poll_interval(key, ordinal):
+            ordinal += 2
+        return self.poll_interval(key, ordinal)
+
+    @inline
+    def poll_interval(self, key: int, ordinal: int) -> int:
+        """Return a random interval between two polls, in ns."""
+        steps = self.poll_high - self.poll_low
+        if unlikely(self.poll_step > 1):
+            steps = (steps + self.poll_step - 1) // self.poll_step
+        return self.poll_low + self.poll_step * self.rng.below(key, ordinal, steps)
+
+    def align_ticks(self, server: int, at: int) -> None:
+        """Shift all ticks alike, so that `server` has one at `at`, when it sent a heartbeat."""
+        shift = at - self.phase[server]
+        for i in range(self.nodes):
+            self.phase[i] += shift
+            if self.phase[i] > at:
+                self.phase[i] -= self.tick[i]
+            self.looked_at[i] = NEVER
+
+    def stall(self, server: int, start: int, end: int) -> None:
+        """Let `server` miss its ticks after `start` and up to `end`, when it makes up for one.
+
+        A Go ticker, for instance, holds one tick for a receiver that is late, and drops the others.
+        """
+        if start > self.stalled_until[server]:
+            self.stalled_from[server] = start
+        self.stalled_until[server] = end
+
+    def after_stall(self, server: int, at: int, since: int) -> int:
+        """Return when a timeout is over that began at `since` and would be over at `at` without the
+        last stall."""
+        start = self.stalled_from[server]
+        start = since if since > start else start
+        end = self.stalled_until[server]
+        if self.tick_ns == 0 or start >= end or at <= start:
+            return at
+        tick = self.tick[server]
+        phase = self.phase[server]
+        missed = (end - phase) // tick - (start - phase) // tick
+        if missed == 0:
+            return at
+        at += (missed - 1) * tick
+        return at if at > end else end
+
+    def interval(self, key: int, ordinal: int, low: int, high: int) -> int:
+        """Return the length of the interval, in ns, that contains a random moment.
+
+        The intervals follow each other and are uniform over [low, high). A moment is more likely to
+        be in a long one, in proportion to its length.
+        """
+        u = self.rng.draw(key, ordinal) * UNIT_SCALE
+        shortest = low * 1.0
+        longest = high * 1.0
+        return to_int(sqrt(shortest * shortest + u * (longest * longest - shortest * shortest)))
+
+    def residual(self, key: int, low: int, high: int) -> int:
+        """Return how much of that interval is left after the moment, in ns."""
+        return self.rng.below(key, 1, self.interval(key, 0, low, high))
+
+    def expiry_seen_at(self, server: int, timeout: int, expired: int, now: int) -> int:
+        """Return when `server` notices the end of a timeout that starts at `now`.
+
+        The arguments are those of `expires_at`.
+        """
+        return self.next_poll(server, self.expires_at(server, timeout, expired, now), now)
+
+    def expires_at(self, server: int, timeout: int, expired: int, now: int) -> int:
+        """Return when a timeout that starts at `now` is over, in ns.
+
+        A timeout of k ticks ends at the k-th tick. A tick at `now` counts as the first, since a
+        message that arrives with a tick is handled before it. It does not count if the timer
+        expired at this tick and starts again (`expired`).
+        """
+        if self.tick_ns == 0:
+            return now + self.drifted(server, timeout)
+        tick = self.tick[server]
+        # Several timeouts often start at once, and a division takes as long as all the rest.
+        if now != self.looked_at[server]:
+            self.looked_at[server] = now
+            phase = self.phase[server]
+            self.last_tick[server] = phase + (now - phase) // tick * tick
+        last_tick = self.last_tick[server]
+        if not expired and last_tick == now:
+            last_tick -= tick
+        at = last_tick + timeout * tick
+        if unlikely(now < self.stalled_until[server]):
+            at = self.after_stall(server, at, now)
+        return at
+
+    def shortest(self, server: int, timeout: int) -> int:
+        """Return the least time, in ns, after which a timeout of `server` can be over."""
+        if self.tick_ns > 0:
+            return (timeout - 1) * self.tick[server]
+        return self.drifted(server, timeout)
+
+    def drifted(self, server: int, wait_ns: int) -> int:
+        """Return how long `wait_ns` by the clock of `server` takes, in ns."""
+        if self.drift == 0.0:
+            return wait_ns
+        # Never 0: ticks of 0 ns would divide by zero, and heartbeats 0 ns apart would never end.
+        duration = to_int(wait_ns * self.rate[server])
+        return 1 if duration == 0 and wait_ns > 0 else duration
+
+    def next_heartbeat(self, server: int, wait_ns: int, expired: int, now: int) -> int:
+        """Return when a leader sends its next heartbeat, `wait_ns` by its clock after `now`.
+
+        With ticks, `wait_ns` must be a multiple of `tick_ns`, and `expired` is as for `expires_at`.
+        """
+        if self.tick_ns > 0:
+            return self.expires_at(server, wait_ns // self.tick_ns, expired, now)
+        return self.next_poll(server, now + self.drifted(server, wait_ns), now)
+
+    def next_poll(self, server: int, at: int, now: int) -> int:
+        """Return when `server` first looks at its timers at `at` or later."""
+        if self.poll_high == 0:
+            return at
+        phase_of = 0 if self.aligned else server
+        poll = self.next_poll_at[server]
+        if self.poll_low == self.poll_high:
+            if poll < at:
+                poll += (at - poll + self.poll_low - 1) // self.poll_low * self.poll_low
+            return poll
+        polls = self.poll_count[server]
+        # Polls after the end of the trial do not matter, and there may be billions.
+        at = min(at, self.end_ns)
+        while poll < at:
+            poll += self.poll_interval(random_key(DRAW_POLL, phase_of), polls)
+            polls += 1
+            # Polls after `now` are not stored: the next call draws the same ones again.
+            if poll <= now:
+                self.next_poll_at[server] = poll
+                self.poll_count[server] = polls
+        return poll

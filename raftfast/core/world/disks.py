@@ -1,0 +1,196 @@
+"""Disks: the writes of clients' entries, and what a slow write holds up."""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from ..protocol.leases import Leases
+from ..protocol.timeouts import Timeouts
+from .network import Network
+from .server_queue import ServerQueue
+
+
+class Disks:
+    """The disk of every server. Clients write at random times, and every server stores the entries.
+
+    Only slow writes are simulated: `slow_interval` and `slow_write` are rows of `distributions` for
+    the time between them and for their duration, or NONE. `interval` is the row for the time
+    between all writes, or NONE if clients do not write. A write that would begin during another is
+    part of it. As all intervals are exponential, the next one can begin when the write is done.
+
+    `ServerQueue.writes_block` says what a write holds up:
+
+    - WRITES_BLOCK_EVERYTHING: the server does nothing else
+    - WRITES_BLOCK_SENDING: it receives messages, but sends nothing, and its ticks stop (etcd, whose
+      loop for both also writes)
+    - WRITES_BLOCK_NOTHING: nothing but other writes; those of terms and votes block everything
+    """
+
+    def __init__(
+        self,
+        network: Network,
+        leases: Leases,
+        timeouts: Timeouts,
+        server_queue: ServerQueue,
+        config: EngineConfig,
+    ) -> None:
+        self.network = network
+        self.timeouts = timeouts
+        self.rng = self.network.rng
+        self.distributions = self.network.distributions
+        self.queue = self.network.queue
+        self.raft = self.network.raft
+        self.leases = leases
+        self.clock = self.timeouts.clock
+        self.server_queue = server_queue
+        self.nodes = config.nodes
+        self.interval = config.writes.interval
+        self.slow_interval = config.writes.slow_interval
+        self.slow_write = config.writes.slow_write
+        self.next_entry_at = 0  # when clients write the first entry that no leader has yet
+        self.entries = 0  # so far, but for those that were written together with another
+        self.period = 0
+        self.within = integers(4)  # see `set_period`
+        self.writes = integers(self.nodes)  # scheduled so far; only the last counts
+        self.idle = integers(self.nodes)  # whether none is scheduled
+        self.stall_ns = integers(self.nodes)  # how long the next write takes, or 0
+
+    def start(self) -> None:
+        """Start a trial."""
+        self.entries = 0
+        self.next_entry_at = 0
+        self.has_new_entries(0)
+        for i in range(self.nodes):
+            self.stall_ns[i] = 0
+            self.writes[i] = 0
+            self.idle[i] = 0
+            self.schedule_write(i, 0)
+
+    def has_new_entries(self, now: int) -> int:
+        """Return whether clients have written since the last call."""
+        if now < self.next_entry_at:
+            return 0
+        self.entries += 1
+        key = random_key(DRAW_CLIENT_APPEND, SERVERS_SIZE)
+        self.next_entry_at = now + self.distributions.interval(self.interval, key, self.entries)
+        return 1
+
+    def pass_entries(self, now: int, period: int, rounds: int) -> int:
+        """Do what `has_new_entries` does at `rounds` times, one `period` apart, the first at `now`.
+
+        Returns the last of these times at which there were new entries, or NEVER.
+        """
+        last = now + (rounds - 1) * period
+        newest = NEVER
+        if self.next_entry_at > now:
+            now += (self.next_entry_at - now + period - 1) // period * period
+        if period != self.period:
+            self.set_period(period)
+        one = self.within[0]
+        two = self.within[1]
+        three = self.within[2]
+        four = self.within[3]
+        key = random_key(DRAW_CLIENT_APPEND, SERVERS_SIZE)
+        entries = self.entries
+        while now <= last:
+            newest = now
+            entries += 1
+            draw = self.rng.draw(key, entries)
+            if draw <= four:
+                now += period * (1 + (draw > one) + (draw > two) + (draw > three))
+            else:
+                wait = self.distributions.interval(self.interval, key, entries)
+                now += (wait + period - 1) // period * period
+        if newest != NEVER:
+            self.entries = entries
+            wait = self.distributions.interval(self.interval, key, entries)
+            self.next_entry_at = newest + wait
+        return newest
+
+    def forget_period(self) -> None:
+        """Forget what `set_period` found, because `distributions` have changed."""
+        self.period = 0
+
+    def set_period(self, period: int) -> None:
+        """Find out which random numbers let clients write within one to four times `period` ns.
+
+        `pass_entries` compares them: that takes a tenth of the time of a logarithm.
+        """
+        self.period = period
+        for i in range(4):
+            self.within[i] = self.distributions.last_within(self.interval, (i + 1) * period)
+
+    def schedule_write(self, server: int, after: int) -> None:
+        """Schedule the first write of `server` after `after` (ns) that is slow, or that stalls."""
+        self.writes[server] += 1
+        interval = self.interval if self.stall_ns[server] > 0 else self.slow_interval
+        if interval >= 0:
+            key = random_key(DRAW_NEXT_WRITE, server)
+            at = after + self.distributions.interval(interval, key, self.writes[server])
+            self.queue.schedule(at, make_packet(WRITE, 0, server, self.writes[server]), 0)
+
+    def stall_next_write(self, server: int, duration: int, now: int) -> None:
+        """Let the next write of `server` after `now` take `duration` ns."""
+        self.stall_ns[server] = duration
+        self.schedule_write(server, now)
+
+    def is_write_due(self, server: int, number: int, now: int) -> int:
+        """Return whether `server` begins its write `number` now. If not, schedule the next one.
+
+        A server without a leader, or that is paused, has nothing to write until `resume`.
+        """
+        if number != self.writes[server]:
+            return 0
+        if not self.has_leader(server) or self.server_queue.paused[server]:
+            self.idle[server] = 1
+            return 0
+        if self.server_queue.writing_until[server] > now and self.stall_ns[server] == 0:
+            self.schedule_write(server, self.server_queue.writing_until[server])
+            return 0
+        return 1
+
+    def has_leader(self, server: int) -> int:
+        """Return whether the leader that `server` knows still leads, and can send it entries."""
+        leader = self.raft.leader[server]
+        return (
+            leader != NONE
+            and self.raft.role[leader] == LEADER
+            and not self.server_queue.paused[leader]
+            and (leader == server or self.network.can_reach(leader, server))
+        )
+
+    def resume(self, server: int, now: int) -> None:
+        """Schedule the next write of a server that was idle, if it has a leader now."""
+        if self.idle[server] and self.has_leader(server):
+            self.idle[server] = 0
+            self.schedule_write(server, now)
+
+    def write(self, server: int, now: int) -> None:
+        """Begin a slow write, or one that a fault stalls, and schedule the next one."""
+        duration = self.stall_ns[server]
+        self.stall_ns[server] = 0
+        if duration == 0:
+            key = random_key(DRAW_SLOW_WRITE, server)
+            duration = self.distributions.sample(self.slow_write, key, self.writes[server])
+        if self.server_queue.writes_block == WRITES_BLOCK_NOTHING:
+            self.server_queue.writing_until[server] = now + duration
+        else:
+            self.wait_for_write(server, now + duration, now)
+        self.schedule_write(server, self.server_queue.writing_until[server])
+
+    def wait_for_write(self, server: int, end: int, now: int) -> None:
+        """Hold up `server` from `now` until `end`, when its disk has finished a write."""
+        if end <= self.server_queue.writing_until[server]:
+            return
+        # The ticks of a write that is going on have been missed already.
+        since = max(now, self.server_queue.writing_until[server])
+        self.server_queue.writing_until[server] = end
+        if self.server_queue.writes_block != WRITES_BLOCK_SENDING:
+            self.server_queue.free_at[server] = end
+        else:
+            self.clock.stall(server, now, end)
+            self.timeouts.skip_stall(server, since)
+            if self.leases.enabled:
+                self.leases.skip_stall(server, since)

@@ -1,0 +1,227 @@
+"""Random times from the distributions of a scenario: latency, processing, writes, faults.
+
+Values are drawn by inversion: a larger random number gives a longer time. Under one seed, two
+scenarios with different distributions therefore get correlated times, and their difference is
+precise. MIXTURE and SAMPLES are exceptions: their values are in no such order.
+
+Only log, exp and sqrt come from the platform's C library. All other steps are IEEE arithmetic in a
+fixed order, so that they give the same result on every platform.
+"""
+
+from __future__ import annotations
+
+from math import exp, log, sqrt
+
+from ..config import DistributionRow
+from ..constants import *
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+from .rng import Rng
+
+
+class Distributions:
+    """A table of distributions: row `r` of the columns turns random numbers into nanoseconds.
+
+    The kind of a row says what its other columns mean:
+
+        CONSTANT     `base`
+        UNIFORM      over [a, a + b)
+        NORMAL       mean a, standard deviation b; c is -1 if negative values become 0
+        EXPONENTIAL  mean a
+        LOGNORMAL    median a, sigma b
+        PARETO       scale a, shape b
+        MIXTURE      of the `count` rows from `first` on; `pool` has their cumulative weights
+        SAMPLES      one of `count` values in `pool`
+
+    If c is above 0, only the values above the quantile at c are drawn.
+
+    Weights and values begin at `start` in the pool. `base` (ns) is added to every value.
+    """
+
+    def __init__(self, rng: Rng, rows: list[DistributionRow], pool: list[float]) -> None:
+        self.rng = rng
+        self.size = -1
+        self.pool = floats(1)
+        self.load(rows, pool)
+
+    def load(self, rows: list[DistributionRow], pool: list[float]) -> None:
+        """Replace the table by these rows and this pool."""
+        if len(rows) != self.size:  # Allocating an array takes as long as several elections.
+            self.size = len(rows)
+            self.kind = integers(self.size)
+            self.base = integers(self.size)
+            self.a = floats(self.size)
+            self.b = floats(self.size)
+            self.c = floats(self.size)
+            self.first = integers(self.size)
+            self.start = integers(self.size)
+            self.count = integers(self.size)
+            self.longest = integers(self.size)
+        if pool:
+            self.pool = floats(pool)
+        for i in range(self.size):
+            self.kind[i] = rows[i][0]
+            self.base[i] = rows[i][1]
+            self.a[i] = rows[i][2]
+            self.b[i] = rows[i][3]
+            self.c[i] = rows[i][4]
+            self.first[i] = rows[i][5]
+            self.start[i] = rows[i][6]
+            self.count[i] = rows[i][7]
+        for i in range(self.size):
+            self.longest[i] = self.find_longest(i)
+
+    def find_longest(self, row: int) -> int:
+        """Return a time in ns that no value of a distribution exceeds.
+
+        Also unbounded ones have a largest value, as a random number has 53 bits.
+        """
+        kind = self.kind[row]
+        longest = 0
+        if kind == MIXTURE:
+            for i in range(self.first[row], self.first[row] + self.count[row]):
+                longest = max(longest, self.find_longest(i))
+        elif kind == UNIFORM:
+            longest = to_int(self.a[row]) + self.span_of(row)
+        elif kind == SAMPLES:
+            for i in range(self.start[row], self.start[row] + self.count[row]):
+                longest = max(longest, to_int(self.pool[i]))
+        elif self.c[row] > 0.0:
+            longest = DURATION_MAX_NS  # only of writes; `quantile` could round 1 - u to 0
+        elif kind != CONSTANT:
+            x = self.quantile(row, kind, (1 << 53) - 1)
+            # Rounding may make a value slightly longer than that of the largest random number.
+            longest = to_int(min(x * (1.0 + 1e-9) + 1.0, 1.0 * DURATION_MAX_NS))
+        return self.base[row] + longest
+
+    def is_uniform(self, row: int) -> int:
+        """Return whether a row is UNIFORM or CONSTANT, the kinds of `low_of` and `span_of`."""
+        return self.kind[row] in (CONSTANT, UNIFORM)
+
+    @inline
+    def low_of(self, row: int) -> int:
+        """Return the lowest value of a uniform or constant distribution, in ns."""
+        return self.base[row] + to_int(self.a[row])
+
+    @inline
+    def span_of(self, row: int) -> int:
+        """Return the width of a uniform distribution in ns, 0 for a constant."""
+        return to_int(self.b[row])
+
+    def sample(self, row: int, key: int, ordinal: int) -> int:
+        """Return a random time in ns from the distribution in `row`.
+
+        Values of NORMAL, EXPONENTIAL, LOGNORMAL and PARETO are limited to DURATION_MAX_NS plus
+        `base`.
+        """
+        base = 0
+        while self.kind[row] == MIXTURE:
+            base += self.base[row]
+            u = self.rng.draw(key + NESTED, ordinal) * UNIT_SCALE
+            i = self.start[row]
+            last = i + self.count[row] - 1
+            while i < last and u >= self.pool[i]:
+                i += 1
+            row = self.first[row] + i - self.start[row]
+            # Without a new key, a mixture within this one would choose by the same number.
+            key += 2 * NESTED
+        base += self.base[row]
+        kind = self.kind[row]
+        if kind == CONSTANT:
+            return base
+        if kind == UNIFORM:
+            return base + to_int(self.a[row]) + self.rng.below(key, ordinal, self.span_of(row))
+        if kind == SAMPLES:
+            i = self.start[row] + self.rng.below(key, ordinal, self.count[row])
+            return base + to_int(self.pool[i])
+        x = self.quantile(row, kind, self.rng.draw(key, ordinal))
+        if x > DURATION_MAX_NS:
+            x = DURATION_MAX_NS
+        return base + to_int(x)
+
+    def interval(self, row: int, key: int, ordinal: int) -> int:
+        """Return a random time in ns from an exponential distribution, at most DELAY_MAX.
+
+        What happens once in years needs longer times than `sample` returns.
+        """
+        x = self.quantile(row, EXPONENTIAL, self.rng.draw(key, ordinal))
+        return self.base[row] + (to_int(x) if x < DELAY_MAX else DELAY_MAX)
+
+    def last_within(self, row: int, limit: int) -> int:
+        """Return the largest random number that an unbounded distribution turns into `limit` ns or
+        less, or -1 if there is none."""
+        low = -1
+        high = 1 << 53
+        while high - low > 1:
+            draw = (low + high) >> 1
+            x = self.quantile(row, self.kind[row], draw)
+            if x < limit - self.base[row] + 1:
+                low = draw
+            else:
+                high = draw
+        return low
+
+    def quantile(self, row: int, kind: int, draw: int) -> float:
+        """Return the quantile of an unbounded distribution at a `Rng.draw`, in ns, at least 0."""
+        u = ((draw >> 1) + 0.5) * HALF_UNIT_SCALE  # in (0, 1)
+        if self.c[row] > 0.0:
+            u = self.c[row] + u * (1.0 - self.c[row])
+        if kind == EXPONENTIAL:
+            return -self.a[row] * log(1.0 - u)
+        if kind == PARETO:
+            return self.a[row] * self.power(-log(1.0 - u) / self.b[row])
+        if kind == LOGNORMAL:
+            return self.a[row] * self.power(self.b[row] * self.normal_quantile(u))
+        x = self.a[row] + self.b[row] * self.normal_quantile(u)
+        return x if x > 0.0 else 0.0
+
+    def power(self, x: float) -> float:
+        """Return e to the power of `x`, or of 300 if `x` is larger.
+
+        Without this limit, Python would raise an error on overflow, and C would not.
+        """
+        return exp(x if x < 300.0 else 300.0)
+
+    def normal_quantile(self, u: float) -> float:
+        """Return the standard normal quantile at `u`, with a relative error of about 1e-16.
+
+        Algorithm AS 241, PPND16 (Wichura 1988).
+        """
+        q = u - 0.5
+        if -0.425 <= q <= 0.425:
+            r = 0.180625 - q * q
+            top = (((((((2509.0809287301226727 * r + 33430.575583588128105) * r
+                + 67265.770927008700853) * r + 45921.953931549871457) * r
+                + 13731.693765509461125) * r + 1971.5909503065514427) * r
+                + 133.14166789178437745) * r + 3.387132872796366608)  # fmt: skip
+            low = (((((((5226.495278852854561 * r + 28729.085735721942674) * r
+                + 39307.89580009271061) * r + 21213.794301586595867) * r
+                + 5394.1960214247511077) * r + 687.1870074920579083) * r
+                + 42.313330701600911252) * r + 1.0)  # fmt: skip
+            return q * top / low
+        r = u if q < 0.0 else 1.0 - u
+        if r < 1e-300:
+            r = 1e-300
+        r = sqrt(-log(r))
+        if r <= 5.0:
+            r -= 1.6
+            top = (((((((7.7454501427834140764e-4 * r + 0.0227238449892691845833) * r
+                + 0.24178072517745061177) * r + 1.27045825245236838258) * r
+                + 3.64784832476320460504) * r + 5.7694972214606914055) * r
+                + 4.6303378461565452959) * r + 1.42343711074968357734)  # fmt: skip
+            low = (((((((1.05075007164441684324e-9 * r + 5.475938084995344946e-4) * r
+                + 0.0151986665636164571966) * r + 0.14810397642748007459) * r
+                + 0.68976733498510000455) * r + 1.6763848301838038494) * r
+                + 2.05319162663775882187) * r + 1.0)  # fmt: skip
+        else:
+            r -= 5.0
+            top = (((((((2.01033439929228813265e-7 * r + 2.71155556874348757815e-5) * r
+                + 0.0012426609473880784386) * r + 0.026532189526576123093) * r
+                + 0.29656057182850489123) * r + 1.7848265399172913358) * r
+                + 5.4637849111641143699) * r + 6.6579046435011037772)  # fmt: skip
+            low = (((((((2.04426310338993978564e-15 * r + 1.4215117583164458887e-7) * r
+                + 1.8463183175100546818e-5) * r + 7.868691311456132591e-4) * r
+                + 0.0148753612908506148525) * r + 0.13692988092273580531) * r
+                + 0.59983220655588793769) * r + 1.0)  # fmt: skip
+        x = top / low
+        return -x if q < 0.0 else x

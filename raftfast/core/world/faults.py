@@ -1,0 +1,373 @@
+"""Faults of `[[scenario.event]]`: of servers, disks and links, and leadership transfers."""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..measurement.counters import Counters
+from ..measurement.safety import Safety
+from ..measurement.stop import Stop
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from .disks import Disks
+
+
+class Faults:
+    """The faults of a scenario in rows.
+
+    The columns of a row are:
+
+        fault            number of the [[scenario.event]] entry; its rows share their random numbers
+        do               CRASH, PAUSE, PARTITION, ...
+        at_low, at_span  when it happens: uniform over [at_low, at_low + at_span) ns
+        every            if not NONE, it happens repeatedly, at intervals from this distribution
+        who              a server, CURRENT_LEADER or RANDOM_SERVER (also a witness or learner); the
+                         sender of a link; of a PARTITION, a server that is chosen when it begins
+        to               the receiver of a link; for TRANSFER, the next leader, or RANDOM_SERVER;
+                         for PARTITION, the group of `who`. If both ends of a link are random,
+                         they are RANDOM_SERVER and RANDOM_PEER
+        duration         distribution of how long it lasts, or NONE if it does not end by itself
+        amount           for SLOW, the extra delay in ns; for PARTITION, the first index in `groups`
+
+    The payload of a FAULT packet is the row, or row + `rows` for the end of the fault. Its receiver
+    and sender are then the servers that `who` and `to` stood for.
+    """
+
+    def __init__(
+        self, disks: Disks, safety: Safety, counters: Counters, stop: Stop, config: EngineConfig
+    ) -> None:
+        self.disks = disks
+        self.rng = self.disks.rng
+        self.distributions = self.disks.distributions
+        self.queue = self.disks.queue
+        self.trace_buffer = self.disks.network.trace_buffer
+        self.raft = self.disks.raft
+        self.leases = self.disks.leases
+        self.timeouts = self.disks.timeouts
+        self.network = self.disks.network
+        self.server_queue = self.disks.server_queue
+        self.safety = safety
+        self.counters = counters
+        self.stop = stop
+        self.nodes = config.nodes
+        rows = config.faults
+        self.rows = len(rows)
+        self.has_unknown = 0  # a fault that `apply` does not know was due
+        self.fault = integers([row[0] for row in rows])
+        self.do = integers([row[1] for row in rows])
+        self.at_low = integers([row[2] for row in rows])
+        self.at_span = integers([row[3] for row in rows])
+        self.every = integers([row[4] for row in rows])
+        self.who = integers([row[5] for row in rows])
+        self.to = integers([row[6] for row in rows])
+        self.duration = integers([row[7] for row in rows])
+        self.amount = integers([row[8] for row in rows])
+        self.groups = integers(config.groups or [0])
+        # Whether only one server is at the other end of a random one: see `target`.
+        ends: dict[int, set[int]] = {}
+        for row in rows:
+            ends.setdefault(row[0], set()).update({row[5], row[6]} - {RANDOM_SERVER})
+        self.has_one_end = integers(
+            [len(ends[row[0]]) == 1 and RANDOM_PEER not in ends[row[0]] for row in rows]
+        )
+        self.fire_count = integers(self.rows)
+        self.cancelled = integers(2 * self.rows)  # also their ends
+        self.eligible = integers(config.eligible)
+        self.paused_at = integers(self.nodes)
+        self.loses_state = config.loses_state
+
+    def start(self, crashed: int) -> None:
+        """Start a trial: schedule every row. `crashed` is the leader before it, or NONE."""
+        self.raft.clear_transfers()
+        for i in range(self.nodes):
+            self.timeouts.forget_suspended(i)
+        if crashed != NONE:
+            # If servers lose their term, its term can get a second leader, which must be reported.
+            self.safety.record_leader(crashed, self.raft.term[crashed])
+        for row in range(self.rows):
+            self.fire_count[row] = 0
+            if self.every[row] != NONE:
+                self.schedule_next(row, 0)
+            else:
+                key = random_key(DRAW_FAULT, self.fault[row])
+                at = self.at_low[row] + self.rng.below(key, 0, self.at_span[row])
+                self.schedule(row, at, 0)
+
+    def schedule_next(self, row: int, now: int) -> None:
+        """Schedule the next occurrence of a repeated fault."""
+        key = random_key(DRAW_FAULT, self.fault[row])
+        delay = self.distributions.interval(self.every[row], key, self.fire_count[row])
+        self.schedule(row, now + delay, now)
+
+    def schedule(self, row: int, at: int, now: int) -> None:
+        """Schedule a fault for `at` (ns).
+
+        If clients write, followers hear from the leader more often than by heartbeats. That matters
+        only for the last time before a fault, so that append request is simulated, too.
+        """
+        self.queue.schedule(at, make_packet(FAULT, 0, 0, row), 0)
+        is_first_row = row == 0 or self.fault[row - 1] != self.fault[row]
+        if self.disks.interval != NONE and is_first_row:
+            key = random_key(DRAW_CLIENT_APPEND, self.fault[row])
+            ago = self.distributions.interval(self.disks.interval, key, self.fire_count[row])
+            if at - ago > now:
+                self.queue.schedule(at - ago, make_packet(CLIENT_APPEND, 0, 0, 0), 0)
+
+    def fire(self, packet: int, now: int) -> int:
+        """Begin or end a fault. Return the server that may now continue with its queue, or NONE."""
+        row = payload_of(packet)
+        if row >= self.rows:
+            row -= self.rows
+            server = receiver_of(packet)
+            if self.do[row] == PARTITION and self.who[row] == NONE:
+                server = NONE
+            self.apply(row, self.reverse(self.do[row]), server, sender_of(packet), now)
+            return server
+        do = self.do[row]
+        to = self.to[row]
+        is_link = do in (BLOCK, SLOW)
+        if is_link and to != RANDOM_SERVER:
+            to = self.target(row, to, NONE)
+        chooses_other = is_link and self.has_one_end[row]
+        server = self.target(row, self.who[row], to if chooses_other else NONE)
+        if is_link and to == RANDOM_SERVER:
+            to = self.target(row, to, server if chooses_other else NONE)
+        if self.has_effect(do, server, to):
+            duration = 0
+            if self.duration[row] != NONE:
+                key = random_key(DRAW_FAULT_DURATION, self.fault[row])
+                duration = self.distributions.sample(self.duration[row], key, self.fire_count[row])
+            if do == DISK_STALL:
+                self.disks.stall_next_write(server, duration, now)
+            else:
+                self.apply(row, do, server, to, now)
+                if self.duration[row] != NONE:
+                    affected = server if server >= 0 else 0
+                    other = to if to >= 0 else 0
+                    end = make_packet(FAULT, other, affected, row + self.rows)
+                    self.queue.schedule(now + duration, end, 0)
+        self.fire_count[row] += 1
+        if self.every[row] != NONE:
+            self.schedule_next(row, now)
+        return server
+
+    def has_effect(self, do: int, server: int, to: int) -> int:
+        """Return whether a fault changes anything. If not, its end is not scheduled either.
+
+        Otherwise a pause of a server that is already paused would end the first pause early.
+        """
+        if do in (PARTITION, HEAL):
+            return 1
+        if server == NONE:
+            return 0
+        if do in (BLOCK, SLOW):
+            return to != NONE and to != server
+        if do in (CRASH, PAUSE) and not self.network.alive[server]:
+            return 0
+        if do == PAUSE and self.server_queue.paused[server]:
+            return 0
+        return 1
+
+    def target(self, row: int, who: int, other: int) -> int:
+        """Return the server that `who` of a row stands for now, or NONE.
+
+        A random server is never `other`, so that both can be the ends of a link. If there are
+        several others, it can be one of them: it is the same for all links of a fault.
+        """
+        if who >= NONE:
+            return who
+        if who == CURRENT_LEADER:
+            return self.find_leader()
+        key = random_key(DRAW_FAULT_TARGET, self.fault[row])
+        if who == RANDOM_PEER:
+            other = self.target(row, RANDOM_SERVER, NONE)
+            key = random_key(DRAW_FAULT_PEER, self.fault[row])
+        targets = 0
+        for i in range(self.nodes):
+            if i != other:
+                targets += self.is_target(i, self.do[row])
+        left = self.rng.below(key, self.fire_count[row], targets)
+        for i in range(self.nodes):
+            if i != other and self.is_target(i, self.do[row]):
+                if left == 0:
+                    return i
+                left -= 1
+        return NONE
+
+    def is_target(self, server: int, do: int) -> int:
+        """Return whether a fault can affect `server` now.
+
+        RESTART requires a server that is down, RESUME a paused one, and all others a running one.
+        That of TRANSFER must be able to lead.
+        """
+        if do == RESTART:
+            return 1 if self.network.up[server] > self.network.alive[server] else 0
+        if do == TRANSFER and not self.eligible[server]:
+            return 0
+        if do == RESUME and not self.server_queue.paused[server]:
+            return 0
+        return 1 if self.network.alive[server] else 0
+
+    def find_leader(self) -> int:
+        """Return the running leader with the highest term, or NONE."""
+        leader = NONE
+        for i in range(self.nodes):
+            if not self.network.alive[i] or self.raft.role[i] != LEADER:
+                continue
+            if leader == NONE or self.raft.term[i] > self.raft.term[leader]:
+                leader = i
+        return leader
+
+    def reverse(self, do: int) -> int:
+        """Return what ends the fault `do`. For links it is the negative of `do`."""
+        if do == CRASH:
+            return RESTART
+        if do == PAUSE:
+            return RESUME
+        return -do
+
+    def apply(self, row: int, do: int, server: int, to: int, now: int) -> None:
+        """Apply the fault `do`, or undo it if `do` is negative."""
+        if do == CRASH:
+            self.crash(server, now)
+        elif do == RESTART:
+            self.restart(server, now)
+        elif do in (PAUSE, RESUME):
+            self.pause(server, 1 if do == PAUSE else 0, now)
+        elif do == TRANSFER:
+            self.transfer(row, server, now)
+        elif do == -TRANSFER:
+            self.raft.transferring_in[server] = NO_TERM
+        else:
+            if self.trace_buffer.enabled:
+                self.trace_buffer.record(now, TRACE_LINKS, server, to, do, 0, self.amount[row], 0)
+            self.change_links(row, do, server, to)
+
+    def change_links(self, row: int, do: int, server: int, to: int) -> None:
+        """Apply the fault `do` of links, or undo it if `do` is negative."""
+        by = 1 if do > 0 else -1
+        if do == HEAL:
+            self.network.heal()
+            self.cancel_ends(do, NONE)
+        elif do == UNBLOCK:
+            self.network.unblock_link(server, to)
+            self.cancel_ends(do, link_of(make_packet(FAULT, to, server, 0)))
+        elif do in (BLOCK, -BLOCK):
+            self.network.block_link(server, to, by)
+        elif do in (SLOW, -SLOW):
+            self.network.slow_link(server, to, by * self.amount[row])
+        elif do in (ISOLATE, -ISOLATE):
+            self.isolate(server, by)
+        elif do in (PARTITION, -PARTITION):
+            self.partition(row, server, to, by)
+        else:
+            self.has_unknown = 1
+
+    def cancel_ends(self, do: int, link: int) -> None:
+        """Cancel the ends of the faults that HEAL, or UNBLOCK of `link`, ended early.
+
+        They would end a later fault, or speed up a link that is no longer slowed.
+        """
+        for row in range(self.rows):
+            ended = self.do[row] == BLOCK
+            if do == HEAL:
+                ended = self.do[row] in (PARTITION, BLOCK, SLOW, ISOLATE)
+            self.cancelled[self.rows + row] = ended
+        self.queue.remove(NONE, self.cancelled, link)
+
+    def isolate(self, server: int, by: int) -> None:
+        """Block (`by` is 1) or unblock (-1) all links of a server."""
+        for i in range(self.nodes):
+            if i != server:
+                self.network.block_link(i, server, by)
+                self.network.block_link(server, i, by)
+
+    def transfer(self, row: int, leader: int, now: int) -> None:
+        """Make `leader` transfer its leadership, unless it is paused or no server can take over."""
+        transferee = self.target(row, self.to[row], leader)
+        if transferee in (NONE, leader) or self.server_queue.paused[leader]:
+            return
+        if self.disks.interval != NONE:
+            self.raft.new_entries = self.disks.has_new_entries(now)
+        self.raft.transfer_leadership(leader, transferee, now)
+        self.network.send_outbox(now)
+        # The leader refuses entries until it has lost its office, or gives up after a timeout
+        # (etcd, `abortLeaderTransfer`; hashicorp/raft, `leadershipTransfer`).
+        until = self.timeouts.clock.expires_at(leader, self.timeouts.election_low[leader], 0, now)
+        self.queue.schedule(until, make_packet(FAULT, 0, leader, row + self.rows), 0)
+
+    def partition(self, row: int, server: int, group: int, by: int) -> None:
+        """Block (`by` is 1) or unblock (-1) all links between servers of different groups.
+
+        `server` is in `group`, unless it is NONE; `groups` has the groups of all others.
+        """
+        start = self.amount[row]
+        for i in range(self.nodes):
+            for j in range(self.nodes):
+                one = group if i == server else self.groups[start + i]
+                other = group if j == server else self.groups[start + j]
+                if one != other:
+                    self.network.block_link(i, j, by)
+
+    def crash(self, server: int, now: int) -> None:
+        """Stop a running server. Its term, vote and log survive; everything else is lost."""
+        self.trace(TRACE_CRASH, server, now)
+        self.network.alive[server] = 0
+        if self.raft.role[server] == LEADER:
+            self.remove_leader(server, now)
+        self.raft.stop(server)
+        self.safety.role[server] = FOLLOWER
+        self.timeouts.stop(server)
+        self.queue.remove(server, self.cancelled, NONE)
+        if self.network.tcp:
+            self.network.connections.restart(server, self.nodes)
+        if self.server_queue.can_be_busy:
+            self.server_queue.clear_server(server)
+        self.disks.idle[server] = 1
+
+    def remove_leader(self, server: int, now: int) -> None:
+        """Record that a leader crashed."""
+        # A leader that was still persisting its own vote has not been counted yet.
+        if not self.queue.is_leader_pending(server):
+            self.counters.record_step_down(now)
+        self.stop.record_step_down(server)
+
+    def restart(self, server: int, now: int) -> None:
+        """Start a crashed server as a follower that knows no leader.
+
+        If the scenario persists nothing (`loses_state`), it starts in term 0 and has not voted.
+        """
+        if self.network.alive[server] or not self.network.up[server]:
+            return
+        if self.loses_state:
+            self.raft.lose_state(server)
+            self.safety.check_change(server, 0, NONE)
+        self.trace(TRACE_RESTART, server, now)
+        self.network.alive[server] = 1
+        term = self.raft.term[server]
+        self.raft.become_follower(server, term, self.raft.voted_for[server], NONE, now)
+        if self.leases.enabled:
+            self.leases.renew(server, now)
+        self.timeouts.boot(server, now)
+
+    def pause(self, server: int, paused: int, now: int) -> None:
+        """Pause a server (`paused` is 1) so that it handles nothing, or resume it (0)."""
+        if not self.network.alive[server] or self.server_queue.paused[server] == paused:
+            return
+        self.trace(TRACE_PAUSE if paused else TRACE_RESUME, server, now)
+        self.server_queue.paused[server] = paused
+        if paused:
+            self.paused_at[server] = now
+            return
+        self.disks.resume(server, now)
+        if self.timeouts.clock.tick_ns > 0:
+            since = self.paused_at[server]
+            self.timeouts.clock.stall(server, since, now)
+            self.timeouts.skip_stall(server, since)
+            if self.leases.enabled:
+                self.leases.skip_stall(server, since)
+
+    def trace(self, event: int, server: int, now: int) -> None:
+        """Trace what happens to a server, if the trial is traced."""
+        if self.trace_buffer.enabled:
+            self.trace_buffer.record(now, event, server, NONE, 0, self.raft.term[server], 0, 0)

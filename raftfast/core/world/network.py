@@ -1,0 +1,460 @@
+"""The links between servers: latency, loss, duplication, order, and faults of links."""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..measurement.trace_buffer import TraceBuffer
+from ..primitives.arrays import floats, integers
+from ..primitives.functions import *
+from ..protocol.dynatune import Dynatune
+from ..protocol.raft import RaftServers
+from .connections import Connections
+from .distributions import Distributions
+from .queue import Queue
+
+
+class Network:
+    """Sends messages over the links between `nodes` servers.
+
+    All links have the same latency, loss and duplication, or each has its own (`per_link`).
+    Latencies are rows of `distributions`. Arrays with an entry for each link are indexed by sender
+    * nodes + receiver. A message is lost with the probability of its link. If it is not, it arrives
+    twice with the probability of duplication, and the copy has its own latency. If `ordered`, no
+    message overtakes another on the same link. With `tcp`, lost messages are sent again: see
+    connections.py.
+
+    `sent` counts messages, without copies. `lost` counts messages that were dropped. A copy that
+    arrives at a crashed server is counted, too, so that `lost` can exceed `sent`.
+
+    `simple` is 1 in trials whose messages need nothing but a uniform or constant latency; `send`
+    then takes a fast path.
+    """
+
+    def __init__(
+        self,
+        queue: Queue,
+        distributions: Distributions,
+        raft: RaftServers,
+        trace_buffer: TraceBuffer,
+        dynatune: Dynatune,
+        config: EngineConfig,
+    ) -> None:
+        nodes = config.nodes
+        self.distributions = distributions
+        self.rng = self.distributions.rng
+        self.queue = queue
+        self.raft = raft
+        self.trace_buffer = trace_buffer
+        self.dynatune = dynatune
+        self.nodes = nodes
+        self.ordered = config.ordered
+        self.tcp = config.tcp
+        has_entries = int(config.writes.interval != NONE)
+        self.connections = Connections(nodes * nodes if self.tcp else 0, has_entries)
+        self.idle_timeout_ns = config.idle_timeout_ns  # 0: none
+        self.heard_at = integers(nodes * nodes if self.idle_timeout_ns else 1)
+        self.per_link = int(config.link_latencies is not None)
+        self.dynamic = int(len(config.faults) > 0)  # servers can crash, and links can change
+        self.repoll_denied = config.repoll_denied
+        self.set_latency(config.latency, config.probabilities)
+        self.alive = [0] * SERVERS_SIZE  # 1 if a server runs; otherwise it receives nothing
+        # The number of messages of each kind that each server has sent, which is the ordinal of
+        # their random numbers. Counts below `send_counts_base` are left from earlier trials and
+        # mean 0, so that `clear` need not touch them.
+        self.send_counts = [0] * (16 * SERVERS_SIZE)
+        self.send_counts_base = 0
+        self.last_arrival = integers(nodes * nodes if self.ordered else 1)
+        self.up = integers(config.up)
+        self.blocked = integers(nodes * nodes if self.dynamic else 1)
+        self.extra_delay = integers(nodes * nodes if self.dynamic else 1)
+        self.link_latency = integers(1)
+        self.link_loss = floats(1)
+        self.link_duplicate = floats(1)
+        if config.link_latencies and config.link_losses and config.link_duplicates:
+            self.link_latency = config.link_latencies
+            self.link_loss = config.link_losses
+            self.link_duplicate = config.link_duplicates
+        self.revive()
+
+    def set_latency(self, latency: int, probabilities: list[float]) -> None:
+        """Set the latency (a row), and the probabilities of loss and duplication, of all links."""
+        self.latency = latency
+        self.loss = probabilities[0]
+        self.duplicate = probabilities[1]
+        self.lossy = int(self.per_link or self.loss > 0.0 or self.duplicate > 0.0)
+        # `send` computes the most common latencies itself, without a call of `sample`.
+        self.uniform_latency = int(
+            self.distributions.is_uniform(latency)
+            and self.distributions.span_of(latency) < SHORT_SPAN
+        )
+        if self.per_link or self.dynatune.enabled:
+            self.uniform_latency = 0
+        self.low = self.distributions.low_of(latency)
+        self.shortest_latency = self.low if self.uniform_latency else 0
+        self.span = self.distributions.span_of(latency)
+
+    def clear(self) -> None:
+        """Start a trial: reset the counts, and undo all faults of the last trial."""
+        self.sent = 0
+        self.lost = 0
+        self.overflowed = 0
+        self.simple = 0
+        if self.uniform_latency and not (
+            self.lossy
+            or self.ordered
+            or self.trace_buffer.enabled
+            or self.dynamic
+            or self.idle_timeout_ns > 0
+        ):
+            self.simple = 1
+        if not self.simple:
+            self.clear_links()
+        self.send_counts_base += SENDS_MAX
+        if unlikely(self.send_counts_base == SENDS_END):
+            self.send_counts_base = 0
+            for i in range(16 * self.nodes):
+                self.send_counts[i] = 0
+
+    def clear_links(self) -> None:
+        """Undo the faults of the last trial, and forget its messages."""
+        if self.tcp:
+            self.connections.clear()
+        if self.idle_timeout_ns > 0:
+            for i in range(self.nodes * self.nodes):
+                self.heard_at[i] = 0
+        if self.dynamic:
+            self.heal()
+            self.revive()
+        if self.ordered:
+            for i in range(self.nodes * self.nodes):
+                self.last_arrival[i] = 0
+
+    def start_idle(self, leader: int) -> None:
+        """Start a trial in which followers have been in contact with `leader` alone for long."""
+        for i in range(self.nodes):
+            for j in range(self.nodes):
+                if leader not in (i, j):
+                    self.heard_at[i * self.nodes + j] = -NEVER
+
+    def revive(self) -> None:
+        """Let all servers run that are `up` at the start of a trial."""
+        for i in range(self.nodes):
+            self.alive[i] = self.up[i]
+
+    def can_reach(self, sender: int, to: int) -> int:
+        """Return whether a message from `sender` can arrive at `to`.
+
+        It cannot if `to` is down, or if the link is blocked or loses every message.
+        """
+        if not self.alive[to]:
+            return 0
+        if self.dynamic and self.blocked[sender * self.nodes + to] > 0:
+            return 0
+        return self.loss_of(sender, to) < 1.0
+
+    def send_outbox(self, at: int) -> None:
+        """Send the message in the outbox of the state machine, at `at` (ns)."""
+        packet = self.raft.out_packet
+        to = self.raft.out_to
+        ordinal = self.next_ordinal(packet)
+        if unlikely(to < 0):
+            if to == ALL_PEERS:
+                self.broadcast(packet, self.raft.out_term, at, ordinal)
+            else:
+                self.send_to_group(to, packet, self.raft.out_term, at, ordinal)
+        else:
+            self.sent += 1
+            self.send(to, with_receiver(packet, to), self.raft.out_term, at, ordinal)
+
+    def next_ordinal(self, packet: int) -> int:
+        """Return how many messages of this kind the sender has sent before, and count this one."""
+        key = sender_key(packet)
+        count = self.send_counts[key]
+        count = self.send_counts_base if count < self.send_counts_base else count
+        self.send_counts[key] = count + 1
+        return count - self.send_counts_base
+
+    def count_of(self, packet: int) -> int:
+        """Return how many messages of this kind the sender has sent in this trial."""
+        count = self.send_counts[sender_key(packet)] - self.send_counts_base
+        return count if count > 0 else 0
+
+    def count_messages(self, packet: int, count: int) -> None:
+        """Count messages of one kind and sender that are not simulated."""
+        self.next_ordinal(packet)
+        self.send_counts[sender_key(packet)] += count - 1
+
+    def can_restart(self, server: int) -> int:
+        """Return whether a server that is down may run again in this trial."""
+        return self.dynamic and self.up[server]
+
+    def is_reliable(self, sender: int, to: int) -> int:
+        """Return whether a message on a link arrives once, if it is not lost at random."""
+        pair = sender * self.nodes + to
+        duplicate = self.link_duplicate[pair] if self.per_link else self.duplicate
+        return (
+            duplicate == 0.0
+            and not (self.dynamic and self.blocked[pair] > 0)
+            and not (self.tcp and self.connections.failing_since[pair] != NEVER)
+        )
+
+    def delivers_all(self) -> int:
+        """Return whether every message to a running server arrives once, whatever was sent before.
+
+        This is so in every trial or in none.
+        """
+        lossy = self.lossy
+        if self.per_link:
+            lossy = 0
+            for pair in range(self.nodes * self.nodes):
+                lossy |= self.link_loss[pair] > 0.0 or self.link_duplicate[pair] > 0.0
+        return not (lossy or self.ordered or self.tcp or self.dynamic or self.idle_timeout_ns)
+
+    def loss_of(self, sender: int, to: int) -> float:
+        """Return the probability that a message on a link is lost."""
+        return self.link_loss[sender * self.nodes + to] if self.per_link else self.loss
+
+    def latency_row(self, pair: int) -> int:
+        """Return the distribution of the latency of a link."""
+        return self.link_latency[pair] if self.per_link else self.latency
+
+    def latency_of(self, packet: int, ordinal: int) -> int:
+        """Return how long a message takes now, in ns, if it is not lost."""
+        if self.simple:
+            key = random_key(DRAW_LATENCY, link_key(packet))
+            return self.low + self.rng.below_short(key, ordinal, self.span)
+        return self.sample_latency(packet, ordinal)
+
+    def sample_latency(self, packet: int, ordinal: int) -> int:
+        """Return the same as `latency_of`, in a trial that is not `simple`."""
+        pair = sender_of(packet) * self.nodes + receiver_of(packet)
+        extra_delay = self.extra_delay[pair] if self.dynamic else 0
+        key = random_key(DRAW_LATENCY, link_key(packet))
+        return self.distributions.sample(self.latency_row(pair), key, ordinal) + extra_delay
+
+    def longest_latency(self, sender: int, to: int) -> int:
+        """Return the longest time that a message on a link can take now, in ns."""
+        pair = sender * self.nodes + to
+        extra_delay = self.extra_delay[pair] if self.dynamic else 0
+        return self.distributions.longest[self.latency_row(pair)] + extra_delay
+
+    def send_outbox_later(self, at: int) -> None:
+        """Send the message in the outbox at `at` (ns), over the links as they are then."""
+        packet = self.raft.out_packet + TO_SEND
+        to = self.raft.out_to
+        if to < 0:
+            to = -to
+            packet += TO_GROUP
+        self.queue.push(at, with_receiver(packet, to), self.raft.out_term)
+
+    def send_waiting(self, packet: int, term: int, now: int) -> None:
+        """Send a message that waited for a write, or that was lost and is sent again by TCP."""
+        packet -= TO_SEND
+        if packet & TO_GROUP:
+            group = receiver_of(packet)
+            self.raft.out_packet = packet - with_receiver(TO_GROUP, group)
+            self.raft.out_to = -group
+            self.raft.out_term = term
+            self.send_outbox(now)
+            return
+        if packet & DUPLICATE:
+            packet -= DUPLICATE
+        else:
+            self.sent += 1
+        self.send(receiver_of(packet), packet, term, now, self.next_ordinal(packet))
+
+    def broadcast(self, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Send a message to all other servers, in the order of their ids."""
+        sender = sender_of(packet)
+        self.sent += self.nodes - 1
+        for i in range(self.nodes - 1):
+            to = i + 1 if i >= sender else i
+            self.send(to, with_receiver(packet, to), term, at, ordinal)
+
+    def send_to_group(self, group: int, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Send a message to the servers of a group, in the order of their ids."""
+        for to in range(self.nodes):
+            if self.is_in_group(group, sender_of(packet), to):
+                self.sent += 1
+                self.send(to, with_receiver(packet, to), term, at, ordinal)
+
+    def is_in_group(self, group: int, sender: int, to: int) -> int:
+        """Return whether `to` is one of a group of receivers.
+
+        HEARTBEAT_DUE are the followers that are due for a heartbeat (Dynatune), and ALL_VOTERS the
+        other voters. UNANSWERED are those of them that have not answered a vote request; with
+        `repoll_denied`, those that refused it, too.
+        """
+        if group == HEARTBEAT_DUE:
+            return self.dynatune.is_due[sender * self.nodes + to]
+        if to == sender or not self.raft.voter[to]:
+            return 0
+        answer = self.raft.answer_of(sender, to)
+        return group == ALL_VOTERS or answer == SILENT or (answer == REFUSED and self.repoll_denied)
+
+    @inline
+    def send(self, to: int, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Send a message to one server, or drop it if that server can never run again."""
+        if not self.alive[to] and not self.can_restart(to):
+            self.drop(packet, term, at)
+        elif not self.simple:
+            self.send_checked(packet, term, at, ordinal)
+        else:
+            key = random_key(DRAW_LATENCY, link_key(packet))
+            arrival = at + self.low + self.rng.below_short(key, ordinal, self.span)
+            self.queue.push(arrival, packet, term)
+
+    def send_checked(self, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Send a message in a trial that is not `simple`.
+
+        The link may drop, duplicate or delay the message, and Dynatune may attach data to it.
+        """
+        link = link_key(packet)
+        sender = sender_of(packet)
+        pair = sender * self.nodes + receiver_of(packet)
+        # The data is attached first, because TCP can deliver a lost message later.
+        if self.dynatune.enabled:
+            packet = self.dynatune.attach(packet, at)
+        if self.dynamic and self.blocked[pair] > 0:
+            self.lose(pair, packet, term, at, ordinal)
+            return
+        loss = self.loss_of(sender, receiver_of(packet))
+        duplicate = self.link_duplicate[pair] if self.per_link else self.duplicate
+        latency = self.latency_row(pair)
+        extra_delay = self.extra_delay[pair] if self.dynamic else 0
+        if self.idle_timeout_ns > 0 and self.is_idle(sender, receiver_of(packet), at):
+            self.drop(packet, term, at)
+            return
+        if self.tcp and self.connections.must_wait(pair, at):
+            self.lose(pair, packet, term, at, ordinal)
+            return
+        if loss > 0.0 and self.rng.draw(random_key(DRAW_LOSS, link), ordinal) * UNIT_SCALE < loss:
+            self.lose(pair, packet, term, at, ordinal)
+            return
+        delay = self.distributions.sample(latency, random_key(DRAW_LATENCY, link), ordinal)
+        if self.tcp and self.connections.failing_since[pair] != NEVER:
+            self.connections.restore(pair)
+            self.queue.deliver_waiting(link_of(packet), at + extra_delay + delay)
+        self.schedule_delivery(pair, at + extra_delay + delay, packet, term, at)
+        if (
+            duplicate > 0.0
+            and self.rng.draw(random_key(DRAW_DUPLICATE, link), ordinal) * UNIT_SCALE < duplicate
+        ):
+            delay = self.distributions.sample(
+                latency, random_key(DRAW_DUPLICATE_LATENCY, link), ordinal
+            )
+            self.schedule_delivery(pair, at + extra_delay + delay, packet | DUPLICATE, term, at)
+
+    def is_idle(self, sender: int, to: int, at: int) -> int:
+        """Return whether a connection is idle for too long, and note that it is used at `at` (ns).
+
+        PySyncObj closes such a connection when it is used next, and loses the message.
+        """
+        back = to * self.nodes + sender
+        pair = sender * self.nodes + to
+        idle = at - self.heard_at[pair] > self.idle_timeout_ns
+        self.heard_at[back] = at
+        if idle:
+            self.heard_at[pair] = at
+        return idle
+
+    def lose(self, pair: int, packet: int, term: int, at: int, ordinal: int) -> None:
+        """Lose a message on its link. With TCP, it is sent again later, if the connection lasts."""
+        again_at = NEVER
+        if self.tcp:
+            key = random_key(DRAW_LATENCY, link_key(packet))
+            round_trip = 2 * self.distributions.sample(self.latency_row(pair), key, ordinal)
+            again_at = self.connections.record_loss(pair, round_trip, at)
+        if again_at == NEVER:
+            self.drop(packet, term, at)
+            return
+        if self.trace_buffer.enabled:
+            self.trace_buffer.record_message(at, TRACE_LOST, packet, term, again_at)
+        self.queue.schedule(again_at, packet | TO_SEND | DUPLICATE, term)
+
+    def schedule_delivery(self, pair: int, arrival: int, packet: int, term: int, at: int) -> None:
+        """Schedule a delivery for `arrival` (ns), or later if it would overtake another."""
+        if self.ordered:
+            if arrival < self.last_arrival[pair]:
+                arrival = self.last_arrival[pair]
+            self.last_arrival[pair] = arrival
+        if self.trace_buffer.enabled:
+            self.trace_buffer.record_message(at, TRACE_SENT, packet, term, arrival)
+        self.queue.push(arrival, packet, term)
+
+    # Faults of links.
+
+    def heal(self) -> None:
+        """Unblock all links, and remove all extra delays."""
+        for i in range(self.nodes * self.nodes):
+            self.blocked[i] = 0
+            self.extra_delay[i] = 0
+
+    def unblock_link(self, sender: int, to: int) -> None:
+        """Unblock a link, however many faults block it."""
+        self.blocked[sender * self.nodes + to] = 0
+
+    def block_link(self, sender: int, to: int, by: int) -> None:
+        """Block a link (`by` is 1), or undo one block (-1).
+
+        Blocks are counted, because faults can overlap. Their number never falls below 0, as
+        `unblock_link` or `heal` may have removed them before.
+        """
+        pair = sender * self.nodes + to
+        if self.blocked[pair] + by >= 0:
+            self.blocked[pair] += by
+
+    def slow_link(self, sender: int, to: int, by_ns: int) -> None:
+        """Add `by_ns` to the extra delay of a link. A negative value undoes an earlier fault.
+
+        If the sum exceeds DELAY_MAX, set `overflowed` instead.
+        """
+        extra_delay = self.extra_delay[sender * self.nodes + to] + by_ns
+        if extra_delay > DELAY_MAX:
+            self.overflowed = 1
+        else:
+            self.extra_delay[sender * self.nodes + to] = extra_delay
+
+    def drop(self, packet: int, term: int, at: int) -> None:
+        """Count a message as lost, and trace it."""
+        if not packet & DUPLICATE:
+            self.lost += 1
+        if self.trace_buffer.enabled:
+            self.trace_buffer.record_message(at, TRACE_LOST, packet, term, 0)
+
+    def broadcast_delay(self, sender: int, to: int) -> int:
+        """Return the latency of the last heartbeat before the trial, in ns."""
+        key = random_key(DRAW_BROADCAST, make_packet(APPEND_REQUEST, sender, to, 0))
+        if self.uniform_latency:
+            return self.low + self.rng.below_short(key, 0, self.span)
+        return self.distributions.sample(self.latency_row(sender * self.nodes + to), key, 0)
+
+    def past_round_trip(self, leader: int, to: int, ago: int, process: int) -> int:
+        """Return the round-trip time in ns of a heartbeat that was sent before the trial.
+
+        Returns UNANSWERED if the heartbeat was lost, and NONE if its response was. `ago` counts
+        back from the last heartbeat, which is 0 and is never lost. `process` is the distribution of
+        the processing time, or NONE.
+        """
+        round_trip = 0
+        for is_response in range(2):
+            sender = to if is_response else leader
+            receiver = leader if is_response else to
+            latency = self.latency_row(sender * self.nodes + receiver)
+            loss = self.loss_of(sender, receiver)
+            link = make_packet(
+                APPEND_RESPONSE if is_response else APPEND_REQUEST, sender, receiver, 0
+            )
+            lossy = loss > 0.0 and (is_response or ago > 0)
+            if (
+                lossy
+                and self.rng.draw(random_key(DRAW_PAST_ROUND_TRIP, link), ago) * UNIT_SCALE < loss
+            ):
+                return NONE if is_response else UNANSWERED
+            round_trip += self.distributions.sample(latency, random_key(DRAW_BROADCAST, link), ago)
+            if process >= 0:
+                round_trip += self.distributions.sample(
+                    process, random_key(DRAW_PAST_ROUND_TRIP, PROCESSING + link), ago
+                )
+        return round_trip

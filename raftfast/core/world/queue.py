@@ -1,0 +1,246 @@
+"""The event queue of a trial: messages and other events in flight, ordered by time."""
+
+from __future__ import annotations
+
+from array import array
+
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+
+
+class Queue:
+    """Deliveries, earliest first; those of the same time in the order of `push`.
+
+    `next_at` is the time of the next delivery in ns, or NEVER if the queue is empty. A delivery is
+    three integers: its time, its packet (functions.py), and a tag, which holds its sequence number
+    and the term of the message (sequence * TERM_LIMIT + term).
+
+    Up to WINDOW deliveries are kept unsorted in the window. `pop` scans them without a branch on
+    their times, because a mispredicted branch costs more than the scan. The push that exceeds
+    WINDOW moves all of them to a binary heap, which is then used until it is empty. The heap holds
+    `capacity` deliveries. A push beyond that is ignored and sets `overflowed`.
+    """
+
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
+        self.clear()
+        self.term = 0
+        self.first = 0
+        self.window_at = [0] * WINDOW
+        self.window_packet = [0] * WINDOW
+        self.window_tag = [0] * WINDOW
+        self.heap_at = integers(capacity)
+        self.heap_packet = integers(capacity)
+        self.heap_tag = integers(capacity)
+
+    def clear(self) -> None:
+        """Remove all deliveries, in constant time."""
+        self.next_at = NEVER
+        self.window_size = 0
+        self.size = 0
+        self.sequence = 0
+        self.overflowed = 0
+
+    @inline
+    def push(self, at: int, packet: int, term: int) -> None:
+        """Add a delivery at the time `at` (ns)."""
+        tag = self.sequence + term
+        self.sequence += TERM_LIMIT
+        i = self.window_size
+        if self.size > 0 or i == WINDOW:
+            self.push_to_heap(at, packet, tag)
+            return
+        self.window_at[i] = at
+        self.window_packet[i] = packet
+        self.window_tag[i] = tag
+        self.window_size = i + 1
+        first = self.first
+        earliest = self.next_at
+        self.first = i if at < earliest else first
+        self.next_at = at if at < earliest else earliest
+
+    def schedule(self, at: int, packet: int, term: int) -> None:
+        """`push` for what is rare, where it need not be inlined."""
+        self.push(at, packet, term)
+
+    def pop(self) -> int:
+        """Remove the next delivery and return its packet. The queue must not be empty.
+
+        `term` is the term of this delivery until the next `pop`.
+        """
+        if self.size > 0:
+            return self.pop_heap()
+        i = self.first
+        last = self.window_size - 1
+        self.window_size = last
+        packet = self.window_packet[i]
+        self.term = self.window_tag[i] & (TERM_LIMIT - 1)
+        self.window_at[i] = self.window_at[last]
+        self.window_packet[i] = self.window_packet[last]
+        self.window_tag[i] = self.window_tag[last]
+        self.find_in_window()
+        return packet
+
+    @inline
+    def find_in_window(self) -> None:
+        """Find the next delivery of the window."""
+        first = 0
+        earliest = NEVER
+        for i in range(self.window_size):
+            at = self.window_at[i]
+            if unlikely(at == earliest) and self.window_tag[i] < self.window_tag[first]:
+                first = i
+            first = i if at < earliest else first
+            earliest = at if at < earliest else earliest
+        self.first = first
+        self.next_at = earliest
+
+    def remove(self, server: int, cancelled: array[int], link: int) -> None:
+        """Remove the work in progress of a crashed server, or, if `server` is NONE, the faults
+        whose rows are 1 in `cancelled`: all, or those of `link` (`link_of`)."""
+        kept = 0
+        for i in range(self.window_size):
+            if not self.is_removed(self.window_packet[i], server, cancelled, link):
+                self.window_at[kept] = self.window_at[i]
+                self.window_packet[kept] = self.window_packet[i]
+                self.window_tag[kept] = self.window_tag[i]
+                kept += 1
+        self.window_size = kept
+        size = self.size
+        self.size = 0
+        for i in range(size):
+            if not self.is_removed(self.heap_packet[i], server, cancelled, link):
+                self.push_heap(self.heap_at[i], self.heap_packet[i], self.heap_tag[i])
+        self.find_next()
+
+    def find_next(self) -> None:
+        """Find the next delivery after a change of the queue."""
+        if self.size > 0:
+            self.next_at = self.heap_at[0]
+            return
+        self.find_in_window()
+
+    def deliver_waiting(self, link: int, at: int) -> None:
+        """Deliver at `at` the lost messages of a link that wait to be sent again.
+
+        `link` is the sender and receiver of a packet: `link_of`.
+        """
+        for i in range(self.window_size):
+            packet = self.window_packet[i]
+            if packet & TO_SEND and packet & DUPLICATE and link_of(packet) == link:
+                self.window_at[i] = at
+                self.window_packet[i] = packet - TO_SEND - DUPLICATE
+        size = self.size
+        self.size = 0
+        for i in range(size):
+            packet = self.heap_packet[i]
+            time = self.heap_at[i]
+            if packet & TO_SEND and packet & DUPLICATE and link_of(packet) == link:
+                packet -= TO_SEND + DUPLICATE
+                time = at
+            self.push_heap(time, packet, self.heap_tag[i])
+        self.find_next()
+
+    def is_removed(self, packet: int, server: int, cancelled: array[int], link: int) -> int:
+        """Return whether `remove` removes a packet.
+
+        Messages on their way to `server` are not work in progress: they can arrive after it has
+        restarted.
+        """
+        if server == NONE:
+            if kind_of(packet) != FAULT or not cancelled[payload_of(packet)]:
+                return 0
+            return link == NONE or link_of(packet) == link
+        if packet & TO_SEND:
+            return sender_of(packet) == server
+        if receiver_of(packet) != server:
+            return 0
+        return packet & PROCESSED != 0 or kind_of(packet) == LEADER_READY
+
+    def has_messages(self) -> int:
+        """Return whether anything is on its way but faults, and what clients write."""
+        for i in range(self.window_size):
+            if self.is_message(self.window_packet[i]):
+                return 1
+        for i in range(self.size):
+            if self.is_message(self.heap_packet[i]):
+                return 1
+        return 0
+
+    def is_message(self, packet: int) -> int:
+        """Return whether `has_messages` is about a packet."""
+        kind = kind_of(packet)
+        return kind != FAULT and kind != WRITE and kind != CLIENT_APPEND
+
+    def is_leader_pending(self, server: int) -> int:
+        """Return whether `server` has won an election, but is still persisting its own vote.
+
+        It becomes the leader when the write is done (LEADER_READY).
+        """
+        ready = make_packet(LEADER_READY, 0, server, 0)
+        for i in range(self.window_size):
+            if self.window_packet[i] == ready:
+                return 1
+        for i in range(self.size):
+            if self.heap_packet[i] == ready:
+                return 1
+        return 0
+
+    def push_to_heap(self, at: int, packet: int, tag: int) -> None:
+        """Move all deliveries from the window to the heap, and add one more."""
+        for i in range(self.window_size):
+            self.push_heap(self.window_at[i], self.window_packet[i], self.window_tag[i])
+        self.window_size = 0
+        self.push_heap(at, packet, tag)
+        self.next_at = self.heap_at[0]
+
+    def push_heap(self, at: int, packet: int, tag: int) -> None:
+        """Insert a delivery into the binary heap. If the heap is full, set `overflowed` instead."""
+        i = self.size
+        if i == self.capacity:
+            self.overflowed = 1
+            return
+        self.size = i + 1
+        while i > 0:
+            p = (i - 1) >> 1
+            if self.heap_at[p] < at or (self.heap_at[p] == at and self.heap_tag[p] < tag):
+                break
+            self.heap_at[i] = self.heap_at[p]
+            self.heap_packet[i] = self.heap_packet[p]
+            self.heap_tag[i] = self.heap_tag[p]
+            i = p
+        self.heap_at[i] = at
+        self.heap_packet[i] = packet
+        self.heap_tag[i] = tag
+
+    def pop_heap(self) -> int:
+        """Remove the next delivery from the binary heap and return its packet."""
+        packet = self.heap_packet[0]
+        self.term = self.heap_tag[0] & (TERM_LIMIT - 1)
+        last = self.size - 1
+        self.size = last
+        at = self.heap_at[last]
+        tag = self.heap_tag[last]
+        i = 0
+        c = 1
+        while c < last:
+            best = self.heap_at[c]
+            if c + 1 < last and (
+                self.heap_at[c + 1] < best
+                or (self.heap_at[c + 1] == best and self.heap_tag[c + 1] < self.heap_tag[c])
+            ):
+                c += 1
+                best = self.heap_at[c]
+            if best > at or (best == at and self.heap_tag[c] > tag):
+                break
+            self.heap_at[i] = best
+            self.heap_packet[i] = self.heap_packet[c]
+            self.heap_tag[i] = self.heap_tag[c]
+            i = c
+            c = 2 * i + 1
+        self.heap_at[i] = at
+        self.heap_packet[i] = self.heap_packet[last]
+        self.heap_tag[i] = tag
+        self.next_at = self.heap_at[0] if last > 0 else NEVER
+        return packet

@@ -1,0 +1,182 @@
+"""Busy servers: a server does one thing at a time, and everything else waits in its queue.
+
+Messages and expired timers wait in one first-in-first-out queue for each server. Processing takes
+time before the handler runs. Writing takes time after it, and before its message is sent.
+"""
+
+from __future__ import annotations
+
+from ..config import EngineConfig
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import *
+from .distributions import Distributions
+from .queue import Queue
+
+
+class ServerQueue:
+    """The queues of all servers, and when each server is free again.
+
+    Processing and write times are rows of `distributions`, or NONE if they take no time. `process`
+    applies before each handler, `write` after each that changes the term or the vote. `candidate`,
+    `term`, `vote` and `lead` are the writes of `[node.persist]`, which replace `write`. If
+    `can_be_busy` is 0, nothing ever waits.
+
+    A queue is a linked list of slots, from `head` to `tail`. All queues share `capacity` slots;
+    more waiting deliveries set `overflowed`. `candidacy_numbers[i]` changes whenever a candidacy of
+    server i begins or ends, so that a REPOLL packet of an earlier candidacy can be recognised.
+    """
+
+    def __init__(self, distributions: Distributions, queue: Queue, config: EngineConfig) -> None:
+        nodes = config.nodes
+        rows = config.node_distributions
+        self.queue = queue
+        self.distributions = distributions
+        self.nodes = nodes
+        self.capacity = self.queue.capacity
+        self.process = rows[0]
+        self.write = rows[1]
+        self.candidate = rows[2]
+        self.term = rows[3]
+        self.vote = rows[4]
+        self.lead = rows[5]
+        self.writes_block = config.writes.blocks  # see disks.py
+        self.has_writes = int(max(rows[1:6]) >= 0)
+        self.can_be_busy = config.can_be_busy
+        self.head = integers(nodes)
+        self.tail = integers(nodes)
+        self.processing = integers(nodes)
+        self.free_at = integers(nodes)
+        self.writing_until = integers(nodes)
+        self.process_count = integers(nodes)
+        self.write_count = integers(nodes)
+        self.paused = integers(nodes)
+        self.candidacy_numbers = integers(nodes)
+        slots = self.capacity if self.can_be_busy else 1
+        self.packets = integers(slots)
+        self.terms = integers(slots)
+        self.next_slot = integers(slots)
+        self.clear()
+
+    def clear(self) -> None:
+        """Start a trial in which every server is free and nothing waits."""
+        self.overflowed = 0
+        self.slots_used = 0
+        self.free_slot = NONE
+        for i in range(self.nodes):
+            self.head[i] = NONE
+            self.process_count[i] = 0
+            self.write_count[i] = 0
+            self.clear_server(i)
+
+    def is_free(self, server: int, now: int) -> int:
+        """Return whether `server` can run a handler at once, at `now` (ns)."""
+        return (
+            self.process < 0
+            and not self.paused[server]
+            and not self.processing[server]
+            and self.head[server] == NONE
+            and self.free_at[server] <= now
+        )
+
+    def is_idle(self, server: int, now: int) -> int:
+        """Return whether `server` could send a message at `now` (ns)."""
+        return not self.paused[server] and self.writing_until[server] <= now
+
+    def enqueue(self, server: int, packet: int, term: int) -> None:
+        """Add a delivery to the end of the queue of `server`."""
+        slot = self.free_slot
+        if slot != NONE:
+            self.free_slot = self.next_slot[slot]
+        elif self.slots_used < self.capacity:
+            slot = self.slots_used
+            self.slots_used = slot + 1
+        else:
+            self.overflowed = 1
+            return
+        self.packets[slot] = packet
+        self.terms[slot] = term
+        self.next_slot[slot] = NONE
+        if self.head[server] == NONE:
+            self.head[server] = slot
+        else:
+            self.next_slot[self.tail[server]] = slot
+        self.tail[server] = slot
+
+    def dequeue(self, server: int) -> int:
+        """Free the first slot in the queue of `server`, and return it."""
+        slot = self.head[server]
+        self.head[server] = self.next_slot[slot]
+        self.next_slot[slot] = self.free_slot
+        self.free_slot = slot
+        return slot
+
+    def process_next(self, server: int, now: int, timer_start: int) -> None:
+        """Start processing the next delivery in the queue of `server`, if the server is idle.
+
+        The packet comes back from the event queue when its processing time is over, marked
+        PROCESSED. Two kinds of packets are dropped instead: a timer that was restarted while it
+        waited (its payload differs from `timer_start`, the number of the last start), and a REPOLL
+        of a candidacy that has ended.
+        """
+        while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
+            slot = self.dequeue(server)
+            packet = self.packets[slot]
+            if kind_of(packet) == TIMER and payload_of(packet) != timer_start:
+                continue
+            if kind_of(packet) == REPOLL and payload_of(packet) != self.candidacy_numbers[server]:
+                continue
+            self.processing[server] = 1
+            at = max(now, self.free_at[server])
+            if self.process >= 0:
+                ordinal = self.process_count[server]
+                self.process_count[server] = ordinal + 1
+                at += self.distributions.sample(
+                    self.process, random_key(DRAW_PROCESS, server), ordinal
+                )
+            self.queue.push(at, packet | PROCESSED, self.terms[slot])
+
+    def clear_server(self, server: int) -> None:
+        """Empty the queue of a crashed server, and end what it was doing."""
+        while self.head[server] != NONE:
+            self.dequeue(server)
+        self.processing[server] = 0
+        self.free_at[server] = 0
+        self.writing_until[server] = 0
+        self.paused[server] = 0
+
+    def finish_processing(self, server: int) -> None:
+        """Record that `server` has processed its current delivery."""
+        self.processing[server] = 0
+
+    def persist(self, server: int, to_persist: int, now: int) -> int:
+        """Write what a handler changed, one write after the other.
+
+        Returns when the last write is done, in ns. `Disks.wait_for_write` then holds the server up.
+        """
+        at = max(now, self.writing_until[server])
+        if self.write >= 0 and to_persist & (PERSIST_CANDIDACY | PERSIST_TERM | PERSIST_VOTE):
+            at += self.draw_write_time(server, self.write)
+        if self.candidate >= 0 and to_persist & PERSIST_CANDIDACY:
+            at += self.draw_write_time(server, self.candidate)
+        if self.term >= 0 and to_persist & PERSIST_TERM:
+            at += self.draw_write_time(server, self.term)
+        if self.vote >= 0 and to_persist & PERSIST_VOTE:
+            at += self.draw_write_time(server, self.vote)
+        return at
+
+    def persist_lead(self, server: int, to_persist: int, now: int) -> int:
+        """Write what a new leader persists before its first append request.
+
+        Returns when the write is done, in ns.
+        """
+        at = now
+        if self.lead >= 0 and to_persist & PERSIST_LEAD:
+            at += self.draw_write_time(server, self.lead)
+        return at
+
+    def draw_write_time(self, server: int, row: int) -> int:
+        """Return a random write time from a distribution, in ns."""
+        ordinal = self.write_count[server]
+        self.write_count[server] = ordinal + 1
+        return self.distributions.sample(row, random_key(DRAW_WRITE, server), ordinal)

@@ -1,0 +1,43 @@
+"""Writes results on stdout. Each module is a format of this name, whose `text` takes a report."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+import click
+
+from ..._util.printable import without_commands
+
+if TYPE_CHECKING:
+    from ..reports.document import Item, Report
+
+_MODULES = sorted({name.partition(".")[0] for name in os.listdir(__path__[0]) if name[0] != "_"})
+FORMATS = (*dict.fromkeys(["table", "json", "csv", "md", *_MODULES]),)
+"""The names of all formats. The first is the default."""
+
+_ALSO = {"text": "table"}
+"""Other names, for `raftfast trace`."""
+
+
+def write(report: Report, form: str) -> None:
+    """Write a result on stdout in one of FORMATS."""
+    text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
+    # Other formats are data, which must stay as it is unless a workflow would see it.
+    is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
+    click.echo(without_commands(text) if is_shown else text, nl=False)
+
+
+def _is_for_github() -> bool:
+    """Whether the command that runs was given --github."""
+    context = click.get_current_context(silent=True)
+    return context is not None and bool(context.params.get("github"))
+
+
+def say(items: Sequence[Item]) -> None:
+    """Write a message on stdout."""
+    from ..reports.document import Listing
+
+    write(Listing(lambda _: items), FORMATS[0])

@@ -1,0 +1,16 @@
+"""CSV with a header."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..._util.csv_text import csv_text
+
+if TYPE_CHECKING:
+    from ..reports.document import Report
+
+
+def text(report: Report) -> str:
+    """The rows of a report, as `csv_text` writes them."""
+    header, rows = report.csv()
+    return csv_text([header, *rows])

@@ -1,0 +1,43 @@
+"""Markdown, for pull requests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..._util.printable import in_line, markdown_text
+from ..reports.document import Code, Heading, Lines, OnPage, Report, Strong, Table
+
+
+def text(report: Report) -> str:
+    """The document of a report."""
+    headline, about, items = report.document().as_page()
+    first, *lines = _lines(headline)
+    lines = [f"{first} {markdown_text(about)}".strip(), *lines]
+    for item in items:
+        lines += ["", *_lines(item)]
+    return "".join(f"{in_line(line)}\n" for line in lines)
+
+
+def _lines(item: OnPage) -> Iterator[str]:
+    if isinstance(item, Table):
+        rule = ["--:"] * len(item.header)
+        for column in item.left:
+            rule[column] = "---"
+        for row in (item.header, rule, *item.rows):
+            yield f"| {' | '.join(map(_inline, row))} |"
+    elif isinstance(item, Lines):
+        # Code that is indented, not fenced, can itself be nested in a fence.
+        yield from [f"```{item.language}"] if item.language else []
+        yield from (f"{'' if item.language else '    '}{line}" for line in item.lines)
+        yield from ["```"] if item.language else []
+    elif isinstance(item, Heading):
+        yield f"{'#' * item.level} {_inline(item.text)}"
+    else:
+        yield _inline(item)
+
+
+def _inline(text: str) -> str:
+    if isinstance(text, Code) and not {*text} & {*"`|"}:
+        name, space, rest = text.strip().partition(" (")
+        return f"`{name}`{space}{markdown_text(rest)}"
+    return f"**{markdown_text(text)}**" if isinstance(text, Strong) else markdown_text(text)

@@ -1,0 +1,128 @@
+"""Text for people, as wide as their terminal."""
+
+from __future__ import annotations
+
+import math
+import os
+import sys
+import textwrap
+from itertools import count, pairwise
+from shutil import get_terminal_size
+
+import click
+
+from ..._util.printable import in_line
+from ..reports.document import Aside, Chart, Code, Heading, Item, Lines, Report, Strong, Table
+from ..reports.words import WIDTH, decimals
+
+_WIDTH_MIN = 40
+_PROSE_MIN = 15
+
+
+def text(report: Report) -> str:
+    """The document of a report, as wide as the terminal: 80 characters if stdout is none, unless
+    the environment has COLUMNS."""
+    width = max(_WIDTH_MIN, get_terminal_size((WIDTH, 0)).columns)
+    document = report.document(width)
+    sections = [
+        "".join(f"{line}\n" for item in section for line in _lines(item, width))
+        for section in (document.about, *document.sections)
+    ]
+    return "\n".join(filter(None, sections))
+
+
+def _lines(item: Item, width: int) -> list[str]:
+    if isinstance(item, Table):
+        return _table(item, width)
+    if isinstance(item, Chart):
+        return [_styled(item.title, Aside), *_bars(item)]
+    if isinstance(item, Lines):
+        return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
+    words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
+    lines = textwrap.wrap(words, min(width, WIDTH), break_on_hyphens=False)
+    return [_styled(line, kind) for line in lines]
+
+
+def _styled(line: str, kind: type[str]) -> str:
+    """A line, in bold or dim if stdout is a terminal with colours and NO_COLOR (no-color.org) is
+    not set."""
+    style = {Strong: "bold", Aside: "dim"}.get(kind)
+    wanted = not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
+    if style and wanted and sys.stdout is not None and sys.stdout.isatty():
+        return click.style(in_line(line), **{style: True})
+    return in_line(line)
+
+
+def _table(table: Table, width: int) -> list[str]:
+    """Aligned columns; those beyond the width follow in another table, which repeats the first."""
+    heads = [
+        ("", *head.split(".", 1))[-2:] if isinstance(head, Code) else ("", head)
+        for head in table.header
+    ]
+    top = [row for row in zip(*heads, strict=True) if any(row)]
+    rows = [[*map(in_line, row)] for row in (*top, *table.rows)]
+    if table.is_prose:
+        others = zip(*(row[:-1] for row in rows), strict=True)
+        left = width - sum(max(map(len, column)) + table.gap for column in others) - 1
+        rows = [
+            [*(cell if i == 0 else "" for cell in row[:-1]), f" {line}"]
+            for row in rows
+            for i, line in enumerate(textwrap.wrap(row[-1], max(_PROSE_MIN, left)) or [""])
+        ]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    parts = [[0]]
+    for k, size in enumerate(widths[1:], 1):
+        before = sum(widths[i] + table.gap for i in parts[-1])
+        if len(parts[-1]) > 1 and before + size > width and not table.is_prose:
+            parts.append([0])
+        parts[-1].append(k)
+    words = {*range(next(k for k in count() if k not in table.left))}
+    words |= {len(widths) - 1} if table.is_prose else set()
+    lines: list[str] = []
+    for part in parts:
+        lines += [""] if lines else []
+        for i, row in enumerate(rows):
+            cells = (f"{row[k]:{'<' if k in words else '>'}{widths[k]}}" for k in part)
+            # An indented row belongs to the one above.
+            kind = Aside if i < len(top) or row[0].startswith("  ") else str
+            lines.append(_styled((" " * table.gap).join(cells).rstrip(), kind))
+    return lines
+
+
+def _bars(chart: Chart) -> list[str]:
+    """A line per bin: its range, then a bar and a share for each histogram."""
+    samples, names = chart.samples, chart.names
+    block = "█" if _can_write("█") else "#"
+    totals = [sum(counts) for counts in samples]
+    most = max(max(counts) / total for counts, total in zip(samples, totals, strict=True))
+    places = decimals([chart.edges[:2]])
+    ranges = [
+        f"{low:.{places}f} to {high:.{places}f}"
+        if math.isfinite(high)
+        else f"over {low:.{places}f}"
+        for low, high in pairwise(chart.edges)
+    ]
+    label = max(map(len, ranges))
+    space = (WIDTH - label - 4) // len(samples) - 10
+    lines = [f"  {'':{label}}{''.join(f'  {name[: space + 6]:<{space + 8}}' for name in names)}"]
+    for i, bin_range in enumerate(ranges):
+        parts = [
+            f"  {block * math.ceil(round(counts[i] / total / most * space, 9)):<{space}} "
+            f"{_share(counts[i], total)}"
+            for counts, total in zip(samples, totals, strict=True)
+        ]
+        lines.append(f"  {bin_range:>{label}}{''.join(parts)}")
+    return [in_line(line.rstrip()) for line in lines[not names :]]
+
+
+def _share(count: int, total: int) -> str:
+    """A percentage that is 0 only if the count is."""
+    share = 100 * count / total
+    return "<0.01 %" if 0 < share < 0.01 else f"{share:5.2f} %"
+
+
+def _can_write(text: str) -> bool:
+    try:
+        return bool(text.encode(getattr(sys.stdout, "encoding", None) or "ascii"))
+    except (UnicodeEncodeError, LookupError):
+        return False

@@ -1,0 +1,57 @@
+"""HTML of what a result says, for pages and notebooks."""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Sequence
+
+from ..._util.printable import in_line
+from ..reports.document import Code, Heading, Lines, OnPage, Report, Strong, Table
+
+
+def fragment(report: Report) -> str:
+    """The document of a report, for a notebook."""
+    headline, about, items = report.document().as_page()
+    first = f"{inline(headline)} {escape(about)}".strip()
+    return "\n".join([f"<p>{first}</p>", *map(block, items), ""])
+
+
+def escape(text: str) -> str:
+    """Text that HTML does not interpret."""
+    return html.escape(in_line(text))
+
+
+def inline(text: str) -> str:
+    """Text in its paragraph, heading or cell."""
+    first, space, rest = text.strip().partition(" (")
+    if isinstance(text, Code):
+        return f"<code>{escape(first)}</code>{space}{escape(rest)}"
+    whole = escape(f"{first}{space}{rest}")
+    return f"<strong>{whole}</strong>" if isinstance(text, Strong) else whole
+
+
+def block(item: OnPage) -> str:
+    """A paragraph, a table, or another part of a document."""
+    if isinstance(item, Table):
+        head, *rows = (_row(item, row) for row in (item.header, *item.rows))
+        return f"<table>\n<thead>\n{head}</thead>\n<tbody>\n{''.join(rows)}</tbody>\n</table>"
+    if isinstance(item, Lines):
+        lines = "\n".join([*map(escape, item.lines), ""])
+        return f"<pre><code>{lines}</code></pre>"
+    if isinstance(item, Heading):
+        return f"<h{item.level}>{inline(item.text)}</h{item.level}>"
+    return f"<p>{inline(item)}</p>"
+
+
+def _row(table: Table, row: Sequence[str]) -> str:
+    """A line of cells. One can be broken between a number and its interval, and the heading of a
+    column within a name such as election_ms.p99."""
+    words = {column % len(row) for column in table.left}
+    cells = []
+    for column, cell in enumerate(row):
+        how = "" if column in words else ' style="text-align:right"'
+        tag = "th" if row is table.header and cell.strip() else "td"
+        text = inline(cell).replace(" (", " <wbr>(")
+        text = text.replace(".", ".<wbr>") if row is table.header else text
+        cells.append(f"<{tag}{how}>{text}</{tag}>\n")
+    return f"<tr>\n{''.join(cells)}</tr>\n"

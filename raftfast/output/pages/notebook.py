@@ -1,0 +1,67 @@
+"""Results in Python: as text, tables and pictures."""
+
+from __future__ import annotations
+
+import importlib
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+import click
+import numpy as np
+
+from ...comparisons.ranking import rank
+from ...comparisons.result import Compared
+from ...errors import RaftfastError
+from ...runs.result import Result
+from ...sweeps.results import SweepResult
+from ..formats import table
+from ..reports.comparison import ComparisonReport
+from ..reports.measured import FilesReport
+from ..reports.ranking import RankingReport
+from ..reports.run import RunReport
+from ..reports.tuning import TuningReport
+from .html import fragment
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from numpy.typing import NDArray
+
+    from ..reports.document import Report
+
+
+def report(result: Any) -> Report:
+    """What a command says of this result."""
+    if isinstance(result, Result):
+        return RunReport(result)
+    if isinstance(result, Compared):
+        return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
+    if isinstance(result, SweepResult):
+        return RankingReport(result, rank(result))
+    return TuningReport(result)
+
+
+def html(result: Any) -> str | None:
+    """The report of a result; None if there is none, for example of a closed sweep."""
+    with suppress(RaftfastError):
+        return fragment(report(result))
+    return None
+
+
+def text(result: Any) -> str | None:
+    """The same as a terminal shows it, without colours."""
+    with suppress(RaftfastError):
+        return click.unstyle(table.text(report(result))).rstrip("\n")
+    return None
+
+
+def plot(result: Any) -> Axes | NDArray[np.object_]:
+    """Draw a result so that notebooks and pyplot.show() see it, and return its axes."""
+    pyplot = importlib.import_module("matplotlib.pyplot")
+    figure = report(result).figure()
+    pyplot.figure(FigureClass=lambda **_: figure)
+    shown = [
+        axes
+        for axes in figure.axes
+        if axes.axison and axes.get_visible() and axes.get_label() != "<colorbar>"
+    ]
+    return shown[0] if len(shown) == 1 else np.array(shown, dtype=object)

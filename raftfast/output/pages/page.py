@@ -1,0 +1,99 @@
+"""Writes a result as one HTML file that needs no other one."""
+
+from __future__ import annotations
+
+import html
+import io
+import json
+import os
+import re
+from importlib import resources
+from string import Template
+
+from matplotlib.figure import Figure
+
+from ..._util.files import whole_file
+from ...version import VERSION
+from ..plots.readouts import explained
+from ..plots.style import COLOURS, FAINT, GRID, INK, save
+from ..reports.document import Report, Table
+from .html import block, escape
+
+_SCROLL = '<div class="scroll table" role="group" tabindex="0" aria-label="Table">'
+_BEFORE_UNIT = re.compile(r"(?<=\d) (?=%|(?:ms|s|min|h)\b)")
+
+
+def write_page(path: str | os.PathLike[str], report: Report, figure: Figure) -> None:
+    """Write a report as a page, completely or not at all: its headline and figure, all else that it
+    says, and its files, which are folded.
+
+    Raises InputError if it cannot be written.
+    """
+    headline, about, items = report.document().as_page()
+    title = _BEFORE_UNIT.sub("\N{NO-BREAK SPACE}", escape(str(headline)))
+    content = [f"<h1>{title}</h1>", f"<p>{escape(about)}</p>" if about else ""]
+    content.append(to_html(figure, title))
+    content += (
+        f"{_SCROLL}{block(item)}</div>" if isinstance(item, Table) else block(item)
+        for item in items
+    )
+    content += (
+        f"<details><summary>{escape(name)}</summary><pre>{html.escape(text)}</pre></details>"
+        for name, text in report.files().items()
+    )
+    style, script, page = (
+        resources.files(__package__).joinpath(f"page.{suffix}").read_text(encoding="utf-8")
+        for suffix in ("css", "js", "html")
+    )
+    page = Template(page).substitute(
+        title=title, version=VERSION, style=style, script=script, content="\n".join(content)
+    )
+    with whole_file(path, "--report") as file:
+        file.write(page.encode())
+
+
+_COLOURS = {
+    "#ffffff": "paper", "#000000": "ink", INK: "ink", FAINT: "faint", GRID: "grid",
+    COLOURS[0]: "accent",
+}  # fmt: skip
+"""The colours that differ on a dark page, with their variables in page.css."""
+
+_HTML = """<figure>
+<div class="scroll" role="group" tabindex="0" aria-label="Picture; arrow keys read its values">
+<div id="picture">
+{svg}
+<i hidden></i>
+{beside}
+</div>
+</div>
+{below}
+</figure>
+<script type="application/json" id="values">{values}</script>
+"""
+_WORDS = "<output hidden></output>"
+_STEPS = """<div id="steps">
+<p><button>Previous event</button> <button>Next event</button></p>
+<p><output></output></p>
+<div class="scroll" role="group" tabindex="0" aria-label="Servers"><table></table></div>
+</div>"""
+
+
+def to_html(figure: Figure, label: str) -> str:
+    """The figure without its title, for which the page has a heading.
+
+    label: what the picture shows, for those who do not see it, with HTML characters escaped.
+    """
+    figure.suptitle("")
+    file = io.BytesIO()
+    save(figure, file, "svg", selectable=True)
+    svg = file.getvalue().decode()
+    for colour, variable in _COLOURS.items():
+        svg = svg.replace(f": {colour}", f": var(--{variable})")
+    # Its size follows from the page.
+    svg = re.sub(r' (width|height)="[\d.]+pt"', "", svg[svg.index("<svg") :], count=2)
+    svg = svg.replace("<svg", f'<svg role="img" aria-label="{label}"', 1)
+    series = explained(figure)
+    has_steps = any(table for points in series for *_, table in points)
+    beside, below = ("", _STEPS) if has_steps else (_WORDS, "")
+    values = json.dumps(series).replace("<", "\\u003c")
+    return _HTML.format(svg=svg, beside=beside, below=below, values=values)

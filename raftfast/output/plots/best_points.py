@@ -1,0 +1,148 @@
+"""The plots of `raftfast top --per` and `--frontier`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ..._util.printable import number
+from ...comparisons.metrics import is_rate
+from ...comparisons.ranking import Ranking, Row
+from ...scenarios.range_parts import short_name
+from ...statistics.summary import Floats
+from ...sweeps.results import SweepResult
+from .readouts import explain
+from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, shorten, style
+from .sweep_columns import Dimension, label_of
+
+_ROWS_MAX = 40
+_LABEL_MAX = 36
+_VECTORS_MAX = 5000
+_LOG_RATIO = 20
+
+
+@style()
+def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
+    """The best point of each group with its interval, and its settings beside it.
+
+    title, facts: those of `new_figure`.
+    """
+    facts += "".join(f"; only {condition}" for condition in ranking.where)
+    facts += "; with 95 % intervals" if ranking.ends else ""
+    groups = ranking.groups
+    if len(groups) > _ROWS_MAX:
+        facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
+        groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
+    best: list[Row] = [group.rows[0] if group.rows else {} for group in groups]
+    figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
+    axes = figure.subplots()
+    values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
+    places = np.arange(len(groups), dtype=np.float64)
+    if ends:
+        low, high = (np.where(np.isnan(end), values, end) for end in ends)
+        axes.hlines(places, low, high, color=COLOURS[0])
+    axes.scatter(values, places, 24, COLOURS[0], zorder=3)
+    axes.set_xlim(left=0)
+    axes.set_xlabel(metric_name(ranking.by))
+    names = [_label(group.values, ranking.per) for group in groups]
+    settings = [_label(row, ranking.settings) if row else "no point qualifies" for row in best]
+    for side, labels in ((axes, names), (axes.secondary_yaxis("right"), settings)):
+        side.set_yticks(places, labels)
+        side.tick_params(axis="y", length=0)
+    axes.set_ylim(len(groups) - 0.5, -0.5)
+    per = Dimension.of(ranking.per, [[]] * len(ranking.per))
+    axes.set_ylabel(shorten(per.label, _LABEL_MAX))
+    if ranking.settings:
+        axes.set_title(f"best {_names(ranking.settings)}", loc="right")
+    known = np.flatnonzero(np.isfinite(values)).tolist()
+    texts = [_words(best[i], ranking, [ranking.by]) for i in known]
+    explain(axes, values[known], places[known], texts)
+    return figure
+
+
+@style()
+def draw_frontier(result: SweepResult, ranking: Ranking, title: str, facts: str) -> Figure:
+    """All ranked points in two columns; steps join those of each group that no other one beats.
+
+    title, facts: those of `new_figure`.
+    """
+    assert ranking.frontier is not None
+    names = ranking.by, ranking.frontier
+    facts += "".join(f"; only {condition}" for condition in ranking.where)
+    figure = new_figure(title, f"{facts}; grey: beaten points nearby")
+    axes = figure.subplots()
+    chosen = np.isin(result["point"], [x for group in ranking.groups for x in group.points])
+    x, y = (result[name][chosen] * _factor(name) for name in names)
+    axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
+    rows = ranking.rows
+    keys = [key for key in ranking.settings if any(row[key] != rows[0][key] for row in rows)]
+    keys = keys if len(rows) > 1 else ranking.settings
+    if len(rows) > 1:
+        _zoom(axes, *(_numbers(rows, name) for name in names))
+    groups = [group for group in ranking.groups if group.rows]
+    for i, group in enumerate(groups):
+        x, y = (_numbers(group.rows, name) for name in names)
+        label, colour = _label(group.values, ranking.per), COLOURS[i % len(COLOURS)]
+        axes.plot(x, y, "o-", color=colour, linewidth=1, drawstyle="steps-post", label=label)
+        explain(axes, x, y, [_words(row, ranking, names) for row in group.rows])
+        if len(groups) == 1:
+            _label_points(axes, x, y, [_label(row, keys) for row in group.rows])
+    if len(groups) == 1:
+        axes.set_title(f"labels: {_names(keys)}" if keys else "")
+    elif 0 < len(groups) <= len(COLOURS):
+        axes.legend(title=_names(ranking.per))
+    axes.set_xlabel(metric_name(names[0]))
+    axes.set_ylabel(metric_name(names[1]))
+    return figure
+
+
+def _zoom(axes: Axes, x: Floats, y: Floats) -> None:
+    """Show the frontier and its surroundings; hopeless points would squeeze it into a corner."""
+    if 0 < _LOG_RATIO * x.min() < x.max():
+        plain_log_axis(axes)
+        axes.set_xlim(x.min() / 1.3, x.max() * 2)
+    elif span := np.ptp(x):
+        axes.set_xlim(x.min() - 0.1 * span, x.max() + 0.25 * span)
+    if span := np.ptp(y):
+        axes.set_ylim(y.min() - 0.08 * span, y.max() + 0.2 * span)
+
+
+def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> None:
+    """Label points, but none that is too close to the last labelled one."""
+    shares = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
+    last = (math.inf, math.inf)
+    for place, share, label in zip(zip(x, y, strict=True), shares.tolist(), labels, strict=True):
+        if abs(share[1] - last[1]) > 0.05 or abs(share[0] - last[0]) > 0.12:
+            axes.annotate(label, place, (5, 4), textcoords="offset points", fontsize=8)
+            last = share
+
+
+def _factor(name: str) -> int:
+    return 100 if is_rate(name) else 1
+
+
+def _numbers(rows: Sequence[Row], name: str) -> Floats:
+    return np.array([row.get(name) for row in rows], dtype=np.float64) * _factor(name)
+
+
+def _names(keys: Sequence[str]) -> str:
+    names = " / ".join(keys)
+    if len(names) > 2 * _LABEL_MAX:
+        names = " / ".join(map(short_name, keys))
+    return shorten(names, 2 * _LABEL_MAX)
+
+
+def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
+    return shorten(" / ".join(label_of(values[key]) for key in keys), _LABEL_MAX)
+
+
+def _words(row: Row, ranking: Ranking, columns: Sequence[str]) -> str:
+    """What a report says when the reader points at a point."""
+    keys = [f"{key} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)]
+    values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]
+    return "\n".join([*keys, *values])

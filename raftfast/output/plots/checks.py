@@ -1,0 +1,108 @@
+"""Pictures of checks: metrics over the versions of a baseline, and their changes against one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from ...checks.thresholds import BREACHED
+from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, shorten, style
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+    from ...checks.evaluate import CheckResult
+    from ...checks.history import History
+    from ...comparisons.metric_rows import Comparison
+
+_PANELS_MAX, _TICKS_MAX, _ROWS_MAX = 6, 8, 24
+
+
+@style()
+def draw_history(history: History, title: str, facts: str) -> Figure:
+    """A panel for each trend, with the interval of each value and a line at each step."""
+    first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
+    trends = [trend for trend in history.trends if trend in first]
+    has_lines = any(trend.steps and not trend.is_drift for trend in trends)
+    facts += "; bands are 95 % intervals" + ", and dashed lines are steps" * has_lines
+    if len(trends) < len(history.trends):
+        facts += f"; {len(trends)} of {len(history.trends)} metrics, preferring those with steps"
+    figure = new_figure(title, facts, 1.6 + 1.45 * len(trends), made="Compared")
+    panels = figure.subplots(len(trends), sharex=True, squeeze=False)[:, 0]
+    for axes, trend in zip(panels, trends, strict=True):
+        scale = 100 if trend.metric.startswith("rate.") else 1
+        x = [point.version for point in trend.points]
+        values, lows, highs = scale * np.array([(p.value, *p.ends) for p in trend.points], float).T
+        axes.fill_between(x, lows, highs, color=COLOURS[0], alpha=0.18, linewidth=0)
+        axes.plot(x, values, color=COLOURS[0], marker="o" if len(x) < 60 else "", markersize=3)
+        for step in () if trend.is_drift else trend.steps:
+            axes.axvline(step.version - 0.5, color=COLOURS[1], linestyle="--", linewidth=1)
+        axes.set_title(f"{shorten(trend.name, 50)}: {metric_name(trend.metric)}")
+        axes.ticklabel_format(axis="y", useOffset=False)
+        axes.grid(visible=False, axis="x")
+    ticks = np.unique(np.linspace(0, len(history.versions) - 1, _TICKS_MAX).round().astype(int))
+    panels[-1].set_xticks(ticks, [shorten(history.versions[i].name, 12) for i in ticks], size=9)
+    return figure
+
+
+@style()
+def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure:
+    """The change of each result in per cent, with its interval and the bounds of its threshold.
+
+    Without a baseline, the intervals are drawn around the values themselves.
+    """
+    is_compared = any(result.reference for result in results)
+    rows = [x for x in results if x.value is not None and (x.reference if is_compared else x.value)]
+    rows = sorted(rows, key=lambda x: (x.status != BREACHED, not x.has_own_threshold))[:_ROWS_MAX]
+    facts += "; lines are 95 % intervals, and bars are thresholds"
+    figure = new_figure(title, facts, 1.9 + 0.3 * len(rows), made="Checked")
+    axes = figure.subplots()
+    drawn = []
+    for result in rows:
+        value, threshold = result.value or 0.0, result.threshold
+        # Without a reference, the interval and the bounds are those of the value itself.
+        offset = value if result.reference is None else 0.0
+        scale = 100 / abs(result.reference or value)
+        middle = 0.0 if result.reference is None else value - result.reference
+        is_drawn = threshold is not None and threshold.is_relative == (result.reference is not None)
+        bounds = threshold.bounds(result.reference) if threshold and is_drawn else ()
+        low, high = (None if end is None else scale * (end - offset) for end in result.ends)
+        drawn.append(
+            (scale * middle, (low, high), [scale * (x - offset) for x in bounds if x is not None])
+        )
+    known = [x for middle, ends, bars in drawn for x in (middle, *ends, *bars) if x]
+    _set_limits(axes, known, len(rows))
+    for y, (result, (middle, ends, bars)) in enumerate(zip(rows, drawn, strict=True)):
+        draw_interval(axes, y, middle, ends, color=COLOURS[result.status == BREACHED])
+        axes.plot(bars, [y] * len(bars), "|", color=COLOURS[-1], markersize=11)
+    labels = [f"{shorten(x.scenario, 24)}: {x.metric} ({x.status})" for x in rows]
+    axes.set_yticks(range(len(rows)), labels, size=9)
+    axes.set_xlabel(f"difference from the {'baseline' if is_compared else 'value'} (%)")
+    return figure
+
+
+@style()
+def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figure:
+    """The change of each named row in per cent, with its interval."""
+    known = [(name, row) for name, row in rows if row.ratio is not None]
+    shown = sorted(known, key=lambda pair: pair[1].p_corrected)[:_ROWS_MAX]
+    facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"
+    figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
+    axes = figure.subplots()
+    changes = [[x and 100 * (x - 1) for x in (row.ratio, *row.ratio_ci95)] for _, row in shown]
+    _set_limits(axes, [x for part in changes for x in part if x], len(shown))
+    for y, ((_, row), (middle, low, high)) in enumerate(zip(shown, changes, strict=True)):
+        draw_interval(axes, y, middle, (low, high), color=COLOURS[row.verdict == "higher"])
+    axes.set_yticks(range(len(shown)), [shorten(name, 44) for name, _ in shown], size=9)
+    axes.set_xlabel("change of the time (%)")
+    return figure
+
+
+def _set_limits(axes: Axes, values: Sequence[float], rows: int) -> None:
+    low, high = min([0.0, *values]), max([0.0, *values])
+    margin = 0.06 * (high - low) or 1.0
+    axes.set(xlim=(low - margin, high + margin), ylim=(max(rows, 1) - 0.4, -0.6))
+    axes.axvline(0, color=FAINT, linewidth=0.8)

@@ -1,0 +1,165 @@
+"""Pictures of comparisons: distributions, and differences from a reference with their intervals."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ..._util.printable import number
+from ...comparisons.metric_rows import Comparison
+from ...comparisons.metrics import AGAINST, is_rate
+from ...comparisons.result import Compared, PairwiseResult, by_metric
+from .cumulative import column_of, draw_curve, mark_limits, sample_of, set_axes
+from .readouts import explain
+from .style import FAINT, draw_interval, line_style, metric_name, new_figure, shorten, style
+
+_METRICS_MAX, _VALUES_MAX, _LABEL_MAX = 6, 20, 24
+_COLUMNS = 2
+
+
+def draw_differences(
+    axes: Axes,
+    metric: str,
+    rows: Sequence[Comparison | None],
+    names: Sequence[str],
+    styles: Sequence[int],
+    dots: Sequence[tuple[int, float]] = (),
+    margin: float = 0.06,
+) -> None:
+    """Draw the difference in each row, from top to bottom.
+
+    names: those of the rows. styles: the numbers of their line styles. dots: single differences
+    that a row stands for, with its number. margin: the free space at both sides, as a share.
+    """
+    factor = 100.0 if is_rate(metric) else 1.0
+    scaled = [
+        [None if x is None else factor * x for x in (row.difference, *row.ci95)] if row else []
+        for row in rows
+    ]
+    known = [0.0, *(x for one in scaled for x in one if x is not None)]
+    known += (factor * x for _, x in dots)
+    space = margin * (max(known) - min(known)) or 1.0
+    axes.set_xlim(min(known) - space, max(known) + space)
+    axes.set_ylim(len(rows) - 0.5, -0.5)
+    axes.locator_params(axis="x", nbins=5)
+    axes.axvline(0, color=FAINT, linewidth=1)
+    axes.set_title(metric_name(metric).replace("(%)", "(percentage points)"))
+    if dots:
+        y, x = np.array(dots).T
+        axes.scatter(
+            factor * x, y + 0.25, 6, FAINT, alpha=0.4, linewidths=0, rasterized=len(x) > 2000
+        )
+    for i, (name, found) in enumerate(zip(names, scaled, strict=True)):
+        if found and found[0] is not None:
+            value, *ends = ("?" if x is None else number(x) for x in found)
+            text = f"{name}\ndifference {value}\n95 % interval {' to '.join(ends)}"
+            explain(axes, [found[0]], [i], [text])
+        if found:
+            draw_interval(axes, i, found[0], (found[1], found[2]), **line_style(styles[i]))
+
+
+@style()
+def draw_effects(
+    compared: Compared,
+    means: Sequence[PairwiseResult],
+    title: str,
+    facts: str,
+    label: Callable[[str], str] = str,
+) -> Figure:
+    """The differences of each value of a key from the reference, in a panel for each metric.
+
+    means: the mean over all groups of points, with its interval; a dot stands for each group.
+    title, facts: those of `new_figure`. label: returns the short name of a value.
+    """
+    shown = means[:_VALUES_MAX]
+    rows = by_metric(map(compared.shown_rows, shown))
+    metrics = [*rows][:_METRICS_MAX]
+    facts += f"; difference from {shorten(compared.reference, 40)} with 95 % intervals"
+    if len(compared.pairs) > len(means):
+        facts += "; dots: each group of points that differ only in this key"
+    if len(means) > _VALUES_MAX:
+        facts += f"; only the first {_VALUES_MAX} values"
+    lines = math.ceil(len(metrics) / _COLUMNS) or 1
+    figure = new_figure(title, facts, 1.3 + lines * (0.75 + 0.3 * len(shown)))
+    panels = figure.subplots(lines, _COLUMNS, squeeze=False, sharey=True)
+    for axes in panels.flat[len(metrics) :]:
+        axes.set_visible(False)
+    names = [shorten(label(pair.name), _LABEL_MAX) for pair in shown]
+    for axes, metric in zip(panels.flat, metrics, strict=False):
+        dots = [
+            (i, row.difference)
+            for i, one in enumerate(shown)
+            for pair in compared.pairs
+            if pair.name == one.name and len(compared.pairs) > len(means)
+            for row in pair.rows
+            if row.metric == metric and row.difference is not None
+        ]
+        draw_differences(axes, metric, rows[metric], names, [0] * len(names), dots)
+        axes.set_yticks(range(len(shown)), names)
+    return figure
+
+
+SIDES_MAX = 12
+"""The picture has so many scenarios, the first ones."""
+
+_PANELS_MAX, _ROWS_MAX = 5, 30
+_LINE_CHARACTERS = 100
+
+
+@style()
+def draw_comparison(
+    compared: Compared, title: str, facts: str, label: Callable[[str], str] = str
+) -> Figure:
+    """The distributions of the times of the scenarios, and their differences from the reference in
+    the most important metrics.
+
+    title, facts: those of `new_figure`. label: returns the short name of a scenario.
+    """
+    results = [side.result for side in compared.sides if side.result is not None][:SIDES_MAX]
+    pairs = compared.pairs[: SIDES_MAX - 1]
+    rows = by_metric(map(compared.shown_rows, pairs))
+    metrics = [metric for metric in rows if metric not in AGAINST]
+    metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # The least certain comes last.
+    metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
+    names = [shorten(label(side.name), _LINE_CHARACTERS) for side in compared.sides[:SIDES_MAX]]
+
+    if len(compared.sides) > SIDES_MAX:
+        facts += f"; only the first {SIDES_MAX} are drawn"
+    columns = max(1, min(4, _LINE_CHARACTERS // (max(map(len, names)) + 8)))
+    below_in = max(3.2, len(metrics) * (0.75 + 0.12 * len(pairs)))
+    figure = new_figure(
+        title, f"{facts}; with 95 % intervals", 1.6 + 0.2 * len(names) / columns + below_in
+    )
+    heights = [0.01] + [1] * max(1, len(metrics))
+    grid = figure.add_gridspec(len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
+    axes = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
+    column = column_of(results[0])
+    samples = [sample_of(result, column) for result in results]
+    set_axes(axes, samples, results)
+    for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
+        # The reference shines through if another curve is the same.
+        how = {**line_style(i), "linewidth": 1.6 if i else 3.2, "label": name}
+        draw_curve(axes, sample, shade=0.5 / (1 + len(names)), **how)
+    mark_limits(axes, samples)
+    for k, metric in enumerate(metrics):
+        beside = figure.add_subplot(grid[k + 1, 1])
+        found = rows[metric]
+        draw_differences(beside, metric, found, names[1:], range(1, len(names)), margin=0.08)
+        beside.set_yticks([])
+        beside.spines.left.set_visible(False)
+        if len(found) == 1 and found[0] is not None and found[0].verdict in ("lower", "higher"):
+            beside.set_title(f"{beside.get_title('left')}:\n{found[0].words}")
+        if metric == metrics[-1]:
+            beside.set_xlabel(f"difference from {shorten(names[0], 18)}")
+
+    above = figure.add_subplot(grid[0, :])
+    above.axis("off")
+    above.legend(
+        *axes.get_legend_handles_labels(),
+        loc="lower left", ncols=columns, fontsize=9, borderaxespad=0, borderpad=0,
+    )  # fmt: skip
+    return figure

@@ -1,0 +1,175 @@
+"""Pictures of distributions of times, with their 95 % band: of a run, and of measured elections."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ..._util.printable import number
+from ...runs.result import Result
+from ...statistics.quantiles import Sample
+from ...statistics.summary import wilson
+from .readouts import explain
+from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_axis, shorten, style
+
+_POSITIONS = 600
+"""At how many times a curve is drawn: a step takes a hundredth of an inch."""
+
+_TEXT_SHARE = 0.5
+"""The space for text to the right of p99 and of the limit, as a share of that to the left."""
+
+_TIMES = {
+    "cold-start": "until a leader was elected",
+    "leader-crash": "from the crash to a new leader",
+    "steady": "without a leader, per trial",
+}
+
+_NAME_MAX = 40
+_LOG_RATIO = 8
+"""The axis is logarithmic if the slowest scenario takes so many times as long as the fastest."""
+
+
+def column_of(result: Result) -> str:
+    """The column to draw: the time of the first election or, if a leader is there from the start,
+    that without a working leader."""
+    return "unavailable_ms" if result.scenario.scenario.kind == "steady" else "election_ms"
+
+
+def sample_of(result: Result, column: str) -> Sample:
+    """The times of all trials that have one or were censored; if there are none, of all trials."""
+    times = result.samples[column]
+    counted = ~np.isnan(times) | (result.samples["censored"] > 0)
+    return Sample.of(times[counted] if counted.any() else times, result.scenario.stop.horizon_ms)
+
+
+def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = ()) -> None:
+    """Label the axes and choose the times that they show: up to p99, but not all of a long tail.
+
+    results: those of the samples; without any, the times were measured.
+    """
+    ranges = [_range(sample) for sample in samples]
+    low, high = min(x for x, _ in ranges), max(x for _, x in ranges)
+    if high - low < 0.02 * high:
+        low, high = 0.0, 1.5 * high
+    if low > 0 and high > _LOG_RATIO * min(x for _, x in ranges):
+        plain_log_axis(axes)
+    else:
+        axes.locator_params(axis="x", nbins=7)
+        low = max(0.0, low - 0.04 * (high - low))
+    axes.set_xlim(low, high or 1.0)
+    axes.set_ylim(0, 103)
+    axes.set_yticks(range(0, 101, 20))
+    kinds = {result.scenario.scenario.kind for result in results}
+    what = _TIMES[kinds.pop() if len(kinds) == 1 else "cold-start"]
+    counted = "trials" if results else "elections"
+    scale = ", logarithmic" * (axes.get_xscale() == "log")
+    axes.set_xlabel(f"time {what} (ms{scale})")
+    axes.set_ylabel(f"share of {counted} (%)")
+
+
+def _range(sample: Sample) -> tuple[float, float]:
+    """The first time, and up to where to show the others."""
+    seen = sample.ascending[: sample.seen]
+    if not seen.size:
+        return 0.0, (1 + _TEXT_SHARE) * sample.limit
+    low, p99, last = np.quantile(seen, (0, 0.99, 1)).tolist()
+    if sample.seen < sample.size:
+        last = low + (1 + _TEXT_SHARE) * (sample.limit - low)
+    return low, max(min(last, 2 * p99 - low), p99 + _TEXT_SHARE * (p99 - low))
+
+
+def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) -> None:
+    """Draw the share of trials that ended by each time, up to the limit; `set_axes` comes first.
+
+    shade: the opacity of the band.
+    """
+    low, high = axes.get_xlim()
+    if sample.seen < sample.size:
+        high = min(high, sample.limit)
+    spaced = np.geomspace if axes.get_xscale() == "log" else np.linspace
+    times = spaced(low, high, _POSITIONS)
+    counts = np.searchsorted(sample.ascending, times, side="right")
+    share, least, most = (100 * part for part in wilson(counts, sample.size))
+    axes.fill_between(times, least, most, color=style["color"], alpha=shade, lw=0)
+    axes.plot(times, share, **style)
+    name = f"{style['label']}\n" if "label" in style else ""
+    # One for each per cent, and some where the curve is flat.
+    shown = np.union1d(np.searchsorted(share, range(1, 100)), range(0, _POSITIONS, 25))
+    shown = shown[shown < _POSITIONS]
+    texts = [f"{name}{number(share[i])} % within {number(times[i], 4)} ms" for i in shown]
+    explain(axes, times[shown], share[shown], texts)
+
+
+def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
+    """Mark where trials were censored, if the axes show it."""
+    cut = [sample for sample in samples if sample.seen < sample.size]
+    for limit in {sample.limit for sample in cut if sample.limit < axes.get_xlim()[1]}:
+        axes.axvline(limit, color=FAINT, linestyle=":")
+        end = f"at {number(limit)} ms"
+        if len(samples) > 1:
+            write_beside(axes, limit, 100, "trials end", end)
+        else:
+            missing = number(100 * (1 - cut[0].seen / cut[0].size))
+            write_beside(axes, limit, 100, f"trials end {end}", f"{missing} % were still electing")
+
+
+def mark_quantile(axes: Axes, sample: Sample, share: float, words: str) -> None:
+    """Mark a quantile and its interval, and write both beside it; nothing if there are too few
+    trials for an interval, or if the quantile is 0."""
+    value, ends = sample.quantile(share), sample.interval(share)
+    if value and None not in ends:
+        draw_interval(axes, 100 * share, value, ends, color=INK)
+        between = " to ".join(number(end) for end in ends if end is not None)
+        first = f"{words} {number(value)} ms"
+        write_beside(axes, value, 100 * share, first, f"with 95 % confidence, {between}")
+
+
+def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> None:
+    """Two lines of text to the right of a point and below it, where no curve is."""
+    paper = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 1}
+    how: dict[str, Any] = {"textcoords": "offset points", "va": "top", "bbox": paper}
+    axes.annotate(first, (x, y), (8, -5), weight="bold", **how)
+    axes.annotate(second, (x, y), (8, -19), color=FAINT, fontsize=9, **how)
+
+
+@style()
+def draw_run(result: Result, title: str, facts: str) -> Figure:
+    """The distribution of the election times of a run or, with a leader from the start, of the time
+    without one.
+
+    title, facts: those of `new_figure`.
+    """
+    figure = new_figure(title, f"{facts}; shaded: 95 % confidence")
+    axes = figure.subplots()
+    column = column_of(result)
+    sample = sample_of(result, column)
+    set_axes(axes, [sample], [result])
+    draw_curve(axes, sample, **line_style(0))
+    within = "at most" if column == "unavailable_ms" else "within"
+    mark_quantile(axes, sample, 0.5, f"half {within}")
+    mark_quantile(axes, sample, 0.99, f"99 % {within}")
+    mark_limits(axes, [sample])
+    if column == "unavailable_ms":
+        always = 100 * float((result.samples[column] == 0).mean())
+        write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
+    return figure
+
+
+@style()
+def draw_measured(samples: Mapping[str, Sample], title: str, facts: str) -> Figure:
+    """The distributions of the times in each file, with their medians.
+
+    title, facts: those of `new_figure`.
+    """
+    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", made="Compared")
+    axes = figure.subplots()
+    set_axes(axes, [*samples.values()])
+    for i, (name, sample) in enumerate(samples.items()):
+        draw_curve(axes, sample, **line_style(i), label=shorten(name, _NAME_MAX))
+        draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
+    axes.legend(loc="lower right")
+    return figure

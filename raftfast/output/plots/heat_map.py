@@ -1,0 +1,269 @@
+"""Heat maps: a column of a sweep over two or more keys."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from matplotlib import colormaps
+from matplotlib.axes import Axes
+from matplotlib.cm import ScalarMappable
+from matplotlib.colors import LogNorm, Normalize
+from matplotlib.figure import Figure
+from matplotlib.patches import Rectangle
+from matplotlib.ticker import LogLocator
+from numpy.typing import NDArray
+
+from ..._util.error_messages import show, suggestion
+from ..._util.printable import number
+from ...errors import InputError
+from ...scenarios.range_parts import short_name
+from ...sweeps.specs.axes import Axis
+from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten
+from .sweep_columns import Column, Dimension
+
+_TOGETHER_MAX = 12
+"""Keys with more values that vary together, such as random points, are drawn one by one."""
+
+_PANELS_MAX = 9
+_TICKS_MAX = 15
+_LOG_RATIO = 10
+_VECTORS_MAX = 2000
+
+_CHARACTERS, _UP_MAX = 65, 40
+"""So many characters fit below all panels together, and beside a row of panels."""
+
+_BEYOND = (0.7, 0.7, 0.7, 1.0)
+"""The colour of points without a value, as too many trials were censored."""
+
+_DARK = 0.55
+_ON_DARK, _ON_LIGHT = "#fefefe", "#111111"
+"""The colours of text on cells that are darker on average, and on others. They are not those of the
+page and its text, which reports exchange in the dark."""
+
+_TEXT_IN, _INTERVAL_IN = 0.42, 0.85
+"""The least widths of a cell with its value, and of one that also has the interval."""
+
+_AROUND_IN, _CHARACTER_IN = 1.7, 0.08
+"""About the width of what is beside the cells, and of each character of their labels."""
+
+_HEADING_MAX = 26
+
+_UNSURE = "~"
+"""Marks values that may be as good as the best one."""
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The keys on the axes of a heat map, and those with a panel for each value.
+
+    x, y, facet: keys that the user has chosen, or None. order: the keys that matter most come
+    first; they have the places that are left, as far as they fit. All others have the value of the
+    best point.
+    """
+
+    x: str | None = None
+    y: str | None = None
+    facet: str | None = None
+    order: Sequence[str] = ()
+
+    def check(self, axes: Sequence[Axis]) -> None:
+        """Raise InputError if a chosen key does not vary by itself, or is chosen twice."""
+        varying = [axis for axis in axes if len(axis) > 1]
+        found: dict[int, str] = {}
+        for option, key in self.chosen.items():
+            names = [name for axis in varying for name in axis.keys]
+            if key not in names:
+                near = suggestion(key, names)
+                meant = f"did you mean {near}?" if near else f"{' and '.join(names)} vary"
+                raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
+            place = next(i for i, axis in enumerate(varying) if key in axis.keys)
+            if is_scattered(varying[place]):
+                problem = "varies together with others; the picture has a panel for each key"
+                raise InputError(f"value {show(key)}: {problem}", key=option)
+            if place in found:
+                problem = f"value {show(key)}: varies together with that of {found[place]}"
+                raise InputError(problem, key=option)
+            if option == "--facet" and len(varying[place]) > _PANELS_MAX:
+                problem = f"has {len(varying[place])} values; at most {_PANELS_MAX} panels fit"
+                raise InputError(f"value {show(key)}: {problem}", key=option)
+            found[place] = option
+        needed = 3 if self.facet else 2
+        if found and len(varying) < needed:
+            problem = f"needs {needed} keys that vary, not {len(varying)}"
+            raise InputError(problem, key=next(reversed(found.values())))
+
+    @property
+    def chosen(self) -> dict[str, str]:
+        """The keys that the user has chosen, by option."""
+        named = {"--x": self.x, "--y": self.y, "--facet": self.facet}
+        return {option: key for option, key in named.items() if key is not None}
+
+    def arrange(self, varying: Sequence[Axis], widths: Sequence[int]) -> tuple[int, int, list[int]]:
+        """The axes that go across and up, and those with panels.
+
+        widths: the length of the longest label of each axis.
+        """
+        places = {
+            option: next(i for i, axis in enumerate(varying) if key in axis.keys)
+            for option, key in self.chosen.items()
+        }
+        ranks = {key: rank for rank, key in enumerate(self.order)}
+
+        def importance(i: int) -> tuple[int, int]:
+            return min(ranks.get(key, len(ranks)) for key in varying[i].keys), -len(varying[i])
+
+        free = sorted({*range(len(varying))} - {*places.values()}, key=importance)
+        across, up = (places.get(option, -1) for option in ("--x", "--y"))
+        if across < 0 and up < 0:
+            # Long labels are easier to read at the vertical axis.
+            across, up = sorted(free[:2], key=lambda i: widths[i])
+        elif min(across, up) < 0:
+            across, up = (free[0] if i < 0 else i for i in (across, up))
+        if "--facet" in places:
+            return across, up, [places["--facet"]]
+        panels = [i for i in free if i not in (across, up)]
+        while math.prod(len(varying[i]) for i in panels) > _PANELS_MAX:
+            panels.pop()
+        return across, up, sorted(panels)
+
+
+def is_scattered(axis: Axis) -> bool:
+    """Whether so many values of several keys vary together that they are drawn key by key."""
+    return len(axis.keys) > 1 and len(axis) > _TOGETHER_MAX
+
+
+def draw_heat_maps(
+    varying: Sequence[Axis], column: Column, title: str, facts: str, layout: Layout
+) -> Figure:
+    """The column over two axes, in a panel for each combination of others.
+
+    The title says which keys have the value of the best point in all panels.
+    """
+    shape = [len(axis) for axis in varying]
+    dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
+    widths = [max(map(len, one.labels)) for one in dimensions]
+    across, up, others = layout.arrange(varying, widths)
+    best = [int(i) for i in np.unravel_index(max(0, column.best), shape)]
+    fixed = [
+        f"{one.name} = {one.labels[best[i]]}"
+        for i, one in enumerate(dimensions)
+        if i not in (across, up, *others)
+    ]
+    held = f"Held fixed: {', '.join(fixed)}." if fixed else ""
+    # A page shows the picture without its title.
+    facts += "".join(f"; only {one}" for one in fixed)
+
+    panels = list(itertools.product(*(range(shape[i]) for i in others)))
+    columns = 2 if len(panels) == 4 else min(3, len(panels))
+    rows = math.ceil(len(panels) / columns)
+    height_in = max(3.2 if rows == 1 else 1.6, 0.3 * min(shape[up], _TICKS_MAX))
+    label_in = _CHARACTER_IN * widths[up]
+    width_in = (WIDTH_IN - _AROUND_IN - label_in) / columns
+    cells = _Cells(column, width_in / shape[across], height_in / shape[up])
+    facts += cells.explanation
+    figure = new_figure(title, facts, 1.4 + rows * (height_in + 0.3), held)
+    grid = figure.subplots(rows, columns, sharex=True, sharey=True, squeeze=False)
+    places = np.arange(math.prod(shape)).reshape(shape)
+    for axes, panel in zip(grid.flat, panels, strict=False):
+        index: list[Any] = [*best]
+        for i, k in zip(others, panel, strict=True):
+            index[i] = k
+        index[across] = index[up] = slice(None)
+        shown = places[tuple(index)]
+        cells.draw(axes, shown if up < across else shown.T)
+        names = (
+            f"{short_name(dimensions[i].name)} = {dimensions[i].labels[index[i]]}" for i in others
+        )
+        axes.set_title("\n".join(shorten(name, _HEADING_MAX) for name in names), fontsize=9)
+    for axes in grid.flat[len(panels) :]:
+        axes.set_visible(False)
+    _label([*grid.flat[: len(panels)]], columns, dimensions[across], dimensions[up])
+    bar = figure.colorbar(cells.scale, ax=grid, label=column.label, format=lambda x, _: number(x))
+    if isinstance(cells.scale.norm, LogNorm):
+        bar.set_ticks(LogLocator(subs=(1, 2, 5)))
+        bar.minorticks_off()
+    elif column.best < 0:
+        bar.set_ticks([])
+    return figure
+
+
+class _Cells:
+    """Draws cells of a given size, with their numbers if they fit."""
+
+    def __init__(self, column: Column, width_in: float, height_in: float) -> None:
+        known = column.value[np.isfinite(column.value)]
+        low, high = (known.min(), known.max()) if known.size else (0.0, 1.0)
+        norm = LogNorm if 0 < _LOG_RATIO * low < high else Normalize
+        self.scale = ScalarMappable(norm(low, high), colormaps["Blues"])
+        self.column = column
+        self.best = column.best
+        self.unsure = column.may_be_best
+        self.has_text = width_in >= _TEXT_IN and height_in >= 0.2
+        self.has_intervals = width_in >= _INTERVAL_IN and height_in >= 0.4
+
+    @property
+    def explanation(self) -> str:
+        """What the numbers in the cells need to be understood."""
+        text = "; with 95 % intervals" if self.has_intervals else ""
+        if self.has_text and self.unsure.sum() > 1:
+            text += f"; {_UNSURE} may be as good as the best"
+        return text
+
+    def draw(self, axes: Axes, places: NDArray[np.intp]) -> None:
+        """Draw the points at these places, from bottom to top."""
+        axes.grid(False)
+        axes.patch.set(**MISSING)
+        colours = self.scale.to_rgba(self.column.value[places])
+        colours[self.column.is_beyond[places]] = _BEYOND
+        colours[~self.column.is_done[places]] = 1.0  # the colour of the page
+        colours[self.column.is_missing[places]] = 0.0
+        lines: dict[str, Any] = {"edgecolors": "white", "linewidth": 0.5} if self.has_text else {}
+        axes.pcolormesh(colours, rasterized=self.column.value.size > _VECTORS_MAX, **lines)
+        up, across = np.indices(places.shape) + 0.5
+        self.column.at(places.ravel()).explain(axes, across.ravel(), up.ravel())
+        for y, x in np.argwhere(places == self.best):
+            frame = Rectangle((x, y), 1, 1, fill=False, edgecolor=COLOURS[1], lw=2.5, zorder=3)
+            axes.add_patch(frame).set_clip_on(False)
+        if self.has_text:
+            for (y, x), place in np.ndenumerate(places):
+                if self.column.is_done[place]:
+                    dark = colours[y, x, :3].mean() < _DARK
+                    self._write(axes, x + 0.5, y + 0.5, place, _ON_DARK if dark else _ON_LIGHT)
+
+    def _write(self, axes: Axes, x: float, y: float, place: Any, colour: str) -> None:
+        """Write a value and its interval."""
+        how: dict[str, Any] = {"ha": "center", "va": "center", "color": colour, "in_layout": False}
+        value, *ends = self.column.texts(place, 3, 2)
+        unsure = _UNSURE * bool(self.unsure[place] and place != self.best)
+        axes.text(x, y, f"{unsure}{value}", fontsize=9, **how)
+        if self.has_intervals and ends[0] != ends[1]:
+            below: dict[str, Any] = {"xytext": (0, -10), "textcoords": "offset points"}
+            axes.annotate(" to ".join(ends), (x, y), fontsize=7, **below, **how)
+
+
+def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimension) -> None:
+    """Label the axes, which all panels share, at the left and below."""
+    x, y = (range(0, len(axis), math.ceil(len(axis) / _TICKS_MAX)) for axis in (across, up))
+    names = [across.labels[i] for i in x]
+    is_long = sum(len(name) + 2 for name in names) > _CHARACTERS / columns
+    slanted: dict[str, Any] = {"rotation": 40, "ha": "right", "rotation_mode": "anchor"}
+    for k, axes in enumerate(panels):
+        axes.set_xticks([i + 0.5 for i in x], names, **(slanted if is_long else {}))
+        axes.set_yticks([i + 0.5 for i in y], [up.labels[i] for i in y])
+        if up.numbers is None:
+            axes.set_ylim(len(up), 0)
+        if k + columns >= len(panels):
+            axes.tick_params(labelbottom=True)
+            axes.set_xlabel(_fitted(across.label, _CHARACTERS // columns))
+        if k % columns == 0:
+            axes.set_ylabel(_fitted(up.label, _UP_MAX if len(panels) <= columns else _UP_MAX // 2))
+
+
+def _fitted(label: str, characters: int) -> str:
+    """A label of limited length: first without the table of its key, then without its middle."""
+    return shorten(label if len(label) <= characters else short_name(label), characters)

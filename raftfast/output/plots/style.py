@@ -1,0 +1,202 @@
+"""The style that all pictures share, and how they are written to files.
+
+A function that draws is decorated with `@style()` and returns a `Figure` from `new_figure`.
+"""
+
+from __future__ import annotations
+
+import os
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, BinaryIO
+
+from ..._util.files import whole_file
+from ..._util.printable import in_line
+from ...scenarios.settings import is_time
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+    from ...statistics.differences import Ends
+
+SUFFIXES = (".svg", ".png", ".pdf")
+"""The types of files that can be written."""
+
+COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
+"""Those of Okabe and Ito, which colour-blind readers can tell apart; without yellow, which is hard
+to see on white."""
+
+DASHES = ("-", "--", ":", "-.")
+INK, FAINT, GRID = "#222222", "#666666", "#dddddd"
+"""The colours of text, of secondary text, and of lines in the background."""
+
+MISSING: dict[str, Any] = {"facecolor": "none", "edgecolor": FAINT, "hatch": "////", "linewidth": 0}
+"""The style of an area without a result."""
+
+WIDTH_IN = 8.0
+"""The width of a picture. Text of 10 points is then legible in a README and on a slide."""
+
+_TITLE_MAX = 150
+"""The number of characters that fit in two lines of a title."""
+
+_STYLE: dict[Any, Any] = {
+    "axes.axisbelow": True,
+    "axes.edgecolor": FAINT,
+    "axes.grid": True,
+    "axes.labelcolor": INK,
+    "axes.spines.right": False,
+    "axes.spines.top": False,
+    "axes.titlelocation": "left",
+    "axes.titlesize": 10,
+    "figure.constrained_layout.h_pad": 0.1,
+    "figure.constrained_layout.use": True,
+    "figure.constrained_layout.w_pad": 0.1,
+    # Opaque: dark text must stay legible on a dark page.
+    "figure.facecolor": "white",
+    "font.size": 10,
+    "grid.color": GRID,
+    "hatch.color": FAINT,
+    "hatch.linewidth": 0.6,
+    "legend.frameon": False,
+    "lines.linewidth": 1.8,
+    "savefig.dpi": 200,
+    # The same picture gives the same file.
+    "svg.hashsalt": "raftfast",
+    "text.color": INK,
+    # A "$" in a name is no formula.
+    "text.parse_math": False,
+    "xtick.color": FAINT,
+    "xtick.labelcolor": INK,
+    "ytick.color": FAINT,
+    "ytick.labelcolor": INK,
+}
+
+
+@contextmanager
+def style() -> Iterator[None]:
+    """Draw in the style of raftfast, whatever the user's matplotlibrc says.
+
+    It is also a decorator, `@style()`, for functions that draw.
+    """
+    import matplotlib
+
+    with matplotlib.rc_context():
+        matplotlib.rcdefaults()
+        matplotlib.rcParams.update(_STYLE)
+        yield
+
+
+def new_figure(
+    title: str,
+    facts: str = "",
+    height_in: float = 4.5,
+    held: str = "",
+    *,
+    made: str = "Simulated",
+) -> Figure:
+    """An empty figure; its `subplots` adds axes.
+
+    title: the finding, in a sentence; if it is too long, its last parts, after semicolons, are left
+    out. facts: what was simulated, in small print below the axes. held: a sentence that follows the
+    title and is never left out. made: what raftfast did.
+    """
+    from matplotlib.figure import Figure
+
+    while len(title) > _TITLE_MAX and "; " in title:
+        title = f"{title.rpartition('; ')[0]}."
+    # A number stays on one line with its unit, and a key with its value.
+    title = shorten(title, 2 * _TITLE_MAX)
+    title += f" {shorten(held, _TITLE_MAX)}" if held else ""
+    title = title.replace(" %", "\N{NO-BREAK SPACE}%")
+    title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
+    figure = Figure(figsize=(WIDTH_IN, height_in))
+    # Where it breaks lines, matplotlib takes "$" for a formula, unless it is escaped.
+    facts = facts and f"{made} with raftfast: {in_line(facts)}"
+    title, facts = (text.replace("$", "\\$") for text in (title, facts))
+    how: dict[str, Any] = {"x": 0.1 / WIDTH_IN, "ha": "left", "wrap": True, "parse_math": True}
+    figure.suptitle(title, fontsize=12, weight="bold", **how)
+    if facts:
+        figure.supxlabel(facts, fontsize=8, color=FAINT, **how)
+    return figure
+
+
+def line_style(number: int) -> dict[str, Any]:
+    """The colour and dashes of the line with this number, from 0: 28 different ones."""
+    dashes = DASHES[number // len(COLOURS) % len(DASHES)]
+    return {"color": COLOURS[number % len(COLOURS)], "linestyle": dashes}
+
+
+def draw_interval(axes: Axes, y: float, value: float | None, ends: Ends, **style: Any) -> None:
+    """Draw a value and its interval from left to right.
+
+    Where an end is not known, the line goes on to the edge of the axes and ends in an arrow. So set
+    the limits of the axes first.
+    """
+    if style.get("linestyle", "-") != "-":
+        style["markerfacecolor"] = "white"
+    edges = axes.get_xlim()
+    known = [edge if end is None else end for edge, end in zip(edges, ends, strict=True)]
+    axes.plot(known, [y, y], **style)
+    for edge, end, arrow in zip(edges, ends, "<>", strict=True):
+        if end is None:
+            axes.plot(edge, y, marker=arrow, markersize=5, clip_on=False, **style)
+    if value is not None:
+        axes.plot(value, y, marker="o", markersize=5, **style)
+
+
+def plain_log_axis(axes: Axes) -> None:
+    """Make the horizontal axis logarithmic, with ticks such as 100, 300 and 1000."""
+    from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+
+    axes.set_xscale("log")
+    axes.xaxis.set_major_locator(LogLocator(subs=(1, 3)))
+    axes.xaxis.set_minor_locator(NullLocator())
+    axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
+
+
+def shorten(text: str, most: int) -> str:
+    """A text in one line of at most `most` characters; if it is longer, without its middle."""
+    text = in_line(text)
+    if len(text) <= most:
+        return text
+    return f"{text[: most - most // 2 - 1]}\N{HORIZONTAL ELLIPSIS}{text[-(most // 2) :]}"
+
+
+def with_unit(key: str) -> str:
+    """A key with its unit, which the names of a system's settings do not have."""
+    return f"{key} (ms)" if is_time(key) else key
+
+
+def metric_name(metric: str) -> str:
+    """The name of a metric with its unit: "election time, p99 (ms)"."""
+    column, _, statistic = metric.partition(".")
+    if column == "rate":
+        return f"{statistic.replace('_', ' ')} (%)"
+    name = f"{column.replace('_ms', ' time')}, {statistic}".removesuffix(", ").replace("_", " ")
+    return f"{name}{' (ms)' * column.endswith('_ms')}"
+
+
+def write(figure: Figure, path: str | os.PathLike[str]) -> None:
+    """Write a figure to a file whose name ends in one of SUFFIXES, completely or not at all.
+
+    Raises InputError if the file cannot be written.
+    """
+    with whole_file(path, "--plot") as file:
+        save(figure, file, Path(path).suffix[1:].lower())
+
+
+def save(figure: Figure, file: BinaryIO, form: str, *, selectable: bool = False) -> None:
+    """Write a figure as "svg", "png" or "pdf" to an open file.
+
+    selectable: whether an SVG has text as such, in the reader's font, and not as shapes.
+    """
+    import matplotlib
+
+    dates = {"svg": {"Date": None}, "pdf": {"CreationDate": None}}
+    with style(), warnings.catch_warnings():
+        matplotlib.rcParams["svg.fonttype"] = "none" if selectable else "path"
+        warnings.filterwarnings("ignore", "Glyph .* missing")  # They appear as boxes.
+        figure.savefig(file, format=form, metadata=dates.get(form))

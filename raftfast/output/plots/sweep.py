@@ -1,0 +1,200 @@
+"""The picture of `raftfast sweep` and `top`: a column of the results over the keys that vary."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from numpy.typing import NDArray
+
+from ..._util.printable import number
+from ...comparisons.selection import FILTERED
+from ...statistics.summary import Floats
+from ...sweeps.results import SweepResult
+from ...sweeps.specs.axes import Axis
+from .heat_map import Layout, draw_heat_maps, is_scattered
+from .style import COLOURS, MISSING, new_figure, shorten, style
+from .sweep_columns import Column, Dimension
+
+ROWS_MAX = 30
+"""So many points are drawn below each other, the best ones."""
+
+_PANELS_MAX, _LABEL_MAX = 9, 40
+_INTERVALS_MAX, _VECTORS_MAX = 500, 5000
+
+
+@style()
+def draw_sweep(
+    result: SweepResult,
+    by: str,
+    title: str,
+    facts: str,
+    *,
+    largest: bool = False,
+    where: Sequence[str] = (),
+    layout: Layout | None = None,
+) -> Figure:
+    """A column of the results with its intervals, over what varies.
+
+    One key with numbers gives a line, with other values a row for each, two or more keys heat maps,
+    and random points a panel for each key. title, facts: those of `new_figure`. largest: whether
+    large values are best. where: the conditions of `selection.ranked` on the points to draw.
+    layout: what goes where if several keys vary. Raises InputError for a column without numbers.
+    """
+    layout = layout or Layout()
+    column = Column.of(result, by, largest, where)
+    facts += "".join(f"; only {condition}" for condition in where)
+    intervals = "; with 95 % intervals" if result.interval_of(by) else ""
+    if intervals and np.isnan(column.high[column.is_done & ~column.is_beyond]).any():
+        intervals += ", with arrows if trials are too few to know the end"
+    first = result.spec.size - len(result.spec.parts.points)
+    points = [name or f"point {first + i}" for i, (name, _) in enumerate(result.spec.parts.points)]
+    varying = [axis for axis in result.spec.parts.axes if len(axis) > 1]
+    scattered = any(map(is_scattered, varying))
+    varying, column = _without_filtered(varying, column)
+    if not scattered and not layout.chosen:
+        varying = [axis for axis in varying if len(axis) > 1] or varying[:1]
+    size = column.value.size - len(points)
+    if column.is_missing.any():
+        facts += "; hatched: excluded, failed or not finished"
+    if column.is_beyond.any():
+        facts += "; arrows or ?: too many trials reached their limit"
+    one = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
+    if not scattered and len(varying) < 2 and (one is None or one.numbers is None):
+        labels = [*(one.labels if one else ["[base]"] * size), *points]
+        return _draw_rows(labels, one.label if one else "", column, title, facts + intervals)
+
+    values = column.value[size:].tolist()
+    others = [
+        f"{name} {number(value)}"
+        for name, value in zip(points, values, strict=True)
+        if not math.isnan(value)
+    ]
+    facts += f"; beside the grid: {', '.join(others)}" if others else ""
+    column = column.at(slice(size))
+    if scattered:
+        return _draw_by_key(varying, column, title, facts + intervals, layout.order)
+    if one is None:
+        return draw_heat_maps(varying, column, title, facts, layout)
+    figure = new_figure(title, facts + intervals)
+    axes = figure.subplots()
+    axes.set_ylabel(column.label)
+    _draw_line(axes, one, column)
+    return figure
+
+
+def _without_filtered(varying: Sequence[Axis], column: Column) -> tuple[list[Axis], Column]:
+    """Return the axes and the column without the values whose points are all filtered out."""
+    shape = [len(axis) for axis in varying]
+    size = math.prod(shape)
+    if not varying or not column.is_done[:size].any():
+        return [*varying], column
+    is_done, is_filtered = (
+        x[:size].reshape(shape) for x in (column.is_done, column.point == FILTERED)
+    )
+    kept = []
+    for i in range(len(shape)):
+        others = tuple(k for k in range(len(shape)) if k != i)
+        kept.append(np.flatnonzero(is_done.any(axis=others) | ~is_filtered.any(axis=others)))
+    axes = [
+        replace(axis, columns=tuple([values[i] for i in at.tolist()] for values in axis.columns))
+        for axis, at in zip(varying, kept, strict=True)
+    ]
+    places = np.arange(size).reshape(shape)[np.ix_(*kept)]
+    return axes, column.at(np.append(places, np.arange(size, column.value.size)))
+
+
+def _draw_rows(labels: Sequence[str], name: str, column: Column, title: str, facts: str) -> Figure:
+    """A row for each point."""
+    order = np.argsort(-column.value if column.largest else column.value)
+    if column.is_done.any():
+        order = order[column.point[order] != FILTERED]
+    if order.size > ROWS_MAX:
+        facts += f"; the best {ROWS_MAX} of {order.size:,} points"
+    shown = np.sort(order[:ROWS_MAX])
+    column = column.at(shown)
+    figure = new_figure(title, facts, 1.6 + 0.3 * max(4, shown.size))
+    axes = figure.subplots()
+    axes.set_ylim(shown.size - 0.5, -0.5)
+    axes.set_yticks(range(shown.size), [shorten(labels[i], _LABEL_MAX) for i in shown])
+    axes.set_xlabel(column.label)
+    axes.set_title(name)
+    axes.locator_params(axis="x", nbins=7)
+    _draw_values(axes, np.arange(shown.size, dtype=np.float64), column, upright=False)
+    for y in np.flatnonzero(column.is_missing):
+        axes.axhspan(y - 0.4, y + 0.4, **MISSING)
+    return figure
+
+
+def _draw_values(axes: Axes, places: NDArray[np.float64], column: Column, *, upright: bool) -> None:
+    """Each value with its interval at a place: of the horizontal axis if `upright`.
+
+    An arrow at the edge stands for a value, or the end of an interval, beyond the limit of the
+    trials.
+    """
+    (axes.set_ylim if upright else axes.set_xlim)(column.range)
+    if column.best < 0:
+        (axes.set_yticks if upright else axes.set_xticks)([])
+    draw_lines = axes.vlines if upright else axes.hlines
+    done, beyond, colours = column.is_done, column.is_beyond, column.colours
+    low, high = column.drawn_ends()
+    if places.size <= _INTERVALS_MAX:
+        draw_lines(places[done], low[done], high[done], colors=colours[done].tolist())
+    x, y = (places, column.value) if upright else (column.value, places)
+    _scatter(axes, x, y, colours, zorder=3)
+    column.explain(axes, x, y)
+    x, y = (places, high) if upright else (high, places)
+    unknown = done & np.isnan(column.high) & (beyond | ~np.isnan(column.low))
+    if unknown.any():
+        marker = "^" if upright else ">"
+        _scatter(axes, x[unknown], y[unknown], colours[unknown], marker=marker, clip_on=False)
+
+
+def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how: Any) -> None:
+    """Draw marks. Many marks are drawn colour by colour, which takes a tenth of the time."""
+    if colours.size <= _INTERVALS_MAX:
+        axes.scatter(x, y, 24, colours.tolist(), **how)
+        return
+    how["rasterized"] = colours.size > _VECTORS_MAX
+    for colour in COLOURS[:2]:
+        axes.scatter(x[colours == colour], y[colours == colour], 24, color=colour, **how)
+
+
+def _draw_line(axes: Axes, dimension: Dimension, column: Column) -> None:
+    """The column over a key with numbers, joined by a line."""
+    x = dimension.set_x_axis(axes)
+    _draw_values(axes, x, column, upright=True)
+    order = np.argsort(x)
+    axes.plot(x[order], column.value[order], color=COLOURS[0], linewidth=1)
+    left, right = axes.get_xlim()
+    edges = [left, *(x[order][1:] + x[order][:-1]) / 2, right]
+    for k in np.flatnonzero(column.is_missing[order]):
+        axes.axvspan(edges[k], edges[k + 1], **MISSING)
+
+
+def _draw_by_key(
+    varying: Sequence[Axis], column: Column, title: str, facts: str, order: Sequence[str]
+) -> Figure:
+    """All points over every key: a panel for each, in this order."""
+    positions = np.unravel_index(np.arange(column.value.size), [len(axis) for axis in varying])
+    keys = [
+        (Dimension.of((key,), (values,)), at)
+        for axis, at in zip(varying, positions, strict=True)
+        for key, values in zip(axis.keys, axis.columns, strict=True)
+    ]
+    keys.sort(key=lambda one: order.index(one[0].name) if one[0].name in order else len(order))
+    keys = keys[:_PANELS_MAX]
+    rows = math.ceil(len(keys) / 3)
+    figure = new_figure(title, facts, 1.2 + 2.6 * rows)
+    panels = figure.subplots(rows, min(3, len(keys)), sharey=True, squeeze=False)
+    for axes, (dimension, at) in zip(panels.flat, keys, strict=False):
+        _draw_values(axes, dimension.set_x_axis(axes)[at], column, upright=True)
+    for axes in panels.flat[len(keys) :]:
+        axes.set_visible(False)
+    figure.supylabel(column.label, fontsize=10)
+    return figure

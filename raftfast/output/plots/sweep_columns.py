@@ -1,0 +1,193 @@
+"""The columns and the keys of a sweep, as pictures show them."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from numpy.typing import NDArray
+
+from ..._util.printable import number
+from ..._util.toml import inline
+from ...comparisons.metrics import is_rate
+from ...comparisons.selection import MISSING, GridColumn
+from ...scenarios.range_parts import short_name
+from ...statistics.summary import Floats
+from ...sweeps.results import SweepResult
+from ...sweeps.specs.spec import Spec
+from .readouts import explain
+from .style import COLOURS, metric_name, plain_log_axis, shorten, with_unit
+
+_EXPLAINED_MAX = 1000
+
+
+@dataclass(frozen=True)
+class Column(GridColumn):
+    """A column with its name. largest: whether large values are best."""
+
+    name: str
+    largest: bool
+    spec: Spec
+
+    @classmethod
+    def of(cls, result: SweepResult, name: str, largest: bool, where: Sequence[str] = ()) -> Column:
+        """The column for every combination of the axes, the last one varying fastest, then for
+        every [[point]]. Rates are in per cent. Only points that meet `where` have results.
+
+        A column without intervals has itself as both ends. Raises InputError if it has no numbers.
+        """
+        found = GridColumn.read(result, name, largest=largest, where=where)
+        factor = 100 if is_rate(name) else 1
+        value, low, high = (factor * x for x in (found.value, found.low, found.high))
+        return cls(value, low, high, found.point, found.ranked, name, largest, result.spec)
+
+    def at(self, places: Any) -> Column:
+        """The column at these places."""
+        names = ("value", "low", "high", "point")
+        return replace(self, **{name: getattr(self, name)[places] for name in names})
+
+    @property
+    def label(self) -> str:
+        """The name for an axis, with the unit."""
+        return metric_name(self.name)
+
+    @property
+    def is_done(self) -> NDArray[np.bool_]:
+        """Where there is a result."""
+        return np.asarray(self.point >= 0)
+
+    @property
+    def is_missing(self) -> NDArray[np.bool_]:
+        """Where a point was excluded, has failed or is not finished."""
+        return np.asarray(self.point == MISSING)
+
+    @property
+    def is_beyond(self) -> NDArray[np.bool_]:
+        """Where there are results but no value, as too many trials were censored."""
+        return np.asarray(self.is_done & np.isnan(self.value))
+
+    @property
+    def best(self) -> int:
+        """The place of the best value; -1 if there is none."""
+        if not np.isfinite(self.value).any():
+            return -1
+        return int(np.nanargmax(self.value) if self.largest else np.nanargmin(self.value))
+
+    @property
+    def may_be_best(self) -> NDArray[np.bool_]:
+        """Whether each interval overlaps that of the best value."""
+        low, high = self.low[self.best], self.high[self.best]
+        known = np.isfinite(self.value)
+        return np.asarray(known & ~(self.low > high) & ~(self.high < low))
+
+    @property
+    def colours(self) -> NDArray[np.str_]:
+        """The colour of each place: the best one stands out."""
+        return np.where(np.arange(self.value.size) == self.best, COLOURS[1], COLOURS[0])
+
+    @property
+    def range(self) -> tuple[float, float]:
+        """The ends of an axis that shows all values and intervals."""
+        known = np.concatenate([x[np.isfinite(x)] for x in (self.value, self.low, self.high)])
+        low, high = (float(known.min()), float(known.max())) if known.size else (0.0, 1.0)
+        margin = 0.06 * (high - low) or 0.1 * abs(high) or 1.0
+        return low - margin, high + margin
+
+    def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
+        """A value and the ends of its interval with so many digits; "?" for what is not known."""
+        columns = (self.value, digits), (self.low, end_digits), (self.high, end_digits)
+        return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
+
+    def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
+        """Say in words which point is at each position."""
+        shown = np.flatnonzero(np.isin(self.point, self.ranked[:_EXPLAINED_MAX]))
+        texts = []
+        for i in shown:
+            value, low, high = self.texts(i, 4, 4)
+            interval = f"\n95 % interval {low} to {high}" if low != high else ""
+            point = self.spec.point(int(self.point[i]))
+            keys = [f"{key} = {label_of(one)}" for key, one in point.values.items()]
+            lines = [point.name] if point.name else keys
+            texts.append("\n".join([*lines, f"{self.label}: {value}{interval}"]))
+        explain(axes, x[shown], y[shown], texts)
+
+    def drawn_ends(self) -> tuple[Floats, Floats]:
+        """The ends of each interval to draw: to the edge of the axis where one is not known."""
+        bottom, top = self.range
+        low = np.where(np.isnan(self.low), np.where(self.is_beyond, top, bottom), self.low)
+        return low, np.where(np.isnan(self.high), top, self.high)
+
+
+_LABEL_MAX = 28
+_TICKS_MAX = 8
+_LOG_RATIO = 10
+
+
+def label_of(value: Any) -> str:
+    """A value of a key as a short label: [600, 1200] is "600\N{EN DASH}1200"."""
+    if isinstance(value, list) and len(value) == 2 and all(map(_is_number, value)):
+        return f"{value[0]:g}\N{EN DASH}{value[1]:g}"
+    if isinstance(value, str):
+        return shorten(os.path.basename(value), _LABEL_MAX)
+    return shorten("none" if value is None else inline(value), _LABEL_MAX)
+
+
+def _is_number(value: object) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+@dataclass(frozen=True)
+class Dimension:
+    """Keys that vary together. `numbers` has the values if there is one key, with numbers only."""
+
+    name: str
+    labels: Sequence[str]
+    numbers: Sequence[float] | None
+
+    @classmethod
+    def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
+        """The dimension of keys with these values."""
+        labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
+        numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
+        name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))
+        return cls(name, labels, [*columns[0]] if numbers else None)
+
+    def __len__(self) -> int:
+        return len(self.labels)
+
+    @property
+    def label(self) -> str:
+        """The name for an axis, with its unit."""
+        return with_unit(self.name)
+
+    def _is_logarithmic(self) -> bool:
+        """Whether the numbers are spread more evenly on a logarithmic axis."""
+        if self.numbers is None or not 0 < _LOG_RATIO * min(self.numbers) < max(self.numbers):
+            return False
+        low, high, median = min(self.numbers), max(self.numbers), float(np.median(self.numbers))
+        return median**2 < math.sqrt(low * high) * (low + high) / 2
+
+    def set_x_axis(self, axes: Axes) -> NDArray[np.float64]:
+        """Label the horizontal axis, and return the place of each value on it.
+
+        Without numbers, equal labels have the same place.
+        """
+        labels = {label: place for place, label in enumerate(dict.fromkeys(self.labels))}
+        places = np.array(self.numbers or [*map(labels.__getitem__, self.labels)], dtype=np.float64)
+        low, high = places.min(), places.max()
+        if self._is_logarithmic():
+            plain_log_axis(axes)
+            margin = (high / low) ** 0.04
+            axes.set_xlim(low / margin, high * margin)
+        else:
+            margin = 0.04 * (high - low) or 0.5
+            axes.set_xlim(low - margin, high + margin)
+        if len(labels) <= _TICKS_MAX:
+            axes.set_xticks([places[self.labels.index(label)] for label in labels], labels)
+        axes.set_xlabel(self.label)
+        return places

@@ -1,0 +1,332 @@
+"""The picture of `raftfast trace`: one election, with a lane for each server."""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from statistics import median
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.figure import Figure
+from numpy.typing import NDArray
+
+from ...traces.timeline import (
+    STATE_HEADER,
+    Caption,
+    Message,
+    RunningTimer,
+    Stretch,
+    Timeline,
+    server_states,
+    timeline,
+)
+from ...traces.trace import Transcript
+from .readouts import explain
+from .style import COLOURS, FAINT, GRID, INK, MISSING, WIDTH_IN, new_figure, style
+
+_ROLES: dict[str, dict[str, Any]] = {
+    "follower": {"facecolor": "#c9d3dc"},
+    "pre-candidate": {"facecolor": "#f5d58f"},
+    "candidate": {"facecolor": COLOURS[4]},
+    "leader": {"facecolor": COLOURS[0]},
+    "down": MISSING,
+}
+_TROUBLES: dict[str, dict[str, Any]] = {
+    "paused": {"facecolor": COLOURS[3], "alpha": 0.3},
+    "writing": {"facecolor": COLOURS[5], "alpha": 0.3},
+    "cut off": {"facecolor": COLOURS[1], "alpha": 0.15},
+}
+_DASHES = (0, (4, 3))
+_MESSAGES: dict[str, tuple[str, Any, float]] = {
+    "heartbeat": ("#cccccc", "-", 0.9),
+    "pre-vote request": ("#999999", _DASHES, 0.9),
+    "pre-vote refused": (COLOURS[1], ":", 0.9),
+    "pre-vote granted": (COLOURS[2], _DASHES, 0.9),
+    "vote request": ("#999999", "-", 0.9),
+    "vote refused": (COLOURS[1], "-", 0.9),
+    "vote granted": (COLOURS[2], "-", 1.8),
+}
+"""Colours, dashes and widths. Answers differ also without colours, as readers count votes."""
+
+_LATE = "too late"
+_FATES: dict[str, dict[str, Any]] = {
+    "ignored": {"marker": "x", "color": INK, "markersize": 6},
+    "lost": {"marker": "x", "color": "#999999", "markersize": 4},
+    _LATE: {"marker": "s", "color": INK, "markersize": 5, "markerfacecolor": "white"},
+}
+_TIMER, _TIMER_LABEL = GRID, "time left until an election"
+_LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
+
+_ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
+"""Shares of the height of a lane."""
+
+_AXES_IN = WIDTH_IN - 0.6
+_CAPTION_IN = 0.95
+"""The least width of a caption."""
+
+_EXPLAINED_MAX = 1000
+"""A page tells about so many events, the first ones."""
+
+_LINE_IN, _CHARACTER_IN = 0.135, 0.062
+"""The size of small text."""
+
+
+@style()
+def draw_timeline(transcript: Transcript) -> Figure:
+    """The election of a trial; if it has several, the one that took longest.
+
+    A time is at `time_axis(timeline(transcript)).position(at_ms)` on the horizontal axis of the
+    first axes.
+    """
+    shown = timeline(transcript)
+    axis = time_axis(shown)
+    captions = _lay_out([one for one in shown.captions if axis.shows(one.at_ms)], axis)
+    lines = max((len(text) for _, _, text in captions), default=0)
+    height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
+    part = "; only the longest election is shown" * (shown.from_ms > 0)
+    figure = new_figure(shown.finding, transcript.heading + part, height_in)
+    axes, below = figure.subplots(2, height_ratios=(1, 0.001))
+    axes.set_xlim(0, 1)
+    axes.set_ylim(shown.servers - 0.7, -0.6)
+    axes.grid(False)
+    axes.set_yticks(range(shown.servers), [f"S{i}" for i in range(shown.servers)])
+    axes.tick_params(axis="y", length=0)
+    axes.spines.left.set_visible(False)
+    _draw_times(axes, axis)
+    _draw_captions(axes, captions, lines)
+    _draw_timers(axes, shown.timers, axis)
+    _draw_stretches(axes, shown.troubles, _TROUBLES, _TROUBLE_HEIGHT, axis)
+    _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, axis)
+    messages = [
+        replace(one, fate=_LATE) if one.to_ms > shown.to_ms else one
+        for one in shown.messages
+        if one.from_ms < shown.to_ms
+    ]
+    _draw_messages(axes, [one for one in messages if axis.shows(one.from_ms)], axis)
+    _explain_events(axes, transcript, axis)
+    below.axis("off")
+    of_label = dict(zip(*reversed(axes.get_legend_handles_labels()), strict=True))
+    below.legend(
+        handles=[of_label[label] for label in _LEGEND if label in of_label],
+        loc="upper left", ncols=5, fontsize=8, borderaxespad=0, borderpad=0, columnspacing=1.2,
+    )  # fmt: skip
+    return figure
+
+
+def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
+    """Say in words what happens at each moment, and what each server then knows."""
+    moments = [one for one in server_states(transcript) if axis.shows(one[0].at_ms)]
+    moments = moments[:_EXPLAINED_MAX]
+    events = [event for event, _ in moments]
+    explain(
+        axes,
+        [axis.position(event.at_ms) for event in events],
+        [-0.5 if event.server is None else event.server for event in events],
+        [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events],
+        [
+            [STATE_HEADER, *(state.cells(i, event.at_ms) for i, state in enumerate(states))]
+            for event, states in moments
+        ],
+    )
+
+
+def time_axis(shown: Timeline) -> TimeAxis:
+    """The time axis of the picture."""
+    arrived = [one for one in shown.messages if one.fate != "lost"]
+    messages = [one for one in arrived if one.kind != "heartbeat"] or arrived[: 3 * shown.servers]
+    instants = {at_ms for one in messages for at_ms in (one.from_ms, one.to_ms)}
+    instants |= {one.from_ms for one in (*shown.roles, *shown.troubles)}
+    marks = {one.at_ms for one in shown.captions}
+    # A wait is short against the whole and against timeouts, but messages can take long.
+    timeouts_ms = [one.expires_ms - one.from_ms for one in shown.timers]
+    wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
+    wait_ms = max(wait_ms, 3 * median([0.0, *(one.to_ms - one.from_ms for one in messages)]))
+    return TimeAxis(instants, marks, (shown.from_ms, shown.to_ms), wait_ms)
+
+
+def _draw_stretches(
+    axes: Axes,
+    stretches: Iterable[Stretch],
+    styles: dict[str, dict[str, Any]],
+    height: float,
+    axis: TimeAxis,
+) -> None:
+    for state, how in styles.items():
+        found = [one for one in stretches if one.state == state]
+        left = np.array([axis.position(one.from_ms) for one in found])
+        width = np.array([axis.position(one.to_ms) for one in found]) - left
+        if width.any():
+            lanes = np.array([one.server for one in found])
+            seen = width > 0
+            size = (lanes[seen], width[seen], height, left[seen])
+            axes.barh(*size, label=state, **{"linewidth": 0, **how})
+
+
+def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> None:
+    """The time that is left, as the height of an area."""
+    areas = []
+    for one in timers:
+        between = axis.times[(axis.times > one.from_ms) & (axis.times < one.to_ms)]
+        if not (between.size or axis.shows(one.from_ms) or axis.shows(one.to_ms)):
+            continue
+        times = np.array([one.from_ms, *between, one.to_ms])
+        x = [axis.position(at_ms) for at_ms in times]
+        left_ms = one.expires_ms - np.minimum(times, axis.times[-1])
+        height = _TIMER_HEIGHT * left_ms / (one.expires_ms - one.from_ms or 1.0)
+        base = one.server - _ROLE_HEIGHT / 2
+        areas.append([(x[0], base), *zip(x, base - height, strict=True), (x[-1], base)])
+    how: dict[str, Any] = {"facecolor": _TIMER, "linewidth": 0, "zorder": 0.5}
+    axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
+
+
+def _draw_messages(axes: Axes, messages: Sequence[Message], axis: TimeAxis) -> None:
+    """Arrows from sender to receiver. A lost message ends before the next lane, and a late one at
+    the end of the axis, before the lane of its receiver."""
+    for kind, (colour, dashes, width) in _MESSAGES.items():
+        found = [one for one in messages if one.kind == kind]
+        if not found:
+            continue
+        begin = np.array([(axis.position(one.from_ms), one.sender) for one in found])
+        way = np.array([(axis.position(one.to_ms), one.receiver) for one in found]) - begin
+        fates = np.array([one.fate for one in found])
+        way[fates == "lost", 1] = 0.5 * np.sign(way[fates == "lost", 1])
+        late = fates == _LATE
+        way[late, 1] -= 0.5 * np.sign(way[late, 1])
+        lines = np.stack([begin, begin + way], axis=1)
+        how: dict[str, Any] = {"color": colour, "zorder": 3}
+        axes.add_collection(
+            LineCollection([*lines], label=kind, linestyle=dashes, linewidth=width, **how)
+        )
+        # Arrows cannot be dashed: of these, only the heads are wide enough to be seen.
+        axes.quiver(
+            *begin[~late].T, *way[~late].T, angles="xy", scale_units="xy", scale=1, units="inches",
+            width=2e-4, headwidth=360, headlength=420, headaxislength=360, **how,
+        )  # fmt: skip
+        for fate, mark in _FATES.items():
+            if kind != "heartbeat" and fate in fates:
+                ends = lines[fates == fate, 1]
+                axes.plot(*ends.T, label=fate, linestyle="none", zorder=4, clip_on=False, **mark)
+
+
+def _draw_times(axes: Axes, axis: TimeAxis) -> None:
+    """When each scene begins, and how long the waits between them are."""
+    ticks: dict[float, str] = {}
+    for at_ms in (*(begin for begin, _ in axis.scenes), axis.scenes[-1][1]):
+        x = axis.position(at_ms)
+        if not ticks or (x - max(ticks)) * _AXES_IN > 0.55:
+            ticks[x] = f"{at_ms:,.0f}"
+    axes.set_xticks(list(ticks), list(ticks.values()))
+    axes.set_xlabel("time (ms), not to scale")
+    for begin_ms, end_ms in axis.folds:
+        begin, end = axis.position(begin_ms), axis.position(end_ms)
+        how: dict[str, Any] = {"transform": axes.get_xaxis_transform(), "zorder": 5}
+        axes.plot([begin, end], [0, 0], "w:", linewidth=2, clip_on=False, **how)
+        text = f"{end_ms - begin_ms:,.0f} ms"
+        if (end - begin) * _AXES_IN > len(text) * _CHARACTER_IN + 0.1:
+            how |= {"ha": "center", "va": "center", "fontsize": 8, "color": FAINT}
+            how["bbox"] = {"facecolor": "white", "edgecolor": "none", "pad": 1}
+            axes.text((begin + end) / 2, 0, text, **how)
+
+
+def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float, list[str]]]:
+    """For each caption that fits: the position of its time, its left edge, and its lines.
+
+    It begins at its time, or as near as the other captions permit.
+    """
+    width = _CAPTION_IN / _AXES_IN
+    while len(captions) * width > 1:
+        del captions[len(captions) // 2]
+    places = [axis.position(one.at_ms) for one in captions]
+    edges = [1.0]
+    for x in reversed(places):
+        edges.insert(0, min(x, edges[0] - width))
+    edges = [max(left, i * width) for i, left in enumerate(edges)]
+    laid_out = []
+    for one, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
+        characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
+        lines = [one.heading] * bool(one.heading) + textwrap.wrap(one.text, characters)
+        laid_out.append((x, left, lines))
+    return laid_out
+
+
+def _draw_captions(
+    axes: Axes, captions: Iterable[tuple[float, float, list[str]]], most_lines: int
+) -> None:
+    """Write the captions above the lanes, and mark their times."""
+    for x, left, lines in captions:
+        axes.axvline(x, color=GRID, linewidth=1, zorder=0)
+        for i, line in enumerate(lines):
+            axes.annotate(
+                line, (left, 1), (0, 72 * _LINE_IN * (most_lines - i)),
+                xycoords=("data", "axes fraction"), textcoords="offset points", va="top",
+                fontsize=8, weight="bold" if line.startswith("Term ") else "normal",
+            )  # fmt: skip
+
+
+_SCENES_MAX = 8
+_FOLD_WIDTH, _FOLDS_WIDTH_MAX = 0.2, 0.45
+_END = 0.97
+"""The position of the last time: to the right of it, one can see how things are then."""
+
+
+class TimeAxis:
+    """Maps times in ms to positions from 0 to 1.
+
+    What happens at short intervals is a scene. The waits between scenes are folded: they take
+    little space. If there are too many scenes, some in the middle are folded, too, but rather those
+    without a mark.
+
+    `scenes` and `folds` are pairs (from_ms, to_ms). `times` are all instants in scenes.
+    """
+
+    def __init__(
+        self,
+        instants: Iterable[float],
+        marks: Iterable[float],
+        ends: tuple[float, float],
+        wait_ms: float,
+    ) -> None:
+        """instants: when something happens, in ms. marks: the more important instants. ends: the
+        first and the last time. wait_ms: how long a wait is at least."""
+        marks = {*marks, *ends}
+        times = np.array(sorted({*instants, *marks}))
+        times = times[(times >= ends[0]) & (times <= ends[1])]
+        scenes = np.split(times, np.flatnonzero(np.diff(times) > wait_ms) + 1)
+        scenes = _most_important(scenes, np.array([*marks]))
+        self.times = np.concatenate(scenes)
+        self.scenes = [(float(scene[0]), float(scene[-1])) for scene in scenes]
+        self.folds = [(begin, end) for (_, begin), (end, _) in pairwise(self.scenes)]
+        gaps = np.diff(self.times)
+        is_fold = np.isin(self.times[:-1], [begin for begin, _ in self.folds])
+        # Roots, as some messages take a hundred times as long as others.
+        widths = np.where(is_fold, gaps**0.5, gaps**0.3)
+        folds_width = min(_FOLDS_WIDTH_MAX, _FOLD_WIDTH * len(self.folds))
+        widths[is_fold] *= folds_width / (widths[is_fold].sum() or 1.0)
+        widths[~is_fold] *= (1 - folds_width) / (widths[~is_fold].sum() or 1.0)
+        self._positions = np.concatenate([[0.0], np.cumsum(widths)])
+        self._positions *= _END / (self._positions[-1] or 1.0)
+
+    def position(self, at_ms: float) -> float:
+        """The position of a time: 0 if it is before the first one, 1 if it is after the last."""
+        return float(np.interp(at_ms, self.times, self._positions, right=1.0))
+
+    def shows(self, at_ms: float) -> bool:
+        """Whether a time is on the axis and not in a fold."""
+        return any(begin <= at_ms <= end for begin, end in self.scenes)
+
+
+def _most_important(
+    scenes: Sequence[NDArray[np.float64]], marks: NDArray[np.float64]
+) -> list[NDArray[np.float64]]:
+    """At most _SCENES_MAX scenes, in order."""
+    order = [
+        (not np.isin(scene, marks).any(), min(i, len(scenes) - 1 - i), i)
+        for i, scene in enumerate(scenes)
+    ]
+    return [scenes[i] for i in sorted(i for _, _, i in sorted(order)[:_SCENES_MAX])]

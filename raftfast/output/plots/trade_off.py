@@ -1,0 +1,125 @@
+"""Pictures of fast failover against few needless elections, for `raftfast tune` and
+`compare --stalls`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from matplotlib.figure import Figure
+
+from ..._util.printable import number
+from ...comparisons.prices import Price
+from ...tuning.expectation import Expectation
+from ...tuning.recommendation import Option, Recommendation
+from .readouts import explain
+from .style import COLOURS, FAINT, new_figure, plain_log_axis, shorten, style, with_unit
+
+_LEAST = 0.01
+"""Needless elections a month: fewer are drawn as these, as the axis is logarithmic."""
+_NAME_CHARACTERS = 30
+
+
+@style()
+def draw_frontier(
+    prices: Sequence[Price], title: str, facts: str, label: Callable[[str], str] = str
+) -> Figure:
+    """Each side as a point; a line joins those that no other one beats.
+
+    title, facts: those of `new_figure`. label: returns the short name of a side.
+    """
+    ordered = sorted(prices, key=lambda price: price.expectation.failover_ms)
+    figure = new_figure(title, facts)
+    axes = figure.subplots()
+    plain_log_axis(axes)
+    x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
+    y = [price.expectation.failover_ms / 1000 for price in ordered]
+    best = [i for i, price in enumerate(ordered) if not price.beaten_by]
+    axes.plot([x[i] for i in best], [y[i] for i in best], color=COLOURS[0], linewidth=1)
+    for i, price in enumerate(ordered):
+        is_best = i in best
+        colour = COLOURS[0] if is_best else FAINT
+        axes.plot(x[i], y[i], marker="o", color=colour, fillstyle="full" if is_best else "none")
+        axes.annotate(
+            shorten(label(price.name), _NAME_CHARACTERS), (x[i], y[i]),
+            # Neighbours are often close to each other.
+            (7, -12) if i % 2 else (7, 5),
+            textcoords="offset points", color=colour, weight="bold" if is_best else "normal",
+        )  # fmt: skip
+    explain(axes, x, y, [f"{label(one.name)}\n{_words(one.expectation)}" for one in ordered])
+    axes.set_ylim(0, 1.15 * max(y))
+    axes.margins(x=0.2)
+    axes.set_title("Lower and further left is better. Hollow: another one is better in both")
+    axes.set_xlabel("needless elections a month")
+    axes.set_ylabel("average time to replace a leader (s)")
+    return figure
+
+
+@style()
+def draw_tuning(found: Recommendation, title: str, facts: str) -> Figure:
+    """What all options cost in needless elections, and what they give: a fast failover, or little
+    time without a leader if that is the goal.
+
+    title, facts: those of `new_figure`.
+    """
+    options = found.options
+    x = [max(_LEAST, option.expectation.needless_per_month) for option in options]
+    is_failover = found.objective.goal == "failover"
+
+    def gain_s(option: Option) -> float:
+        what = option.expectation
+        return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
+
+    y = [*map(gain_s, options)]
+    known = sum(option.timeout_ms <= found.longest_stall_ms for option in options)
+    if known < len(options):
+        facts += "; dashed: extrapolated to longer stalls than in the logs"
+    if found.counted_per_month:
+        facts += "; thin line: 95 % interval"
+    figure = new_figure(title, facts)
+    axes = figure.subplots()
+    plain_log_axis(axes)
+    axes.plot(x[:known], y[:known], color=COLOURS[0])
+    axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
+    if is_failover:
+        accepted = found.objective.needless_per_month
+        axes.axvline(accepted, color=FAINT, linestyle=":")
+        axes.annotate(
+            "\N{LEFTWARDS ARROW} accepted", (accepted, 0), (-4, 4),
+            xycoords=("data", "axes fraction"), textcoords="offset points", ha="right", color=FAINT,
+        )  # fmt: skip
+    if found.counted_per_month:
+        low, high = (max(_LEAST, end) for end in found.counted_per_month)
+        axes.hlines(gain_s(found.best), low, high, COLOURS[1], linewidth=1)
+    for option, needless, gain in zip(options, x, y, strict=True):
+        is_best = option.settings == found.best.settings
+        is_present = option.settings == found.current.settings
+        marks = ["assumed" if found.present is None else "now"] * is_present + ["best"] * is_best
+        label = ", ".join(str(option.settings[name]) for name in found.varied)
+        label += f" ({', '.join(marks)})" if marks else ""
+        colour = COLOURS[1] if is_best else COLOURS[0]
+        axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
+        axes.annotate(
+            label, (needless, gain), (8, 4), textcoords="offset points",
+            weight="bold" if marks else "normal",
+            bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0},
+        )  # fmt: skip
+    axes.set_ylim(0, 1.12 * max(y))
+    texts = [
+        ", ".join(f"{name} = {option.settings[name]}" for name in found.varied)
+        + f"\n{_words(option.expectation)}"
+        for option in options
+    ]
+    explain(axes, x, y, texts)
+    axes.margins(x=0.2)
+    axes.set_title(f"Labels: {', '.join(map(with_unit, found.varied))}")
+    axes.set_xlabel("needless elections a month")
+    what = "average time to replace a leader (s)"
+    axes.set_ylabel(what if is_failover else "time without a leader (s a month)")
+    return figure
+
+
+def _words(what: Expectation) -> str:
+    return (
+        f"crashed leader replaced in {number(what.failover_ms / 1000)} s\n"
+        f"{number(what.needless_per_month)} needless elections a month"
+    )

@@ -1,0 +1,198 @@
+"""The annotations of a check on GitHub: one for each cause, where it is."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import PurePath
+from typing import TYPE_CHECKING, NamedTuple
+
+from ..._util.units import DAY_MS
+from ...checks import key_lines
+from ...checks.baseline import StaleError
+from ...checks.evaluate import CHANGED, unit_of
+from ...checks.key_lines import Place
+from ...checks.thresholds import DIGEST, THROUGHPUT, UNDECIDED
+from ...comparisons.metrics import is_rate
+from ...errors import InputError, RaftfastError
+from ...scenarios.layers import Layer, merge_layers
+from ...scenarios.settings import SETTINGS, in_force
+from .metrics import listed, value
+from .rates import DAYS, often
+
+if TYPE_CHECKING:
+    from ...checks.baseline import Baseline, Record
+    from ...checks.evaluate import CheckResult
+    from ...checks.runner import CheckedScenario, Report
+    from ...scenarios.scenario import Scenario
+
+ANNOTATIONS_MAX = 10
+"""GitHub shows no more annotations per step and level."""
+
+_BEFORE = " in the baseline, "
+_SHOWN = 3
+
+
+class _Cause(NamedTuple):
+    place: Place | None
+    words: str
+
+
+def of_report(report: Report) -> list[str]:
+    """At most ANNOTATIONS_MAX workflow commands, one for each change that has an effect.
+
+    Violations of safety and breached thresholds are errors. Undecided thresholds are warnings, and
+    so are changes that breach none: the baseline lacks them.
+    """
+    found: dict[tuple[bool, _Cause], list[tuple[str, str]]] = {}
+    for checked in report.checked:
+        bad, effects = _effects(checked, report.baseline)
+        if effects:
+            cause = _cause(checked, report)
+            found.setdefault((bad, cause), []).append((checked.name, "; ".join(effects)))
+    if breached := [part for part in report.measured if part.breaches]:
+        source = report.checklist.source
+        cause = _Cause(Place(source) if os.path.isfile(source) else None, "")
+        found[True, cause] = [(part.name, "; ".join(_breaches(part.breaches))) for part in breached]
+    commands = [
+        _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
+        for (bad, cause), effects in sorted(found.items(), key=lambda one: not one[0][0])
+    ]
+    if len(commands) > ANNOTATIONS_MAX:
+        rest = len(commands) - ANNOTATIONS_MAX + 1
+        bad = commands[ANNOTATIONS_MAX - 1].startswith("::error")
+        words = f"{rest} more; see the summary of the step"
+        commands[ANNOTATIONS_MAX - 1 :] = [_command(bad, None, "raftfast check", words)]
+    return commands
+
+
+def of_error(error: RaftfastError, checklist: str) -> str:
+    """The workflow command for an error that ended the check of this file."""
+    place = None
+    if isinstance(error, StaleError):
+        place = key_lines.of_key(checklist, error.scenario, error.key)
+    elif isinstance(error, InputError):
+        place = key_lines.of_error(error)
+    return _command(True, place, "raftfast check", str(error))
+
+
+def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool, list[str]]:
+    """Whether a scenario fails the check, and what is wrong; nothing if all is well."""
+    if checked.record.violations:
+        return True, [f"safety violated: {checked.broken}"]
+    if checked.breaches:
+        return True, _breaches(checked.breaches, checked.entry.scenario.stop.lasting_ms)
+    undecided = [str(one) for one in checked.results if _is_notable(one)]
+    # On another platform, digests can differ although no metric does.
+    is_other = checked.changes or any(one.status == CHANGED for one in checked.results)
+    if baseline is not None and is_other:
+        return False, [*undecided, f"no threshold is breached; {baseline.renew}"]
+    return False, undecided
+
+
+def _is_notable(one: CheckResult) -> bool:
+    """Whether to warn: some metrics of "*" are always undecided, and throughput often is."""
+    return one.status == UNDECIDED and one.has_own_threshold and one.metric != THROUGHPUT
+
+
+def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) -> list[str]:
+    """What the first breached metrics are now, and were."""
+    first = {one.metric: one for one in reversed([*breached])}
+    return _first([_effect(one, lasting_ms) for one in reversed(first.values())], "metrics")
+
+
+def _first(texts: list[str], what: str) -> list[str]:
+    """The first texts, and how many more of `what` there are."""
+    more = len(texts) - _SHOWN
+    return [*texts[:_SHOWN], f"{more} more {what}"] if more > 0 else texts
+
+
+def _effect(one: CheckResult, lasting_ms: float | None) -> str:
+    if one.metric == DIGEST or one.value is None or one.threshold is None:
+        return str(one)
+    if one.metric == "leader_changes.mean" and lasting_ms:
+        months = lasting_ms / DAY_MS / DAYS["month"]
+        now = often(one.value / months, "leader change")
+        before = "" if one.reference is None else often(one.reference / months)
+        before = before.removesuffix(now[now.rindex(" a") :])
+    else:
+        unit = " %" if is_rate(one.metric) else unit_of(one.metric)
+        name = listed([one.metric]).replace("_ms", "").replace("_", " ").replace("p50", "median")
+        now = f"{name} {value(one.metric, one.value)}{unit}"
+        before = "" if one.reference is None else value(one.metric, one.reference)
+    return f"{now} instead of {before}" if before else f"{now}, must be {one.threshold.text}"
+
+
+def _cause(checked: CheckedScenario, report: Report) -> _Cause:
+    """Why a scenario is not as before: its changed keys, in the words of its system."""
+    source, scenario = report.checklist.source, checked.entry.scenario
+    if checked.reference is None or (checked.same and not checked.changes):
+        metric = next((one.metric for one in checked.breaches), "")
+        return _Cause(key_lines.of_key(source, scenario, f"thresholds.{metric}"), "")
+    changes = [*described(scenario, checked.reference, checked.changes)]
+    words = _first([text for _, text in changes], "keys")
+    if not changes or changes[0][0] == "raftfast":
+        baseline = Place(str(report.baseline and report.baseline.path))
+        return _Cause(baseline, ", ".join(words) or "other results, although no key changed")
+    return _Cause(key_lines.of_key(source, scenario, changes[0][0]), ", ".join(words))
+
+
+def described(
+    scenario: Scenario, before: Record, changes: Iterable[str]
+) -> Iterator[tuple[str, str]]:
+    """Each changed key with a text such as "election-timeout 1000 -> 500".
+
+    changes: those of `baseline.changes`. Settings of the system replace the keys that they set.
+    """
+    declared, now = scenario.declared_settings, scenario.given_settings
+    behind = {key for name in scenario.settings for key in declared[name].sets}
+    values = {key: before.scenario[key] for key in behind & before.scenario.keys()}
+    then = in_force(merge_layers([Layer(None, PurePath(), {**values, SETTINGS: declared})]))
+    changed = [name for name in now if now[name] != then.get(name)]
+    for name in changed:
+        yield f"{SETTINGS}.{name}", f"{name} {then[name]:.10g} -> {now[name]:.10g}"
+    for line in changes:
+        key, _, both = line.partition(": ")
+        if not changed or key not in behind:
+            one, _, other = both.replace(" now (", " (").removesuffix(" now").partition(_BEFORE)
+            # Long values are shown by their beginning, which may be the same.
+            yield key, f"{key} changed" if one == other else f"{key} {one} -> {other}"
+
+
+def _message(cause: str, effects: Sequence[tuple[str, str]]) -> str:
+    """The cause and its effect, with the names of the scenarios if there are several."""
+    several = len(effects) > 1
+    texts = [f"{effect} ({name})" if several else effect for name, effect in effects]
+    return ": ".join(filter(None, [cause, "; ".join(_first(texts, "scenarios"))]))
+
+
+def _command(is_error: bool, place: Place | None, title: str, words: str) -> str:
+    """A command of a workflow. GitHub wants paths from the root of the repository."""
+    properties = [f"title={_property(title)}"]
+    if place is not None and place.line is not None:
+        properties.insert(0, f"line={place.line}")
+    if place is not None:
+        properties.insert(0, f"file={_property(_from_workspace(place.file))}")
+    return f"::{'error' if is_error else 'warning'} {','.join(properties)}::{_data(words)}"
+
+
+def _from_workspace(path: str) -> str:
+    """The path relative to the root of the repository, if it is inside."""
+    root = os.environ.get("GITHUB_WORKSPACE")
+    if not root:
+        return path
+    try:
+        within = os.path.relpath(os.path.abspath(path), root)
+    except ValueError:  # On Windows, it is on another drive.
+        return path
+    return path if within.startswith("..") else within
+
+
+def _data(text: str) -> str:
+    """Text as a workflow command's message."""
+    return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
+
+
+def _property(text: str) -> str:
+    """Text as a workflow command's property."""
+    return _data(text).replace(":", "%3A").replace(",", "%2C")

@@ -1,0 +1,109 @@
+"""How the benchmarks, or the groups of rows, in files of measured elections differ."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..._util.printable import counted, joined
+from ...comparisons.measured import CENSORED
+from ...comparisons.metric_rows import Comparison
+from ...readers.elections import default_name
+from .document import Document, Figure, Item, Report, Strong, Table
+from .measured import FilesReport, Measured, change_cells
+
+_WORDS = {"higher": "slower", "lower": "faster", "same": "same", "undecided": "undecided"}
+_OF_FAILURES = {"higher": "more failures", "lower": "fewer failures"}
+_NAMED = 5
+
+
+@dataclass
+class BenchmarksReport(Report):
+    """A row for each benchmark. unmatched: those that cannot be compared, by their file."""
+
+    reports: Mapping[str, FilesReport]
+    unmatched: Mapping[str, Sequence[str]]
+
+    def document(self, width: int | None = None) -> Document:
+        first = next(iter(self.reports.values())).first
+        sections: list[Sequence[Item]] = []
+        for path in self._paths():
+            rows = [
+                [name, _verdict(row), *change_cells(row), f"{row.p_corrected:.2g}"]
+                for name, row in self._rows(path)
+            ]
+            header = ["benchmark", "", first.path[-16:], path[-16:], "change", "95 % interval", "p"]
+            sections += [[Strong(self._headline(path))], [Table(header, rows, (0, 1))]]
+        return Document([*sections, [*self._notes()], self.repeat()])
+
+    def json(self) -> object:
+        main = default_name([*self.reports])
+        return {
+            **({} if main is None else self.reports[main].json()),
+            "benchmarks": [{"name": name, **one.json()} for name, one in self.reports.items()],
+            "unmatched": self.unmatched,
+        }
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        tables = {name: report.csv() for name, report in self.reports.items()}
+        rows = [[*row, name] for name, (_, part) in tables.items() for row in part]
+        return [*next(iter(tables.values()))[0], "benchmark"], rows
+
+    def figure(self) -> Figure:
+        from ..plots.checks import draw_benchmarks
+
+        paths = self._paths()
+        rows = [
+            (f"{path}: {name}" if len(paths) > 1 else name, row)
+            for path in paths
+            for name, row in self._rows(path)
+            if row.metric != CENSORED
+        ]
+        return draw_benchmarks(rows, " ".join(map(self._headline, paths)))
+
+    def _paths(self) -> list[str]:
+        return [*dict.fromkeys(x.path for report in self.reports.values() for x in report.others)]
+
+    def _sides(self, path: str) -> Iterator[tuple[str, FilesReport, Measured]]:
+        for name, report in self.reports.items():
+            yield from ((name, report, other) for other in report.others if other.path == path)
+
+    def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
+        """The row that decides each benchmark, after that of its failures if it has any."""
+        for name, report, other in self._sides(path):
+            if failures := other.row("censored"):
+                yield f"{name}, no leader", failures
+            row = report.main_row(other)
+            if row is not None:
+                yield f"{name} (mean)" if report.are_means else name, row
+
+    def _headline(self, path: str) -> str:
+        verdicts = [_verdict(row) for _, row in self._rows(path)]
+        total = counted(sum(1 for _ in self._sides(path)), "benchmark")
+        first = next(iter(self.reports.values())).first.path
+        phrases = {
+            "more failures": "elects no leader more often", "slower": "is slower",
+            "faster": "is faster", "fewer failures": "elects no leader less often",
+        }  # fmt: skip
+        parts = [f"{words} in {verdicts.count(x)}" for x, words in phrases.items() if x in verdicts]
+        if not parts:
+            return f"None of {total} shows a clear difference between {first} and {path}."
+        return f"Compared with {first}, {path} {joined(parts)} of {total}."
+
+    def _notes(self) -> Iterator[str]:
+        for path, names in self.unmatched.items():
+            more = [f"{len(names) - _NAMED} more"] if len(names) > _NAMED else []
+            yield f"Not compared: {joined([*names[:_NAMED], *more])} of {path}."
+        yield (
+            "Times are medians in ms, and p is corrected for the number of benchmarks (Holm). For "
+            "the distribution of one benchmark, add --column NAME."
+        )
+        if any(report.are_means for report in self.reports.values()):
+            yield "Where each time is the mean of several iterations, the means are compared."
+
+
+def _verdict(row: Comparison) -> str:
+    if row.metric == CENSORED:
+        return _OF_FAILURES.get(row.verdict, "undecided")
+    return _WORDS.get(row.verdict, row.verdict)

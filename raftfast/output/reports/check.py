@@ -1,0 +1,266 @@
+"""What a check says."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..._util.printable import counted, joined
+from ...checks.evaluate import ADVICE, CHANGED, CheckResult
+from ...checks.github import benchmarks
+from ...checks.runner import CheckedElections, CheckedScenario
+from ...checks.runner import Report as Checked
+from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
+from ...comparisons.measured import CENSORED
+from .document import Aside, Code, Document, Figure, Item, Lines, Report, Strong, Table
+from .words import WIDTH, shell
+
+_CSV_HEADER = (
+    "scenario", "metric", "threshold", "status", "reference", "value", "ci95_low", "ci95_high",
+    "more_trials", "digest", "reference_digest",
+)  # fmt: skip
+
+_DIGEST_SHOWN = 16
+_STATUS = 2 + max(map(len, (OK, BREACHED, UNDECIDED, UNCHECKED, CHANGED, ADVICE)))
+_ORDER = (BREACHED, UNDECIDED, OK, UNCHECKED, CHANGED)
+
+
+Results = Sequence["CheckResult"]
+
+
+@dataclass
+class CheckReport(Report):
+    """The report of `raftfast check`; `saved` is the file of the new baseline.
+
+    is_verbose: whether it shows each metric that changed without a threshold.
+    """
+
+    report: Checked
+    saved: str | None = None
+    is_verbose: bool = False
+
+    def document(self, width: int | None = None) -> Document:
+        sections: list[Sequence[Item]] = [[Strong(self._headline())]]
+        if width:
+            sections += self._results()
+        else:
+            sections += [self._changes(), [self._table()]]
+        if missing := self.report.missing:
+            sections.append([f"Only the baseline has {joined(missing)}."])
+        if self.saved is not None:
+            saved, source = self._saved(self.saved), self.report.checklist.source
+            words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]
+            words += ["--measured", "after.csv"] if self.report.measured else []
+            command = Lines(shell([*words, "--against", self.saved]))
+            sections.append([f"{saved}. To check against it:", command] if width else [f"{saved}."])
+        return Document(sections, [self._title()])
+
+    def json(self) -> object:
+        """Values for github-action-benchmark."""
+        return benchmarks(self.report)
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        """A row per threshold and changed metric. The interval is that of the change, or without a
+        baseline that of the value."""
+        rows = []
+        for checked in self.report.checked:
+            reference = None if checked.reference is None else checked.reference.digest
+            digests = [checked.record.digest, reference]
+            rows += [_cells(one, digests) for one in (*checked.results, *checked.advice)]
+        rows += [_cells(one, [None, None]) for x in self.report.measured for one in x.results]
+        return _CSV_HEADER, rows
+
+    def figure(self) -> Figure:
+        from ..plots.checks import draw_check
+
+        gated = [one for one in self.report.results if one.threshold is not None]
+        return draw_check(gated, self._headline(), self._title())
+
+    def _groups(self) -> Iterator[tuple[str, Results, Results, CheckedScenario | None]]:
+        """The heading, the results to show one by one, and the others of each scenario, and of
+        measured elections."""
+        for checked in self.report.checked:
+            yield (
+                f"{checked.name}: {_how(checked)}",
+                *_split_rest(checked, self.is_verbose),
+                checked,
+            )
+        for part in self.report.measured:
+            yield _elections(part, self.report.baseline is not None), part.results, (), None
+
+    def _results(self) -> Iterator[Sequence[Item]]:
+        """The results of each scenario, a line each if it fits."""
+        for heading, shown, rest, checked in self._groups():
+            lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
+            lines += (line for one in shown for line in _result_lines(one))
+            for status, words in _folded(rest):
+                start = f"  {status:<{_STATUS}}"
+                lines += textwrap.wrap(
+                    words, WIDTH, initial_indent=start, subsequent_indent=" " * len(start)
+                )
+            for advice in checked.advice if checked else ():
+                lines += map(Aside, _result_lines(advice))
+            yield [Strong(heading), Lines(lines, indent=0)]
+
+    def _table(self) -> Table:
+        rows: list[list[str]] = []
+        for heading, shown, rest, _ in self._groups():
+            cells = [*map(_row, shown)]
+            cells += (["", "", "", "", words] for _, words in _folded(rest))
+            cells = cells or [[""] * 5]
+            rows += ([heading if i == 0 else "", *row] for i, row in enumerate(cells))
+        header = ["scenario", "metric", "value", "change, 95 % interval", "threshold", ""]
+        return Table(header, rows, (0, 1, -1))
+
+    def _changes(self) -> list[str]:
+        checked = self.report.checked
+        lines = [f"- {one.name}: {change}" for one in checked for change in one.changes]
+        return ["Differences from the baseline:", *lines] if lines else []
+
+    def _headline(self) -> str:
+        """The most important result in one sentence."""
+        size, standing = len(self.report.checked), self._standing()
+        if not size:
+            return f"{standing[:1].upper()}{standing[1:]}."
+        scenarios = counted(size, "scenario")
+        if self.report.violations:
+            return f"Safety violated {self.report.violations:,} times in {scenarios}."
+        if self.report.baseline is None:
+            return f"{scenarios} run; {standing}."
+        same = sum(one.same for one in self.report.checked)
+        if same == size and self.report.measured:
+            return f"{scenarios} unchanged: equal digests; {standing}."
+        if same == size:
+            which = "Nothing changed" if size == 1 else f"Nothing changed in any of {scenarios}"
+            return f"{which}: equal digests; {standing}."
+        which = "The scenario" if size == 1 else f"{size - same} of {scenarios}"
+        return f"{which} changed; {standing}."
+
+    def _standing(self) -> str:
+        breaches = len(self.report.breaches)
+        if breaches:
+            which = "1 threshold is" if breaches == 1 else f"{breaches} thresholds are"
+            measured = (one for part in self.report.measured for one in part.breaches)
+            if any(
+                one.metric == CENSORED and (one.value or 0) > (one.reference or 0)
+                for one in measured
+            ):
+                return f"too many elections found no leader; {which} breached"
+            return f"{which} breached"
+        undecided = sum(one.status == UNDECIDED for one in self.report.results)
+        if undecided:
+            return f"no threshold is breached, {undecided} undecided"
+        statuses = {one.status for one in self.report.results} - {CHANGED}
+        if not statuses:
+            return "there are no thresholds"
+        if statuses != {UNCHECKED}:
+            return "all thresholds hold"
+        return "thresholds relative to a baseline are checked from the next run on"
+
+    def _title(self) -> str:
+        trials = sum(one.record.trials for one in self.report.checked)
+        whole = " in total" if len(self.report.checked) > 1 else ""
+        facts = f"{self.report.checklist.source}, {trials:,} trials{whole} ({self.report.engine})"
+        if not self.report.checked:
+            facts = MEASURED.capitalize()
+        if self.report.baseline is None:
+            return facts
+        source, made = self.report.baseline.source, self.report.baseline.raftfast
+        return f"{facts} against {source} (raftfast {made.version}, {made.backend})"
+
+    def _saved(self, path: str) -> str:
+        size = len(self.report.checked)
+        measured = self.report.measured
+        parts = [counted(size, "scenario")] if size or not measured else []
+        if measured:
+            several = f" of {len(measured)} benchmarks" if len(measured) > 1 else ""
+            parts.append(f"{sum(part.sample.size for part in measured):,} {MEASURED}{several}")
+        return f"Baseline saved in {path}: {' and '.join(parts)}"
+
+
+def _cells(one: CheckResult, digests: Sequence[str | None]) -> list[Any]:
+    text = None if one.threshold is None else one.threshold.text
+    values = [one.reference, one.value, *one.ends, one.more_trials]
+    return [one.scenario, one.metric, text, one.status, *values, *digests]
+
+
+def _elections(measured: CheckedElections, has_baseline: bool) -> str:
+    """The heading of measured elections, with their numbers."""
+    sample, reference = measured.sample, measured.reference
+    text = f"{MEASURED}{f' of {measured.benchmark}' * bool(measured.benchmark)}: {sample.size:,}"
+    text += " means of several iterations" if measured.elections.are_means else ""
+    if sample.seen < sample.size:
+        text += f", of which {sample.size - sample.seen:,} elected nobody"
+    if reference is None:
+        return f"{text}; not in the baseline" if has_baseline else text
+    return f"{text}; {reference.size:,} in the baseline"
+
+
+def _how(checked: CheckedScenario) -> str:
+    digest = checked.record.digest[:_DIGEST_SHOWN]
+    if checked.record.violations:
+        return f"safety violated {checked.record.violations:,} times"
+    if checked.reference is None:
+        return f"digest {digest}"
+    if checked.same:
+        return f"nothing changed, digest {digest}"
+    was = checked.reference.digest[:_DIGEST_SHOWN]
+    return "leases changed" if digest == was else f"changed, digest {digest} was {was}"
+
+
+def _split_rest(
+    checked: CheckedScenario, is_verbose: bool
+) -> tuple[list[CheckResult], list[CheckResult]]:
+    """The results to show one by one, breaches first, and those that are folded into a line."""
+    shown: list[CheckResult] = []
+    rest: list[CheckResult] = []
+    for one in checked.results:
+        if one.status == CHANGED and one.metric.endswith(".faster"):
+            continue  # A probability between both runs, not a value that changed.
+        quiet = one.threshold is not None and not one.has_own_threshold and one.status != BREACHED
+        quiet |= one.status == CHANGED and not is_verbose
+        (rest if quiet else shown).append(one)
+    return sorted(shown, key=lambda one: _ORDER.index(one.status)), rest
+
+
+def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
+    """A status and a line for the metrics that only "*" covers, and for those without any."""
+    if covered := [one for one in rest if one.status != CHANGED]:
+        yield OK, _rest_words(covered)
+    if changed := [one.metric for one in rest if one.status == CHANGED]:
+        yield (
+            CHANGED,
+            f"{counted(len(changed), 'metric')} without a threshold; --verbose lists them",
+        )
+
+
+def _rest_words(rest: Sequence[CheckResult]) -> str:
+    """The metrics that only "*" covers and that are not breached, in one line."""
+    text = rest[0].threshold.text if rest[0].threshold is not None else ""
+    undecided = sum(one.status == UNDECIDED for one in rest)
+    if len(rest) == 1 and not undecided:
+        return f"every metric within {text}"
+    line = f"{len(rest) - undecided} metrics within {text}"
+    return f"{line}, {undecided} undecided (too few trials)" if undecided else line
+
+
+def _result_lines(one: CheckResult) -> list[str]:
+    """The status, metric and threshold, then the numbers, on another line if they do not fit."""
+    threshold = "" if one.threshold is None else f" {one.threshold.text}"
+    first = f"  {one.status:<{_STATUS}}{one.metric}{threshold}"
+    text = ", ".join(filter(None, [one.values, one.change, one.words]))
+    if not text:
+        return [first]
+    if len(first) + len(text) + 2 <= WIDTH:
+        return [f"{first}  {text}"]
+    indent = " " * (_STATUS + 2)
+    return [first, *textwrap.wrap(text, WIDTH, initial_indent=indent, subsequent_indent=indent)]
+
+
+def _row(one: CheckResult) -> list[str]:
+    threshold = "" if one.threshold is None else Code(one.threshold.text)
+    words = ": ".join(filter(None, [one.status, one.words]))
+    status = Strong(words) if one.status == BREACHED else words
+    return [Code(one.metric), one.values, one.change, threshold, status]

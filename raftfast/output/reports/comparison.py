@@ -1,0 +1,366 @@
+"""What a comparison says: of scenarios, or of the points of a sweep that differ in one key."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from ..._util.printable import joined
+from ...comparisons.api import MAX_TRIALS
+from ...comparisons.result import Compared, PairwiseResult
+from ...comparisons.sweep_points import averages, text_of
+from ...scenarios.range_parts import short_name
+from ...sweeps.export import as_text
+from . import metrics
+from .document import Aside, Document, Figure, Item, Report, Strong, Table
+from .rates import DAYS, often, time, without_leader
+from .words import describe
+
+if TYPE_CHECKING:
+    from ...comparisons.prices import Price
+    from ...tuning.stall_rates import Stalls
+
+_DETAILED_MAX = 4
+"""With more scenarios than this, a terminal has only their values and no differences."""
+
+_GROUPS_MAX = 12
+"""With more groups of points, only their averages are shown. Pages have so many differences."""
+
+_CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
+
+Pairs = Sequence["PairwiseResult"]
+Section = Sequence[Item]
+
+
+class ComparisonReport(Report):
+    """The report of `raftfast compare` for scenarios and sweeps.
+
+    source: the file and the name of the sweep. varied: the keys in which all scenarios differ.
+    labels: shorter names of scenarios, for tables.
+    """
+
+    def __init__(
+        self,
+        compared: Compared,
+        source: str = "",
+        varied: Sequence[str] = (),
+        labels: Mapping[str, str] | None = None,
+    ) -> None:
+        self.compared = compared
+        self.results = {x.name: x.result for x in compared.sides if x.result is not None}
+        self.labels = labels or {}
+        self.groups: dict[str, list[PairwiseResult]] = {}
+        for pair in compared.pairs:
+            self.groups.setdefault(_common(pair.group), []).append(pair)
+        # Many strategies are easier to choose from if the fastest comes first.
+        self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > _DETAILED_MAX
+        self.about = [*filter(None, [source])] if compared.by else self._facts(varied)
+
+    @cached_property
+    def _averages(self) -> Pairs:
+        return averages(self.compared)
+
+    def document(self, width: int | None = None) -> Document:
+        sections = self._scenarios(width) if self.compared.by is None else self._points(width)
+        if found := self.compared.prices:
+            # Who asks for prices wants to choose, and that needs both halves.
+            sections.insert(0, _price_section(found, self.compared.stalls, self._label))
+        if names := [name for name, x in self.results.items() if x.scenario.late_events]:
+            # A scenario that is spared its fault looks best, so this must come before the verdict.
+            text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
+            sections.insert(0, [Strong(f"{text} what that fault costs.")])
+        sections += [self._left_out(width), self._notes(), self.repeat()]
+        return Document(sections, [*self.about, self._pairing()])
+
+    def json(self) -> object:
+        """The comparison, and for points what each value changes on average over all groups."""
+        if self.compared.by is None:
+            return self.compared.to_dict()
+        means = [row for mean in self._averages for row in mean.to_dicts()]
+        return {**self.compared.to_dict(), "averages": means}
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        """A row per scenario and metric; for points, their common keys come first."""
+        rows = self.compared.rows()
+        return [*rows[0]], [[as_text(value) for value in row.values()] for row in rows]
+
+    def figure(self) -> Figure:
+        if found := self.compared.prices:
+            from ..plots.trade_off import draw_frontier
+
+            facts = f"{'; '.join(self.about)}; {_price_conditions(self.compared.stalls)}"
+            return draw_frontier(found, _price_finding(found, self._label), facts, self._label)
+        if self.compared.by is None:
+            from ..plots.comparison import draw_comparison
+
+            facts = "; ".join([*self.about, self._pairing()])
+            return draw_comparison(self.compared, self._sentences()[0], facts, self._label)
+        from ..plots.comparison import draw_effects
+
+        means = self._averages
+        facts = "; ".join([*self.about, self._pairing().partition(";")[0]])
+        return draw_effects(self.compared, means, self._largest(means), facts, self._label)
+
+    def files(self) -> Mapping[str, str]:
+        return {f"Scenario {x}": y.scenario.to_toml() for x, y in self.results.items()}
+
+    def _label(self, name: str) -> str:
+        """The short name of a scenario or value."""
+        by = self.compared.by
+        return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
+
+    def _against(self, pair: PairwiseResult) -> str:
+        return f"{self._label(pair.name)} against {self._label(self.compared.reference)}"
+
+    def _finding(self, pair: PairwiseResult) -> str:
+        """The verdicts on a pair in a sentence; only its names if none of its metrics has words."""
+        sentence = metrics.sentence(self.compared.shown_rows(pair))
+        return f"{self._against(pair)}{': ' * bool(sentence)}{sentence}."
+
+    def _largest(self, means: Pairs) -> str:
+        """The verdicts on the value that changes most."""
+        return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
+
+    def _sides(self, pairs: Pairs) -> metrics.SideTable:
+        reference, shown = self.compared.reference, self.compared.shown_rows
+        return metrics.SideTable(reference, pairs, shown, self._label, is_ranking=self.is_ranking)
+
+    def _sentences(self) -> list[str]:
+        """The result in words, the most important sentence first."""
+        pairs = self.compared.pairs
+        best = self._sides(pairs).best_sentence() or "No scenario is clearly the best."
+        findings = map(self._finding, pairs if len(pairs) <= _DETAILED_MAX else ())
+        return [*([best] if len(pairs) > 1 else []), *findings]
+
+    def _scenarios(self, width: int | None) -> list[Section]:
+        pairs = self.compared.pairs
+        # A page has the values of two scenarios beside their difference.
+        sides = self._sides(pairs).items(width) if width or len(pairs) > 1 else []
+        return [[*map(Strong, self._sentences())], sides, *self._differences(pairs, width)]
+
+    def _differences(self, pairs: Pairs, width: int | None) -> list[Section]:
+        """The table of each pair, unless there are too many."""
+        every, rows = self.compared.pairs, self.compared.shown_rows
+        few = every if len(every) <= _DETAILED_MAX else ()
+        # The headline of a page names its only pair.
+        is_named = width is None and len(every) == 1
+        return [
+            [
+                *([] if is_named else [Aside(self._against(pair))]),
+                metrics.details(rows(pair), width),
+            ]
+            for pair in pairs
+            if pair in (few if width else every[:_GROUPS_MAX])
+        ]
+
+    def _left_out(self, width: int | None) -> Section:
+        """Where to find the differences that are not shown."""
+        if len(self.groups) > _GROUPS_MAX:
+            return [f"Each of the {len(self.groups):,} groups: --format csv or json"]
+        if (more := len(self.compared.pairs) - _GROUPS_MAX) > 0 and width is None:
+            return [f"{more:,} more comparisons: --format csv"]
+        if len(self.compared.pairs) > _DETAILED_MAX and width:
+            return ["All differences with their intervals: --format md, csv or json."]
+        return []
+
+    def _points(self, width: int | None) -> list[Section]:
+        """What each value changes on average, how often each verdict occurs, then the groups."""
+        compared, groups = self.compared, self.groups
+        names = list(dict.fromkeys(pair.name for pair in compared.pairs))
+        others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
+        many = f"{len(groups):,} groups of points" if len(groups) > 1 else "points"
+        means = self._averages
+        what = f"{compared.by}: {others} against {compared.reference}, in {many} that differ only "
+        sections: list[Section] = [
+            [*([] if width else [Strong(self._largest(means))]), Strong(f"{what}in this key.")]
+        ]
+        if len(groups) > 1:
+            texts = [f"All groups together, {self._finding(mean)}" for mean in means[:_GROUPS_MAX]]
+            if len(means) <= _DETAILED_MAX:
+                tables = (metrics.details(compared.shown_rows(mean), width) for mean in means)
+                sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]
+            else:
+                sections.append(texts)
+        sections.append([self._verdict_counts()])
+        # More tables would push the averages out of sight.
+        for common, pairs in groups.items() if len(groups) <= _GROUPS_MAX else ():
+            title = [Strong(common)] if common else []
+            sections.append([*title, *self._sides(pairs).items(width)])
+            sections += self._differences(pairs, width)
+        return sections
+
+    def _verdict_counts(self) -> Table:
+        """For each value and metric, the number of groups with each verdict."""
+        counts: dict[tuple[str, str], Counter[str]] = {}
+        for pair in self.compared.pairs:
+            for row in self.compared.shown_rows(pair):
+                names = self._label(pair.name), row.metric
+                counts.setdefault(names, Counter())[row.verdict] += 1
+        verdicts = ("lower", "higher", "same", "undecided")
+        rows = [(*names, *(f"{count[x]:,}" for x in verdicts)) for names, count in counts.items()]
+        return Table(["", "", *verdicts], rows, (0, 1))
+
+    def _facts(self, varied: Sequence[str]) -> list[str]:
+        """What is compared, in one line if all scenarios are alike or variants of one."""
+        names = [*self.results]
+        first, *others = found = [describe(x.scenario) for x in self.results.values()]
+        if varied:
+            common = (fact for fact in first if all(fact in other for other in others))
+            lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
+            if "strategy" in varied and not self.is_ranking:
+                own = (x.scenario for x in self.results.values() if x.scenario.parameters)
+                lines += dict.fromkeys(describe(scenario)[-1] for scenario in own)
+            return lines
+        if any(other != first for other in others):
+            return [f"{name}: {', '.join(what)}" for name, what in zip(names, found, strict=True)]
+        return [f"{joined(names)}: {', '.join(first)}"]
+
+    def _pairing(self) -> str:
+        """The number of trials, and whether they are compared in pairs."""
+        compared = self.compared
+        many = {side.trials for side in compared.sides}
+        count = f"{min(many):,}" if len(many) == 1 else f"{min(many):,} to {max(many):,}"
+        head = f"{count} trial{'s' * (many != {1})} each"
+        if compared.paired:
+            seed = compared.sides[0].seed
+            return f"{head}, paired: all use the same random numbers (seed {seed})"
+        if compared.by is None:
+            return f"{head}, unpaired: the seeds differ"
+        if any(pair.paired for pair in compared.pairs):
+            return f"{head}, paired where both points have samples, else unpaired"
+        return (
+            f"{head}, unpaired, from stored distributions; `raftfast sweep --samples` stores "
+            "samples, which are compared in pairs with narrower intervals"
+        )
+
+    def _notes(self) -> list[str]:
+        """How to read the tables, and what would decide undecided metrics."""
+        compared = self.compared
+        rows, tests = sum(len(pair.rows) for pair in compared.pairs), compared.tests
+        parts = [f"same: the interval is within {100 * compared.band:g} % of the reference"]
+        if compared.correction == "none":
+            parts.append("p is not corrected for the number of metrics")
+        elif not tests:
+            parts.append("p is 1 in all rows, as no trials differ")
+        elif tests > 1:
+            some = f"the {tests:,} of {rows:,} rows where trials differ"
+            over = some if tests < rows else "all rows"
+            parts.append(f"p is corrected ({_CORRECTIONS[compared.correction]}) over {over}")
+            if len(self.groups) > 1:
+                parts[-1] += ", and that of all groups together over its own rows"
+        parts.append("rates are in per cent")
+        every = {row.metric for pair in compared.pairs for row in pair.rows}
+        seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
+        if compared.only_shown:
+            parts.append("only the main metrics were compared; for all of them: --metrics all")
+        elif len(seen) < len(every):
+            parts.append(f"{len(every) - len(seen)} more metrics: --metrics all")
+        notes = ["; ".join(parts)]
+        scenarios = [result.scenario for result in self.results.values()]
+        notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
+        notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)
+        if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
+            notes.append(
+                "The scenarios differ in their network as well as in their strategy. For a verdict "
+                "on the strategies alone, compare them on one network at a time, with -p."
+            )
+        limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
+        if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
+            notes.append(
+                "The scenarios have different limits (stop.limit_ms). Each is compared with the "
+                "reference up to the shorter limit of the two."
+            )
+        if compared.looks > 1:
+            notes.append(
+                f"Tested after {compared.look} of at most {compared.looks} rounds of trials: p and "
+                "intervals are widened to hold for all rounds together."
+            )
+        if compared.skipped:
+            notes.append(
+                f"{compared.skipped:,} groups lack a point with {compared.reference}, or one to "
+                "compare with it"
+            )
+        return notes + [f"{text}." for text in self._open()]
+
+    def _open(self) -> list[str]:
+        compared = self.compared
+        pairs = self._averages if len(self.groups) > _GROUPS_MAX else compared.pairs
+        shown = [(pair, compared.shown_rows(pair)) for pair in pairs]
+        lines = metrics.undecided(
+            (f"{self._label(pair.name)}{f' ({_common(pair.group)})' if pair.group else ''}", rows)
+            for pair, rows in shown
+        )
+        if lines and compared.by is not None:
+            lines.append("To add trials, repeat the sweep with a larger -n")
+        elif (
+            self.results
+            and compared.looks == 1
+            and any(
+                row.more_trials is not None and compared.trials + row.more_trials <= MAX_TRIALS
+                for _, rows in shown
+                for row in rows
+            )
+        ):
+            lines.append("To add trials until no verdict is undecided: --until decided")
+        return lines
+
+
+def _common(group: Mapping[str, Any]) -> str:
+    return ", ".join(f"{key} = {text_of(value)}" for key, value in group.items())
+
+
+def _price_conditions(stalls: Stalls | str | None) -> str:
+    """Under which conditions the prices hold."""
+    crashes = "the leader crashes once a month"
+    if stalls is None or isinstance(stalls, str):
+        return f"{crashes}, and stalls as the scenario says"
+    per_day, (low_ms, high_ms) = stalls
+    many = often(per_day * DAYS["month"], "stall")
+    return f"{crashes}, with {many} of {time(low_ms)} to {time(high_ms)}"
+
+
+def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
+    """Which sides no other one beats, the fastest first."""
+    best = sorted((x for x in prices if not x.beaten_by), key=lambda x: x.expectation.failover_ms)
+    if best[0].expectation.leaderless == 1:
+        return "None of these scenarios replaces a crashed leader."
+    names = [label(price.name) for price in best]
+    if len(names) == 1:
+        return f"{names[0]} is the fastest, and has as few needless elections as any."
+    return f"Worth considering: {joined(names)}, from fast failover to few needless elections."
+
+
+def _price_section(
+    prices: Sequence[Price], stalls: Stalls | str | None, label: Callable[[str], str]
+) -> list[Item]:
+    """The finding and a table, from the fastest to the slowest."""
+    rows = []
+    for price in sorted(prices, key=lambda price: price.expectation.failover_ms):
+        what = price.expectation
+        if what.leaderless == 1:
+            rows.append([label(price.name), "never", "", "", "", "beaten" * bool(price.beaten_by)])
+            continue
+        rows.append(
+            [
+                label(price.name),
+                time(what.failover_ms),
+                time(what.failover_p99_ms),
+                often(what.needless_per_month),
+                without_leader(what.outage_ms_per_month),
+                "beaten" if price.beaten_by else "",
+            ]
+        )
+    header = ["", "failover", "99 % within", "needless elections", "no leader", ""]
+    return [
+        Strong(_price_finding(prices, label)),
+        f"If {_price_conditions(stalls)}:",
+        Table(header, rows, (0, -1)),
+        *(
+            f"With {label(price.name)}, {100 * share:.3g} % of crashes leave no leader for 100 "
+            "election timeouts. They count with that time."
+            for price in prices
+            if 0 < (share := price.expectation.leaderless) < 1
+        ),
+    ]

@@ -1,0 +1,148 @@
+"""What the history of a baseline, or of a series of measured files, says."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..._util.printable import counted
+from ...checks.evaluate import change_text, number_text, unit_of
+from ...checks.history import History, Step, Trend
+from ...statistics.differences import UNKNOWN
+from .document import Code, Document, Figure, Item, Report, Strong, Table
+
+_STEPS_SHOWN = 8
+_CSV_HEADER = (
+    "scenario", "metric", "version", "date", "subject", "value", "ci95_low", "ci95_high", "is_step"
+)  # fmt: skip
+
+
+@dataclass
+class HistoryReport(Report):
+    """The report of `raftfast history`."""
+
+    history: History
+
+    def document(self, width: int | None = None) -> Document:
+        sections: list[Sequence[Item]] = [[Strong(self._headline())]]
+        for name in dict.fromkeys(trend.name for trend in self.history.trends):
+            trends = [trend for trend in self.history.trends if trend.name == name]
+            header = [name, "first", "last", "change, 95 % interval"]
+            sections.append([Table(header, [*map(_row, trends)])])
+            sections.append(self._steps(trends, is_short=width is not None))
+        return Document([*sections, [*self.history.notes], self.repeat()], [self._about()])
+
+    def json(self) -> object:
+        versions = self.history.versions
+        return {
+            "source": self.history.source,
+            "versions": [{"name": x.name, "date": x.date, "subject": x.subject} for x in versions],
+            "trends": [*map(self._json, self.history.trends)],
+            "notes": [*self.history.notes],
+        }
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = []
+        for trend in self.history.trends:
+            steps = {step.version for step in trend.steps}
+            for i, value, ends in trend.points:
+                version = self.history.versions[i]
+                about = [version.name, version.date, version.subject]
+                rows.append([trend.name, trend.metric, *about, value, *ends, i in steps])
+        return _CSV_HEADER, rows
+
+    def figure(self) -> Figure:
+        from ..plots.checks import draw_history
+
+        return draw_history(self.history, self._headline(), self._about())
+
+    def _json(self, trend: Trend) -> dict[str, Any]:
+        first, last, versions = trend.points[0].value, trend.points[-1].value, self.history.versions
+        return {
+            "scenario": trend.name, "metric": trend.metric, "first": first, "last": last,
+            "change": last - first, "ci95": trend.total.ci95 if trend.total else UNKNOWN,
+            "is_drift": trend.is_drift,
+            "steps": [
+                {"index": i, "version": versions[i].name, "subject": versions[i].subject,
+                 "before": before, "after": after}
+                for i, before, after in trend.steps
+            ],
+            "values": [{"index": i, "value": x, "ci95": ends} for i, x, ends in trend.points],
+        }  # fmt: skip
+
+    def _about(self) -> str:
+        versions = self.history.versions
+        ends = [f"{x.name} ({x.date})" if x.date else x.name for x in (versions[0], versions[-1])]
+        span = f"from {ends[0]} to {ends[1]}" if len(versions) > 1 else ends[0]
+        return f"{self.history.source}: {counted(len(versions), 'version')}, {span}"
+
+    def _headline(self) -> str:
+        if len(self.history.versions) == 1:
+            return "There is only one version so far."
+        trends = self.history.trends
+        # The first and the last of many noisy runs can differ without any step.
+        moved = [x for x in trends if x.has_changed and (x.steps or len(x.points) < 3)]
+        if not moved:
+            if stepped := [trend for trend in trends if trend.steps]:
+                where = self.history.versions[stepped[0].steps[0].version].name
+                return f"{stepped[0].metric} of {stepped[0].name} stepped at {where}."
+            return "No metric stepped to another level."
+        trend = max(moved, key=_size)
+        first, last = trend.points[0].value, trend.points[-1].value
+        size = f"by {abs(100 * (last / first - 1)):.0f} %" if first else f"to {number_text(last)}"
+        steps = f", in {counted(len(trend.steps), 'step')}" if len(trend.steps) > 1 else ""
+        if trend.is_drift:
+            steps = f", gradually over {counted(len(trend.points), 'version')}"
+        elif len(trend.steps) == 1:
+            steps = f", with a step at {self.history.versions[trend.steps[0].version].name}"
+        return f"{trend.metric} of {trend.name} {'rose' if last > first else 'fell'} {size}{steps}."
+
+    def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:
+        """A row for each version at which some metric stepped."""
+        by_version: dict[int, dict[str, Step]] = {}
+        for trend in trends:
+            for step in trend.steps:
+                by_version.setdefault(step.version, {})[trend.metric] = step
+        if not by_version:
+            return []
+        largest = sorted(by_version, key=lambda i: -max(map(_step_size, by_version[i].values())))
+        shown = sorted(largest[:_STEPS_SHOWN] if is_short else largest)
+        metrics = [trend.metric for trend in trends if trend.steps]
+        versions = self.history.versions
+        has_subjects = any(versions[i].subject for i in shown)
+        rows = [
+            [versions[i].name, *(_step(by_version[i].get(x)) for x in metrics)]
+            + [versions[i].subject] * has_subjects
+            for i in shown
+        ]
+        header = ["step at", *map(Code, metrics), *["subject"] * has_subjects]
+        items: list[Item] = [
+            Table(header, rows, (0, -1)[: 1 + has_subjects], is_prose=has_subjects)
+        ]
+        if rest := len(largest) - len(shown):
+            items.append(f"These are the largest steps; --format md shows the other {rest}, too.")
+        return items
+
+
+def _size(trend: Trend) -> float:
+    return _step_size(Step(0, trend.points[0].value, trend.points[-1].value))
+
+
+def _step_size(step: Step) -> float:
+    return abs(step.after - step.before) / (abs(step.before) or abs(step.after) or 1)
+
+
+def _step(step: Step | None) -> str:
+    if step is None:
+        return ""
+    if not step.before:
+        return f"to {number_text(step.after)}"
+    return f"{100 * (step.after / step.before - 1):+.1f} %"
+
+
+def _row(trend: Trend) -> list[str]:
+    first, last = trend.points[0].value, trend.points[-1].value
+    change = change_text(trend.metric, first, last, trend.total.ci95 if trend.total else UNKNOWN)
+    values = (number_text(value) + unit_of(trend.metric) for value in (first, last))
+    return [Code(trend.metric), *values, change]

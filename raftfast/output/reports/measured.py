@@ -1,0 +1,330 @@
+"""What measured elections say: against those in another file, or against simulated ones."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ...comparisons.measured import CENSORED, QUANTILES
+from ...readers.reading import readings
+from ...statistics.intervals import PERCENTILES, trials_for
+from ...statistics.summary import histogram
+from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
+from .words import between, decimals, describe, numbers
+
+if TYPE_CHECKING:
+    from ...comparisons.measured import MeasuredComparison, MeasuredQuantile
+    from ...comparisons.metric_rows import Comparison
+    from ...comparisons.result import Compared
+    from ...runs.result import Result
+    from ...statistics.quantiles import Sample
+
+_BINS = 12
+_NAME_MAX = 24
+_QUANTILE = (
+    "quantile", "measured", "measured_low", "measured_high", "simulated", "simulated_low",
+    "simulated_high", "difference", "difference_low", "difference_high", "p",
+)  # fmt: skip
+
+
+@dataclass(frozen=True)
+class Measured:
+    """The elections in a file; `rows` compare them with those in the first file."""
+
+    path: str
+    sample: Sample
+    rows: Sequence[Comparison] = ()
+
+    @property
+    def name(self) -> str:
+        """The name of the file, for tables."""
+        return os.path.basename(self.path)
+
+    @property
+    def without_leader(self) -> int:
+        """How many elections elected nobody."""
+        return self.sample.size - self.sample.seen
+
+    def row(self, statistic: str) -> Comparison | None:
+        """The comparison of a quantile, of "mean" or of "censored", if there is one."""
+        return next((x for x in self.rows if x.metric.partition(".")[2] == statistic), None)
+
+    def to_dict(self) -> dict[str, Any]:
+        """As a dict that strict JSON can hold."""
+        counts = {"elections": self.sample.size, "without_leader": self.without_leader}
+        rows = {"metrics": [row.to_dict() for row in self.rows]} if self.rows else {}
+        return {"file": self.path, **counts, **rows}
+
+
+class FilesReport(Report):
+    """How the elections in other files differ from those in the first one."""
+
+    def __init__(self, compared: Compared, are_means: bool = False) -> None:
+        self.are_means = are_means
+        rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
+        self.first, *self.others = (
+            Measured(side.name, side.times, rows.get(side.name, ()))
+            for side in compared.sides
+            if side.times is not None
+        )
+
+    def document(self, width: int | None = None) -> Document:
+        sections: list[Sequence[Item]] = []
+        for one in self.others:
+            names = [side.name[-_NAME_MAX:] if width else side.name for side in (self.first, one)]
+            header = [Code("election_ms"), *names, "change", "95 % interval"]
+            sections += [
+                [Strong(self._finding(one)), *self._advice(one)],
+                [Table(header, [_change(row) for row in one.rows])],
+                [] if self.are_means else [_histograms((self.first, one), names)],
+            ]
+        return Document([*sections, self.repeat()], [self._sizes()])
+
+    def json(self) -> dict[str, Any]:
+        others = [one.to_dict() for one in self.others]
+        return {"reference": self.first.to_dict(), "others": others, "are_means": self.are_means}
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = [[one.path, *row.cells().values()] for one in self.others for row in one.rows]
+        return ["file", *self.others[0].rows[0].cells()], rows
+
+    def figure(self) -> Figure:
+        from ..plots.cumulative import draw_measured
+
+        title = " ".join(map(self._finding, self.others))
+        samples = {one.path: one.sample for one in (self.first, *self.others)}
+        return draw_measured(samples, title, self._sizes())
+
+    def _sizes(self) -> str:
+        return "; ".join(
+            f"{one.path}: {one.sample.size:,} {'runs' if self.are_means else 'elections'}"
+            + (f", {one.without_leader:,} without a leader" if one.without_leader else "")
+            for one in (self.first, *self.others)
+        )
+
+    def main_row(self, other: Measured) -> Comparison | None:
+        """The comparison of the times that decides: that of the medians, or of the means."""
+        return other.row("mean" if self.are_means else "p50")
+
+    def _finding(self, other: Measured) -> str:
+        """The result, beginning with a clear change of the share without a leader."""
+        failures = other.row("censored")
+        if failures is None or failures.verdict not in ("lower", "higher"):
+            return self._speed(other)
+        counts = [f"{x.without_leader:,} of {x.sample.size:,}" for x in (other, self.first)]
+        often = "more" if failures.verdict == "higher" else "less"
+        return (
+            f"{other.path} elects no leader {often} often than {self.first.path}: {counts[0]} "
+            f"against {counts[1]}. {self._speed(other)}"
+        )
+
+    def _speed(self, other: Measured) -> str:
+        """Such as "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12 %."."""
+        median, p99 = self.main_row(other), other.row("p99")
+        if median is not None and median.reference == 0:
+            return f"The times in {self.first.path} are mostly 0, so they give no ratio."
+        if median is None or median.ratio is None:
+            most = [one.path for one in (self.first, other) if one.sample.quantile(0.5) is None]
+            return f"At least half of the elections in {' and in '.join(most)} elected nobody."
+        size, first = _slower(median.ratio), self.first.path
+        words = f"{other.path} is {size} than {first}"
+        if median.verdict == "same":
+            words = f"{other.path} is as fast as {first}: {size}"
+        undecided = "Undecided: " * (median.verdict == "undecided")
+        tail = ""
+        if p99 is not None and p99.ratio is not None:
+            same_way = (p99.ratio < 1) == (median.ratio < 1)
+            size = _slower(p99.ratio)
+            tail = f", p99 {size.rpartition(' ')[0] if same_way else size}"
+        return f"{undecided}{words}{_range(median)}{tail}."
+
+    def _advice(self, other: Measured) -> list[str]:
+        """Whether more elections are needed, and what else one must know."""
+        median, p99 = self.main_row(other), other.row("p99")
+        texts = ["There are too few elections to tell."]
+        if median is not None and median.verdict != "undecided":
+            texts = ["No more elections are needed to know that."]
+        elif median is not None and median.more_trials is not None:
+            more = median.words.removeprefix("undecided: about ")
+            texts = [f"About {more.replace('trials', 'elections on each side')}."]
+        mean = other.row("mean")
+        is_open = median is not None and median.verdict == "undecided"
+        if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
+            # `raftfast check` looks at both.
+            texts.insert(0, f"On average, it is {_slower(mean.ratio)}{_range(mean)}.")
+        if self.are_means:
+            texts.append(
+                "Some times are means of several iterations, so their means are compared. For "
+                "the tails, measure one iteration in each run (Go: -benchtime 1x)."
+            )
+        if self.first.without_leader or other.without_leader:
+            texts.append("Elections without a leader count as longer than all others.")
+        needed = trials_for(PERCENTILES["p99"])
+        fewest = min(self.first.sample.size, other.sample.size)
+        if p99 is not None and None in p99.ratio_ci95 and fewest < needed:
+            texts.append(f"An interval for p99 takes {needed} elections on each side.")
+        return texts
+
+
+def _order(row: Comparison) -> int:
+    """The place of a statistic; a comparison begins with the median, which decides."""
+    return (*QUANTILES, "mean", "censored").index(row.metric.partition(".")[2])
+
+
+def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
+    """The distributions side by side; elections that elected nobody are in the last line."""
+    seen = [side.sample.ascending[: side.sample.seen] for side in sides]
+    edges, _ = histogram(np.concatenate(seen), _BINS)
+    if any(side.without_leader for side in sides) and np.isfinite(edges[-1]):
+        # The longest time is at the last edge, and stays below it.
+        edges = np.append(edges[:-1], (np.nextafter(edges[-1], np.inf), np.inf))
+    counts = [np.histogram(times, edges)[0].tolist() for times in seen]
+    for side, bins in zip(sides, counts, strict=True):
+        bins[-1] += side.without_leader
+    return Chart("Share of elections by time (ms)", edges.tolist(), counts, names)
+
+
+def change_cells(row: Comparison) -> list[str]:
+    """Both values of a row, the change, and its interval."""
+    if row.metric == CENSORED:
+        shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
+        low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
+        return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
+    low, high = ("?" if end is None else f"{100 * (end - 1):+.1f}" for end in row.ratio_ci95)
+    change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
+    within = "too few" if low == high == "?" else f"{low} to {high} %"
+    return [
+        *numbers([row.reference, row.value], _places(row.reference, row.value), 12),
+        change,
+        within,
+    ]
+
+
+def _places(*times_ms: float | None) -> int:
+    """The decimals that show three digits of the shortest time, and at least one."""
+    shortest_ms = min(filter(None, times_ms), default=100.0)
+    return max(1, 2 - math.floor(math.log10(shortest_ms)))
+
+
+def _change(row: Comparison) -> list[str]:
+    name = "no leader" if row.metric == CENSORED else Code(row.metric.partition(".")[2])
+    return [name, *change_cells(row)]
+
+
+def _slower(ratio: float) -> str:
+    return f"{_digits(abs(ratio - 1))} % {'faster' if ratio < 1 else 'slower'}"
+
+
+def _digits(share: float) -> str:
+    """Per cent in whole numbers, below 2 with a decimal."""
+    percent = 100 * share
+    return f"{percent:.0f}" if percent >= 1.95 else f"{percent:.1f}"
+
+
+def _range(row: Comparison) -> str:
+    """The interval of a ratio in per cent, in the direction of the change; "" without any end."""
+    if row.ratio_ci95 == (None, None):
+        return ""
+    way = -1 if (row.ratio or 1.0) < 1 else 1
+    ends = [None if end is None else way * (end - 1) for end in row.ratio_ci95][::way]
+    low, high = (
+        "?" if end is None else f"{'-' if end < 0 else ''}{_digits(abs(end))}" for end in ends
+    )
+    return f" ({low} to {high} %)"
+
+
+@dataclass(frozen=True)
+class Fit:
+    """How well scenarios fit the times in a file: their names and results, the best one first."""
+
+    path: str
+    found: Sequence[tuple[str, Result, MeasuredComparison]]
+
+    def sections(self, width: int | None) -> list[Sequence[Item]]:
+        """What `FitReport` says of this file."""
+        (name, result, best), *others = self.found
+        medians = numbers([one.quantiles[1].simulated for *_, one in self.found], 0, 10)
+        ranking = [
+            [name, median, f"{one.statistic:.3f}", _p(one)]
+            for (name, _, one), median in zip(self.found, medians, strict=True)
+        ]
+        words = [*([f"the best fit is {name}"] if others else []), *best.words]
+        first: list[Sequence[Item]] = [
+            [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
+            [
+                f"{self.path} against {name}: {', '.join(describe(result.scenario))}; "
+                f"{result.trials:,} trials, seed {result.seed}"
+            ],
+            [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
+        ]
+        header = [Code("election_ms"), "measured", "simulated", "difference", "95 % interval"]
+        distance = (
+            f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
+            f"{best.simulated:,} simulated times is {best.statistic:.4f}, p {_p(best)}."
+        )
+        # The headline of a page comes first.
+        return [
+            *(first if width else first[::-1]),
+            [Table(header, [*map(_quantile, best.quantiles)])],
+            [distance],
+        ]
+
+    def to_dict(self) -> dict[str, Any]:
+        """As a dict that strict JSON can hold."""
+        name, result, best = self.found[0]
+        return {
+            "measured_file": self.path, "scenario": name, "trials": result.trials,
+            "seed": result.seed, "digest": result.digest, **asdict(best),
+            "ranking": [
+                {"scenario": name, "statistic": one.statistic, "p": one.p}
+                for name, _, one in self.found
+            ],
+        }  # fmt: skip
+
+    def rows(self) -> list[list[Any]]:
+        """A row per quantile, then "ks": the Kolmogorov-Smirnov distance as difference, and its
+        p."""
+        best = self.found[0][2]
+        rows: list[list[Any]] = [
+            [
+                q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
+                q.difference, *q.difference_ci95, None,
+            ]
+            for q in best.quantiles
+        ]  # fmt: skip
+        return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
+
+
+@dataclass
+class FitReport(Report):
+    """Which scenario fits the elections in each file best, and how it differs."""
+
+    fits: Sequence[Fit]
+
+    def document(self, width: int | None = None) -> Document:
+        return Document([*(x for fit in self.fits for x in fit.sections(width)), self.repeat()])
+
+    def json(self) -> object:
+        read = {reading.file: [reading.json()] for reading in readings()}
+        documents = [{**fit.to_dict(), "read": read.get(fit.path, [])} for fit in self.fits]
+        return documents if len(documents) > 1 else documents[0]
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        if len(self.fits) == 1:
+            return _QUANTILE, self.fits[0].rows()
+        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in fit.rows()]
+
+
+def _p(compared: MeasuredComparison) -> str:
+    return "below .0001" if compared.p < 1e-4 else f"{compared.p:.2g}"
+
+
+def _quantile(row: MeasuredQuantile) -> list[str]:
+    places = decimals([row.difference_ci95])
+    values = numbers([row.measured, row.simulated, row.difference], places, 10)
+    return [Code(row.name), *values, between(row.difference_ci95, places)]

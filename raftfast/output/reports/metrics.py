@@ -1,0 +1,268 @@
+"""Metrics and their differences, in cells and sentences."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+
+from ...comparisons.metric_rows import Comparison
+from ...comparisons.metrics import AGAINST, is_rate, plain
+from ...comparisons.result import PairwiseResult, by_metric
+from .document import Aside, Code, Item, Strong, Table
+from .words import decimals, numbers
+
+BEST, MAYBE = "*", "~"
+
+_UNDECIDED_SHOWN = 6
+_CELL = 7
+_SMALL = 0.1
+_PLACES_MAX = 8
+
+_PHRASES = {
+    "election_ms.mean": "{} on average",
+    "election_ms.restricted_mean": "{} on average, up to the limit",
+    "election_ms.p99": "{} at p99",
+    "election_ms.p99.9": "{} at p99.9",
+    "unavailable_ms.mean": "{} unavailable time",
+    "unavailable_ms.restricted_mean": "{} unavailable time",
+    "rate.availability": "availability {}",
+    "rate.split_first_term": "split votes {}",
+    "messages.mean": "{} messages",
+    "messages.restricted_mean": "{} messages",
+    "lost_leases.mean": "{} lost leases",
+    "leader_changes.mean": "{} changes of leader",
+    "needless_campaigns.mean": "{} needless campaigns",
+    "rate.censored": "censored trials {}",
+}
+"""How a sentence says the verdict on a metric; other metrics are only in the table."""
+
+_NAMES = {
+    "election_ms": "election time",
+    "unavailable_ms": "unavailable time",
+    "lost_leases": "lost leases",
+    "leader_changes": "changes of leader",
+    "needless_campaigns": "needless campaigns",
+    "split_first_term": "split votes",
+    "censored": "censored trials",
+}
+
+
+def value(metric: str, number: float | None) -> str:
+    """The value of a metric: times with one decimal, counts with two, rates in per cent with at
+    least two significant digits."""
+    if number is None:
+        return "-"
+    if is_rate(metric):
+        # The significant digits of 99.995 % availability are those of the missing 0.005 %.
+        rest = 100 * (1 - number if metric == "rate.availability" else number)
+        places = 2 if rest == 0 else min(max(2, 1 - math.floor(math.log10(abs(rest)))), _PLACES_MAX)
+        return f"{100 * number:.{places if rest < _SMALL else 2}f}"
+    return f"{number:.1f}" if "_ms." in metric and metric not in AGAINST else f"{number:.2f}"
+
+
+def difference(row: Comparison) -> str:
+    """The difference and its interval: "118.5 (107.9 to 129.1)", of rates in percentage points."""
+    factor = 100.0 if is_rate(row.metric) else 1.0
+    ends = [None if end is None else factor * end for end in row.ci95]
+    middle = None if row.difference is None else factor * row.difference
+    if row.ci95 == (0.0, 0.0):
+        return "0"
+    cells = numbers([middle, *ends], decimals([ends], digits=2, least=0), _CELL)
+    low, high = ("?" if end == "-" else end for end in cells[1:])
+    return f"{cells[0]} ({low} to {high})"
+
+
+def p_value(row: Comparison) -> str:
+    """The corrected p with two digits, or "<.001"."""
+    p = row.p_corrected
+    if p < 0.001:
+        return "<.001"
+    return "1" if p > 0.995 else f"{p:.2f}"[1:] if p >= 0.1 else f"{p:.3f}"[1:]
+
+
+def ratio(row: Comparison) -> str:
+    """The value divided by that of the reference."""
+    if row.ratio is None:
+        return "-"
+    return f"{row.ratio:.3f}" if row.ratio < 2 else f"{row.ratio:.3g}"
+
+
+def details(rows: Iterable[Comparison], width: int | None) -> Table:
+    """A row per metric: the difference with its interval, ratio, corrected p, verdict; on a page
+    also both values, which a terminal has in the table of all scenarios."""
+    is_page = width is None
+    cells = []
+    for row in rows:
+        unit = " (%)" if is_page and is_rate(row.metric) else ""
+        both = [value(row.metric, one) for one in (row.reference, row.value)] if is_page else []
+        words = row.words
+        if not is_page:
+            # The notes have the details of an undecided verdict.
+            words = words.partition(":")[0].replace("no difference beyond", "same within")
+        is_decided = row.verdict not in ("same", "undecided")
+        about = [difference(row), ratio(row), p_value(row), Strong(words) if is_decided else words]
+        cells.append([Code(f"{row.metric}{unit}"), *both, *about])
+    names = (
+        ["reference", "value", "difference (95 % interval)"] if is_page else ["difference (95 %)"]
+    )
+    last = "verdict" if is_page else ""
+    return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True)
+
+
+def sentence(rows: Sequence[Comparison]) -> str:
+    """The most important verdicts: differences first, then equal and undecided metrics."""
+    phrases = {row.metric: row for row in rows if row.metric in _PHRASES}
+    parts = []
+    for metric, row in phrases.items():
+        if row.verdict in ("lower", "higher"):
+            phrase = _PHRASES[metric]
+            if row.value == 0:  # "no split votes" instead of "split votes 100 % less often"
+                parts.append(f"no {phrase.replace('{}', '').strip()}")
+            else:
+                parts.append(phrase.format(row.words))
+    if parts and " on average" in parts[0]:
+        parts[0] = f"elections {parts[0]}"
+    # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
+    same = [x for x, row in phrases.items() if row.verdict == "same" and x != "rate.availability"]
+    if same:
+        words = {phrases[metric].words for metric in same}
+        parts.append(f"{max(words, key=len)} in {listed(same)}")
+    if open_ := [metric for metric, row in phrases.items() if row.verdict == "undecided"]:
+        parts.append(f"undecided: {listed(open_)}")
+    # Metrics that only some ask for have no phrase.
+    return "; ".join(parts or [f"{row.metric}: {row.words}" for row in rows])
+
+
+def listed(metrics: Iterable[str]) -> str:
+    """Metrics by their names in prose: "election time (mean, p99), messages"."""
+    statistics: dict[str, list[str]] = {}
+    for metric in metrics:
+        column, _, statistic = metric.partition(".")
+        if column == "rate":
+            statistics[_NAMES.get(statistic, statistic)] = []
+        else:
+            words = statistic.replace("_", " ")
+            statistics.setdefault(_NAMES.get(column, column), []).append(words)
+    return ", ".join(
+        name if not any(found) or (found == ["mean"] and not name.endswith("time"))
+        else f"{name} ({', '.join(found)})"
+        for name, found in statistics.items()
+    )  # fmt: skip
+
+
+def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
+    """What would decide each undecided metric, a line each; if there are many, only the first."""
+    lines = [
+        f"{name}, {row.metric}: {row.words}"
+        for name, rows in pairs
+        for row in rows
+        if row.verdict == "undecided"
+    ]
+    if len(lines) > _UNDECIDED_SHOWN:
+        rest = len(lines) - _UNDECIDED_SHOWN + 1
+        lines[_UNDECIDED_SHOWN - 1 :] = [f"and {rest} more are undecided"]
+    return lines
+
+
+class SideTable:
+    """A row per scenario, a column per metric; BEST marks the best, MAYBE what may be as good.
+
+    is_ranking: sort the rows by the first column. A cell is empty if its scenario has no such
+    value, such as the mean of elections that did not all end.
+    """
+
+    def __init__(
+        self,
+        reference: str,
+        pairs: Sequence[PairwiseResult],
+        shown: Callable[[PairwiseResult], Sequence[Comparison]],
+        label: Callable[[str], str] = str,
+        *,
+        is_ranking: bool = False,
+    ) -> None:
+        rows = by_metric(pair.rows for pair in pairs)
+        self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
+        # If only some scenarios have censored trials, their restricted means come last.
+        self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
+        self.names = [label(reference), *(label(pair.name) for pair in pairs)]
+        self.columns: list[list[str]] = []
+        self.marked: set[str] = set()
+        self.best: dict[str, list[str]] = {}
+        self.unclear: list[str] = []
+        self.order = [*range(len(self.names))]
+        electing = [pairs[0].have_leaders[0], *(pair.have_leaders[1] for pair in pairs)]
+        for metric in self.metrics:
+            column = rows[metric]
+            known = next(row for row in column if row is not None)
+            values = [known.reference, *(row.value if row else None for row in column)]
+            # A mean and a restricted mean are equal without censored trials, so they compete.
+            rivals = [x or y for x, y in zip(column, rows.get(_twin(metric), column), strict=True)]
+            rated = [known.reference, *(row.value if row else None for row in rivals)]
+            rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
+            marks = _marks(metric, rated, rivals)
+            if is_ranking and not self.columns:
+                self.order.sort(key=[math.inf if x is None else x for x in rated].__getitem__)
+            is_unclear = MAYBE in marks
+            marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
+            self.marked.update(marks)
+            if is_unclear:
+                self.unclear.append(metric)
+            elif BEST in marks:
+                self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
+            cells = zip(marks, values, strict=True)
+            self.columns.append([f"{mark}{value(metric, number)}" for mark, number in cells])
+
+    def best_sentence(self) -> str:
+        """Which scenario is best in which metrics; empty if none is."""
+        if not self.best:
+            return ""
+        parts = [f"{name} is best in {listed(metrics)}" for name, metrics in self.best.items()]
+        parts += [f"no clear best in {listed(self.unclear)}"] if self.unclear else []
+        return f"{'; '.join(parts)}."
+
+    def items(self, width: int | None) -> list[Item]:
+        """The table, and what its marks mean."""
+        heads: Iterable[str] = self.metrics
+        if width is not None:
+            heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
+        rows = [*zip(self.names, *self.columns, strict=True)]
+        items: list[Item] = [Table(["", *map(Code, heads)], [rows[i] for i in self.order])]
+        if BEST in self.marked:
+            maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
+            items.append(Aside(f"{BEST} best{maybe}"))
+        return items
+
+
+def _twin(metric: str) -> str:
+    """The restricted mean for a mean, the mean for a restricted mean, and else the metric."""
+    return metric.replace(".mean", ".restricted_mean") if plain(metric) == metric else plain(metric)
+
+
+def _marks(
+    metric: str, values: Sequence[float | None], rows: Sequence[Comparison | None]
+) -> list[str]:
+    """BEST, MAYBE or nothing for the reference and each other scenario."""
+    sign = -1.0 if metric == "rate.availability" else 1.0
+    ranked = [i for i, number in enumerate(values) if number is not None]
+    best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
+    ties = [
+        i in ranked and (i == best or _may_tie(i, best, rows, sign)) for i in range(len(values))
+    ]
+    if all(ties) or not ranked:
+        return [""] * len(values)
+    return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]
+
+
+def _may_tie(i: int, best: int, rows: Sequence[Comparison | None], sign: float) -> bool:
+    """Whether scenario i may be as good as the best one.
+
+    If one of them is the reference, the verdict decides, otherwise whether the intervals overlap.
+    """
+    if 0 in (i, best):
+        row = rows[max(i, best) - 1]
+        return row is None or row.verdict in ("same", "undecided")
+    mine, top = rows[i - 1], rows[best - 1]
+    if mine is None or top is None:
+        return mine is top
+    low, high = (mine.ci95[0], top.ci95[1]) if sign > 0 else (top.ci95[0], mine.ci95[1])
+    return low is None or high is None or low <= high

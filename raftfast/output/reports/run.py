@@ -1,0 +1,318 @@
+"""What a run says: how long elections take, or how often a running cluster changes its leader."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from itertools import chain
+from typing import Any
+
+from ..._util.printable import counted
+from ...runs.result import Result
+from ...scenarios.caveats import begins_too_late
+from ...scenarios.clients import LEASES
+from ...statistics.summary import rate
+from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
+from .words import WIDTH, amount, between, decimals, describe, duration, numbers, percent
+
+_BARS = 10
+_DIGEST_SHOWN = 16
+
+_STATISTICS = ("mean", "p10", "p50", "p90", "p95", "p99", "p99.9")
+_TIMES = ("election_ms", "detect_ms", "followed_ms", "unavailable_ms")
+_COUNTS = {
+    "leader_changes": "changes of leader",
+    "needless_campaigns": "needless campaigns",
+    "messages": "messages",
+    "lost": "messages lost",
+    "campaigns": "campaigns",
+    "pre_campaigns": "pre-campaigns",
+}
+_RATES = {
+    "split_first_term": "first term without a leader",
+    "contested_first_term": "first term contested",
+    "multi_term": "more than one term",
+    "censored": "censored",
+}
+_NOT_STEADY = ("contested_first_term", "multi_term", "censored")
+"""Rates that mean little for a cluster that starts with a leader."""
+
+_STEADY = ("leader_changes", "needless_campaigns")
+"""Counts that are shown for such a cluster even if they are always 0."""
+
+_WAITS = {
+    "disk-stall": "A leader that waits for its disk counts as available; writes wait, too.",
+    "transfer": "A write that arrives during a handover can be lost, and waits for its timeout. "
+    "That of Kubernetes is 5 s.",
+}
+_LEADERS = {"followed": "leader followed by all", "stable": "stable leader"}
+_LABEL = max(map(len, _TIMES))
+_CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
+
+
+class RunReport(Report):
+    """The report of `raftfast run`; `wanted` is the number of trials if it was interrupted."""
+
+    def __init__(self, result: Result, wanted: int | None = None) -> None:
+        self.result = result
+        self.wanted = wanted
+        self.summary = result.summary()
+        self.metrics: dict[str, dict[str, Any]] = self.summary["metrics"]
+        self.rates: dict[str, dict[str, Any]] = self.summary["rates"]
+        self.is_steady = result.scenario.scenario.kind == "steady"
+        self.has_pre_votes = bool(self.metrics["pre_campaigns"]["max"])
+
+    def document(self, width: int | None = None) -> Document:
+        result, scenario = self.result, self.result.scenario
+        about, began = self._facts(), time.perf_counter()
+        leases, histogram = self._leases(), self._histogram()
+        elapsed_s = self.summary["elapsed_s"] + time.perf_counter() - began
+        effort = (
+            f"{counted(result.trials, 'trial')} in {duration(elapsed_s)}, "
+            f"{amount(result.trials / elapsed_s)}/s ({result.backend}); "
+            f"digest {result.digest[:_DIGEST_SHOWN]}"
+        )
+        sections: list[list[Item]] = [
+            [Strong(self._partly() + self._headline())],
+            [*filter(None, [scenario.strategy_note, scenario.note])],
+            [*self._worst(), *leases],
+            self._quantiles(width),
+            [self._shares()],
+            [*filter(None, [self._remark()])],
+            histogram,
+            [effort, *self.repeat()],
+        ]
+        return Document(sections, about if width else [", ".join(about)])
+
+    def json(self) -> object:
+        partly = {} if self.wanted is None else {"interrupted": True, "trials_wanted": self.wanted}
+        return {**self.summary, **partly}
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        """The statistics of the run, of every metric, then the rates."""
+        rows = [
+            ["run", key, self.summary[key], None, None]
+            for key in ("seed", "trials", "censored", "violations")
+        ]
+        for name, entry in self.metrics.items():
+            for key, value in entry.items():
+                if key != "ci95":
+                    rows.append([name, key, value, *(entry["ci95"].get(key) or (None, None))])
+        for name, share in self.rates.items():
+            rows.append([name, "rate", share["value"], *(share["ci95"] or (None, None))])
+        return ("metric", "statistic", "value", "ci95_low", "ci95_high"), rows
+
+    def figure(self) -> Figure:
+        from ..plots.cumulative import draw_run
+
+        return draw_run(self.result, self._partly() + self._headline(), ": ".join(self._facts()))
+
+    def files(self) -> Mapping[str, str]:
+        return {"Scenario": self.result.scenario.to_toml()}
+
+    def _facts(self) -> list[str]:
+        """The name of the scenario, if it has one, and what was simulated."""
+        result = self.result
+        trials = f"{counted(result.trials, 'trial')}, seed {result.seed}"
+        what = f"{', '.join(describe(result.scenario))}; {trials}"
+        return [*filter(None, [result.scenario.name]), what]
+
+    def _partly(self) -> str:
+        """The beginning of the headline if some trials are missing."""
+        if self.wanted is None:
+            return ""
+        return f"Interrupted after {self.result.trials:,} of {self.wanted:,} trials. "
+
+    def _headline(self) -> str:
+        """The most important result in one sentence."""
+        if self.is_steady:
+            return self._steady_headline()
+        result, entry, stop = self.result, self.metrics["election_ms"], self.result.scenario.stop
+        leader = _LEADERS.get(stop.on, "leader")
+        if entry["p50"] is None:
+            limit = duration(stop.horizon_ms / 1000)
+            if not entry["count"]:
+                return f"No {leader} within {limit} in any of {result.trials:,} trials."
+            had = percent(rate(entry["count"], result.trials))[0]
+            return f"A {leader} within {limit} in only {had} of {result.trials:,} trials."
+        places = decimals([entry["ci95"]["p50"]])
+        # With "followed", election_ms is still the time until a server became leader.
+        leader = "leader" if stop.on == "followed" else leader
+        return f"A {leader} after {entry['p50']:.{places}f} ms{self._others(places)}."
+
+    def _others(self, places: int) -> str:
+        """What the headline says of the trials beside the median."""
+        result, entry = self.result, self.metrics["election_ms"]
+        if result.trials == 1:
+            return " in a single trial"
+        if entry["count"] < result.trials and not result.censored:
+            had = percent(rate(entry["count"], result.trials))[0]
+            return f" (median) in the {had} of trials that had one"
+        if entry["p99"] is None:
+            limit = duration(result.scenario.stop.horizon_ms / 1000)
+            return (
+                f" (median), none within {limit} in {percent(self.rates['censored'])[0]} of trials"
+            )
+        ends = entry["ci95"]["p99"]
+        if not result.censored and (ends is None or ends[1] is None):
+            return f" (median), within {entry['max']:.{places}f} ms in all {result.trials} trials"
+        return f" (median), 99 % of elections within {entry['p99']:.{decimals([ends])}f} ms"
+
+    def _steady_headline(self) -> str:
+        """How often the leader changes; if it never did, how often it may do so at most."""
+        lasting_s = self.result.scenario.stop.duration_ms / 1000
+        text = f"Available for {percent(self.rates['availability'])[0]} of the time."
+        changes, needless = (self.metrics[name] for name in _STEADY)
+        if changes["mean"]:
+            every = duration(lasting_s / changes["mean"])
+            text += f" The leader changed once in {every} on average."
+        else:
+            most = changes["ci95"]["mean"][1]
+            text += (
+                f" The leader never changed in {duration(self.result.trials * lasting_s)}: with "
+                f"95 % confidence, it changes at most once in {duration(lasting_s / most)}."
+            )
+        if needless["mean"]:
+            campaign = "pre-vote or campaign" if self.has_pre_votes else "campaign"
+            every = duration(lasting_s / needless["mean"])
+            text += f" A needless {campaign} began every {every}."
+        return text
+
+    def _worst(self) -> list[Item]:
+        """The longest time without a leader, and what that leaves out."""
+        outage = self.metrics["longest_outage_ms"]
+        texts: list[Item] = []
+        if self.is_steady and outage["max"]:
+            usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
+            texts.append(
+                f"The longest time without a leader: {usual} (median), at most {most} in "
+                f"{self.result.trials:,} trials."
+            )
+        scenario = self.result.scenario
+        events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
+        faults = {event.do for event in events if not begins_too_late(event, end_ms)}
+        return texts + [text for do, text in _WAITS.items() if do in faults and self.is_steady]
+
+    def _leases(self) -> list[Item]:
+        """What outages cost those who hold a lease."""
+        result, scenario = self.result, self.result.scenario
+        name = scenario.clients.lease
+        if name == "none":
+            return []
+        lease, lost = LEASES[name], result.samples["lost_leases"]
+        text = f"No outage was long enough to cost a client of {lease.system} its lease."
+        if lost.any():
+            away_s = result.samples["leaseless_ms"] / 1000
+            # An upgrade, for instance, happens once in a trial: its rate would mean nothing.
+            each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
+            often = f"in {percent(rate(int((lost > 0).sum()), result.trials))[0]} of {each}"
+            worst = f" In the worst trial, that took {duration(away_s.max())}."
+            lasting_ms = scenario.stop.lasting_ms
+            if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
+                often, worst = f"once in {duration(lasting_ms / 1000 / lost.mean())}", ""
+            text = (
+                f"{lease.system}: a lease is lost {often}, and then nobody holds it for "
+                f"{duration(away_s.sum() / lost.sum())} on average.{worst}"
+            )
+        events = scenario.scenario.event if self.is_steady else ()
+        if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
+            # Or the months of a saved cluster would pass for all that it costs.
+            text += " This is without crashes: --scenario leader-crash tells what each costs."
+        if result.censored:
+            text += " But outages count only until the end of a trial: raise stop.limit_ms."
+        if lease.holder != "client" and scenario.system != name:
+            text += f" The elections that go with this lease are --preset {name}."
+        return [text]
+
+    def _quantiles(self, width: int | None) -> list[Item]:
+        """A row for each time that has values other than 0 and does not repeat another one. The
+        intervals are in rows of their own on a terminal, else beside the values."""
+        rows: list[list[str]] = []
+        seen: list[dict[str, Any]] = []
+        size = len(_STATISTICS)
+        for name in _TIMES:
+            entry = self.metrics[name]
+            if not entry["count"] or not entry["max"] or entry in seen:
+                continue
+            seen.append(entry)
+            intervals = [entry["ci95"].get(key) for key in _STATISTICS]
+            ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
+            every = [*(entry[key] for key in _STATISTICS), *chain(*ends)]
+            cells = numbers(every, decimals(intervals), _CELL)
+            parts = cells[:size], cells[size:-size], cells[-size:]
+            if width is None:
+                texts = zip(*parts, intervals, strict=True)
+                row = (f"{x} ({low} to {high})" if ends else x for x, low, high, ends in texts)
+                rows.append([Code(name), *(text.replace("-", "?") for text in row)])
+                continue
+            rows.append([name, *parts[0]])
+            for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):
+                row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
+                rows += [[label, *row]] if any(intervals) else []
+        header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in _STATISTICS)]
+        return [Table(header, rows, gap=1)] if rows else []
+
+    def _shares(self) -> Table:
+        """The value and interval of each rate, and of each count that is not always 0.
+
+        A steady cluster always has its changes of leader, needless campaigns and unavailable time,
+        but the latter only if it is not among the quantiles.
+        """
+        lasting_ms = self.result.scenario.stop.lasting_ms
+        each = "per trial" if lasting_ms is None else f"per trial of {duration(lasting_ms / 1000)}"
+        rows = []
+        if "availability" in self.rates:
+            rows.append(["available", *percent(self.rates["availability"])])
+        outage = self.metrics["unavailable_ms"]
+        if self.is_steady and not outage["max"]:
+            rows.append(["unavailable_ms", "0.0", between(outage["ci95"]["mean"], 1)])
+        rows += [
+            [label, *percent(self.rates[name])]
+            for name, label in _RATES.items()
+            if not self.is_steady or (name not in _NOT_STEADY and self.metrics["terms"]["max"])
+        ]
+        labels = dict(_COUNTS)
+        if self.has_pre_votes:
+            labels["needless_campaigns"] = "needless, with pre-votes"
+        for name, label in labels.items():
+            entry = self.metrics[name]
+            dull = not entry["max"] or (name == "leader_changes" and entry["max"] == 1)
+            if dull and not (self.is_steady and name in _STEADY):
+                continue
+            ends = entry["ci95"]["mean"]
+            places = max(2, decimals([ends]))
+            if entry["mean"] is not None:
+                rows.append([label, f"{entry['mean']:.{places}f}", between(ends, places)])
+            elif entry["p50"] is not None:
+                ends = between(entry["ci95"]["p50"], 0)
+                rows.append([f"{label} (median)", f"{entry['p50']:.0f}", ends])
+        if self.result.violations:
+            rows.append(["safety violations in total", f"{self.result.violations:,}", ""])
+        return Table([each, "", "95 % interval"], rows)
+
+    def _remark(self) -> str:
+        """How to read the numbers of censored trials, or what a healthy cluster lacks."""
+        result, stop = self.result, self.result.scenario.stop
+        has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
+        if self.is_steady and not has_changes:
+            return "No server stalls or crashes here; [[scenario.event]] adds such faults."
+        if not result.censored:
+            return ""
+        limit = duration(stop.horizon_ms / 1000)
+        share, _ = percent(self.rates["censored"])
+        reason = "reached the limit of" if stop.lasting_ms is None else "had no leader within"
+        text = (
+            f"{result.censored:,} of {result.trials:,} trials ({share}) {reason} {limit} and are "
+            "censored: quantiles are Kaplan-Meier estimates, and election_ms has no mean"
+        )
+        area = self.metrics["election_ms"]["restricted_mean"]
+        if area is not None and result.censored < result.trials:
+            text += f"; its mean restricted to {limit} is {area:.1f} ms"
+        return f"{text}."
+
+    def _histogram(self) -> list[Item]:
+        edges, counts = self.result.election_histogram(_BARS)
+        if (counts > 0).sum() < 2:
+            return []
+        title = f"election_ms of {counts.sum():,} elections"
+        return [Chart(title, edges.tolist(), [counts.tolist()])]

@@ -1,0 +1,62 @@
+"""What one trial says: its events, or what happened in each term."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import astuple, dataclass, fields
+from typing import Any
+
+from ...traces.events import Event
+from ...traces.timeline import timeline
+from ...traces.trace import Transcript
+from .document import Document, Figure, Lines, Report, Strong, Table
+
+_TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
+
+
+@dataclass
+class TraceReport(Report):
+    """The report of `raftfast trace`: with a line for each term, or else for each event."""
+
+    transcript: Transcript
+    has_terms: bool = True
+
+    def document(self, width: int | None = None) -> Document:
+        trace = self.transcript
+        if width:
+            lines = trace.summary_lines() if self.has_terms else trace.lines()
+            return Document([[Lines(lines, indent=0)]])
+        if self.has_terms:
+            rows = [[str(x.number), f"{x.at_ms:.1f}", x.words()] for x in trace.summary()]
+            table = Table(["term", "ms", "what happened"], rows, (-1,))
+        else:
+            rows = [[f"{x.at_ms:.6f}", x.place(), x.words()] for x in trace.events]
+            table = Table(["ms", "server", "event"], rows, (1, 2))
+        finding = Strong(timeline(trace).finding)
+        return Document([[finding], [table] if rows else [], self.repeat()], [trace.heading])
+
+    def json(self) -> object:
+        terms = {"summary": [term.to_dict() for term in self.transcript.summary()]}
+        return {**self.transcript.to_dict(), **(terms if self.has_terms else {})}
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        if self.has_terms:
+            terms = (term.to_dict() for term in self.transcript.summary())
+            return _TERM, [[term[name] for name in _TERM] for term in terms]
+        names = [field.name for field in fields(Event)]
+        return names, [[*map(_cell, astuple(event))] for event in self.transcript.events]
+
+    def figure(self) -> Figure:
+        from ..plots.timeline import draw_timeline
+
+        return draw_timeline(self.transcript)
+
+    def files(self) -> Mapping[str, str]:
+        return {"Scenario": self.transcript.scenario.to_toml()}
+
+
+def _cell(value: Any) -> Any:
+    """A value for CSV: booleans are 0 or 1, as in samples, and groups "0 1 | 2 3 4"."""
+    if isinstance(value, tuple):
+        return " | ".join(" ".join(map(str, group)) for group in value)
+    return int(value) if isinstance(value, bool) else value

@@ -1,0 +1,162 @@
+"""What a recommendation says."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..._util.toml import inline
+from ...errors import InputError
+from ...tuning.clusters.cluster_data import ClusterData
+from ...tuning.places import PROFILES
+from ...tuning.recommendation import Option, Recommendation
+from .document import Document, Figure, Item, Lines, Report, Strong, Table
+from .rates import often, time, without_leader, yearly
+from .tuning_answer import answer, days
+from .tuning_findings import diagnosis
+from .tuning_remarks import basis, check, current_settings, remarks
+
+_NAME_MAX = 30
+"""Longer names of settings leave no room for long headings."""
+
+
+@dataclass
+class TuningReport(Report):
+    """The report of `raftfast tune`. `saved` is the file with the cluster, as an argument."""
+
+    advice: Recommendation
+    saved: str | None = None
+
+    def document(self, width: int | None = None) -> Document:
+        advice, place = self.advice, self.advice.cluster.place
+        causes: list[Item] = [Strong(" ".join(diagnosis(x))) for x in advice.findings]
+        headline, table = Strong(answer(advice)), _table(advice, width)
+        lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
+        if width and place is None and advice.text.keys() >= {"environment", "flags"}:
+            lines.append(f"or: {' '.join(advice.text['environment'].splitlines())}")
+        # YAML for a place is pasted as it is: with two more spaces, it would mean something else.
+        settings = Lines(lines, "sh", indent=2 if place is None else 0)
+        if width is None:
+            parts = [headline, *[settings] * advice.is_new, table, *remarks(advice), *self.repeat()]
+            return Document([[*causes, *parts]])
+        # If no stall explains the elections, or none is known, there is nothing to compare.
+        has_table = advice.reason != "unexplained" and (advice.has_rates or advice.is_new)
+        return Document(
+            [
+                causes,
+                [headline],
+                [settings] if advice.is_new else [],
+                [table] if has_table else [],
+                [*remarks(advice), *check(advice, self.saved)],
+            ]
+        )
+
+    def json(self) -> object:
+        advice, data = self.advice, self.advice.data
+
+        def entry(option: Option) -> dict[str, Any]:
+            return {"settings": dict(option.settings), **advice.expected(option)}
+
+        notes = [] if data is None else [*basis(advice, data), *data.notes]
+        return {
+            "preset": advice.preset,
+            "reached": advice.reached,
+            "text": advice.text,
+            "recommended": entry(advice.best),
+            "present": advice.present and entry(advice.present),
+            "others": [*map(entry, advice.others)],
+            "notes": [*notes, current_settings(advice)],
+            "finding": answer(advice),
+            "observed": None if data is None else _observed(data),
+            "findings": [
+                {
+                    "kind": finding.kind,
+                    "members": finding.members,
+                    **diagnosis(finding)._asdict(),
+                    "values": finding.evidence,
+                }
+                for finding in advice.findings
+            ],
+            "reason": advice.reason,
+            "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
+            "current": {**entry(advice.current), "source": advice.cluster.source},
+        }
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = self.advice.rows()
+        cells = [[inline(x) if isinstance(x, list) else x for x in row.values()] for row in rows]
+        return [*rows[0]], cells
+
+    def figure(self) -> Figure:
+        from ..plots.trade_off import draw_tuning
+
+        advice, data = self.advice, self.advice.data
+        if not advice.has_rates:
+            raise InputError(
+                "needs to know how often leaders stall, from logs or --stalls", key="plot"
+            )
+        if data is None or advice.cluster.logs is None:
+            facts = often(advice.stalls_per_month, "stall")
+        else:
+            facts = f"{len(data.members)} members, {len(data.stalls)} stalls in {days(advice)}"
+        return draw_tuning(advice, answer(advice), f"{advice.preset}: {facts}")
+
+    def files(self) -> Mapping[str, str]:
+        return {"Scenario": self.advice.cluster.scenario.to_short_toml()}
+
+
+def _table(advice: Recommendation, width: int | None) -> Table:
+    """The options, from short to long timeouts."""
+    # Most of the time without a leader is the stalls themselves, whatever the timeout.
+    shows_outage = advice.has_rates and advice.objective.goal == "availability"
+    shows_leases = advice.has_rates and advice.best.expectation.lost_leases_per_month is not None
+    is_openshift = advice.cluster.place == "openshift"
+    varied = advice.varied[-1:] if is_openshift else advice.varied
+    needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"
+    header = [*varied, "failover", "99 % within", *[needless] * advice.has_rates]
+    header += [*["no leader"] * shows_outage, *["lost leases"] * shows_leases, ""]
+    marks = {
+        "assumed" if advice.present is None else "now": advice.current.settings,
+        "best": advice.best.settings,
+        **(PROFILES if is_openshift else {}),
+    }
+    rows = []
+    for option in advice.options:
+        expected = option.expectation
+        cells = [inline(option.settings[name]) for name in varied]
+        cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
+        cells += [often(expected.needless_per_month)] * advice.has_rates
+        cells += [without_leader(expected.outage_ms_per_month)] * shows_outage
+        cells += [yearly(expected.lost_leases_per_month or 0.0)] * shows_leases
+        same = (mark for mark, settings in marks.items() if settings == option.settings)
+        rows.append([*cells, ", ".join(same)])
+
+    def is_too_wide() -> bool:
+        columns = zip(header, *rows, strict=True)
+        return width is not None and sum(gap + max(map(len, x)) for x in columns) > width + gap
+
+    gap = 2 if len(varied) == 1 else 1
+    # Otherwise the marks would get a table of their own. The lines above name the setting.
+    shorter = {needless: "needless", "99 % within": "p99", varied[-1]: "timeout"}
+    for long, short in shorter.items():
+        header = [short if is_too_wide() and text == long else text for text in header]
+    return Table(header, rows, (-1,), gap)
+
+
+def _observed(data: ClusterData) -> dict[str, Any]:
+    """What the logs, metrics and pings say. None is unknown."""
+    present = {"heartbeat-interval": data.heartbeat_ms, "election-timeout": data.election_ms}
+    return {
+        "days": data.leader_days or data.days,
+        "members": [member.name or member.id for member in data.members],
+        "settings": present if any(present.values()) else None,
+        "stalls": len(data.stalls),
+        "stall_ms": [stall.length_ms for stall in data.stalls],
+        "elections": dict(Counter(election.cause for election in data.elections)),
+        "round_trip_ms": data.rtt_ms,
+        "syncs_per_s": data.fsyncs_per_s,
+        "notes": data.notes,
+        "stalls_of_unknown_length": data.unmeasured_stalls,
+    }

@@ -1,0 +1,312 @@
+"""The answer of `raftfast tune` in words. Each sentence is made from the decision's reason."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
+
+from ..._util.printable import counted
+from ..._util.units import DAY_S
+from ...tuning.choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
+from ...tuning.decision import VOUCHING_DAYS
+from ...tuning.places import PROFILES, profile_of
+from .rates import often, time, yearly
+from .tuning_findings import time_range
+from .words import duration
+
+if TYPE_CHECKING:
+    from ...tuning.recommendation import Option, Recommendation
+
+NEEDLESS = "needless election"
+_CHECK_OTHERS = "check the network, restarts and clocks"
+_UNKNOWN_RATE = (
+    "Nothing shows how often leaders stall; add two weeks of logs and the /metrics pages of all "
+    "members, or give an estimate with --stalls and --stall-ms."
+)
+_WHOLE_DAY = 0.95
+"""Logs of at least this many days are described in whole days."""
+
+
+def answer(advice: Recommendation) -> str:
+    """Return what to set and why."""
+    return _ANSWERS[advice.reason](advice) + _other_elections(advice)
+
+
+def named(advice: Recommendation, option: Option) -> str:
+    """Return the setting that decides the election timeout, in the unit that people know."""
+    name = advice.varied[-1]
+    value = option.settings[name]
+    if advice.cluster.place == "openshift" and option.settings in PROFILES.values():
+        return f"the profile {profile_of(option.settings)} ({value} ms)"
+    if name == ELECTION:
+        return f"{option.timeout_ms:g} ms"
+    # Ticks round a timeout a little. A multiplier or a number of ticks is far from it.
+    is_in_ms = abs(value - option.timeout_ms) < value / 5
+    return f"{value} ms" if is_in_ms else f"{name} = {value}"
+
+
+def days(advice: Recommendation) -> str:
+    """Return the time that the logs or metrics cover."""
+    number = (advice.data and advice.data.leader_days) or 0.0
+    return duration(DAY_S * number) if number < _WHOLE_DAY else counted(round(number), "day")
+
+
+def recorded(advice: Recommendation) -> str:
+    """Return how much data there is about stalls, such as "14 days of logs"."""
+    return f"{days(advice)} of {_source(advice)}"
+
+
+def _source(advice: Recommendation) -> str:
+    return advice.data.stalls_from if advice.data else "logs"
+
+
+def _limit(advice: Recommendation) -> str:
+    accepted = advice.objective.needless_per_month
+    return often(accepted, NEEDLESS) if accepted else "no needless elections"
+
+
+def _rate(option: Option, noun: str = NEEDLESS) -> str:
+    return often(option.expectation.needless_per_month, noun)
+
+
+def _keep(advice: Recommendation) -> str:
+    return f"Keep {named(advice, advice.best)}"
+
+
+def _bound(bound: Bound, *, is_upper: bool) -> str:
+    """Return an end of the search with its reason, as an apposition."""
+    end = "longest" if is_upper else "shortest"
+    return (
+        f"{time(bound.timeout_ms)}, "
+        + {
+            "round trips": f"which is {ROUND_TRIPS} round trips",
+            "heartbeats": f"because a timeout should be at least {HEARTBEATS} heartbeat intervals",
+            "system": f"the {end} that the system permits",
+            "search": f"the {end} that raftfast considers",
+            "profiles": f"the {end} that OpenShift offers",
+        }[bound.rule]
+    )
+
+
+def _trouble(advice: Recommendation) -> str:
+    """Return what stalls cost with the current settings."""
+    data, now = advice.cluster.logs, advice.current
+    cost = f"With {named(advice, now)}, stalls cost {_rate(now)}."
+    explained = 0 if data is None or data.timeout_changed else data.needless[0]
+    if data is None or not explained or not data.stalls:
+        return cost
+    longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
+    stalls, lengths = "A stall" if explained == 1 else "Stalls", (longest_ms[0], longest_ms[-1])
+    elections = counted(explained, "election")
+    return f"{stalls} of {time_range(*lengths)} cost {elections} in {days(advice)}."
+
+
+def _longest(advice: Recommendation) -> str:
+    """Return what the longest timeout of the search would give."""
+    bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
+    if advice.best.timeout_ms >= advice.highest.timeout_ms:
+        return f"The search ends at {bound}."
+    return f"Even a timeout of {bound}, would leave {_rate(longest, '')}."
+
+
+def _longer(advice: Recommendation) -> str:
+    best, until = advice.best, "Until the cause is fixed, use" if advice.findings else "Use"
+    text = f"{_trouble(advice)} {until} {named(advice, best)}, and expect {_rate(best)}."
+    if advice.reached or advice.decision.shortfall is None:
+        return text
+    if advice.decision.shortfall == "few days":
+        return f"{text} With only {recorded(advice)}, it is too early to aim for fewer."
+    fix = "" if advice.is_possible else " To meet your limit, fix the stalls."
+    return f"{text} {_longest(advice)}{fix}"
+
+
+def _shorter(advice: Recommendation) -> str:
+    best, now = (time(x.expectation.failover_ms) for x in (advice.best, advice.current))
+    text = (
+        f"You can shorten the election timeout to {named(advice, advice.best)}, and expect "
+        f"{_rate(advice.best)}. A crashed leader is then replaced in {best} instead of {now}."
+    )
+    if advice.is_shortest:
+        text += f" The search ends at {_bound(advice.lowest, is_upper=False)}."
+    return text
+
+
+def _chosen(advice: Recommendation) -> str:
+    crashes = often(advice.objective.crashes_per_month, "crash")
+    return f"With {crashes}, {named(advice, advice.best)} gives the least time without a leader."
+
+
+def _outcome(advice: Recommendation) -> str:
+    if not advice.has_rates:
+        return _UNKNOWN_RATE
+    return f"Expect {_rate(advice.best)}."
+
+
+def _round_trips(advice: Recommendation) -> str:
+    trip_ms = advice.cluster.round_trip_ms
+    text = (
+        f"A round trip takes {time(trip_ms)}, so use {named(advice, advice.best)}: the election "
+        f"timeout should be at least {ROUND_TRIPS} round trips"
+    )
+    text += ", and the heartbeat interval at least one." if advice.varied[1:] else "."
+    if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
+        text += f" The search ends at {_bound(advice.highest, is_upper=True)}."
+    return f"{text} {_outcome(advice)}"
+
+
+def _profiles(advice: Recommendation) -> str:
+    return (
+        f"Use {named(advice, advice.best)}: OpenShift offers only its profiles, and the current "
+        f"settings are none of them. {_outcome(advice)}"
+    )
+
+
+def _leases(advice: Recommendation) -> str:
+    best, wanted, limit = advice.best, advice.wanted, advice.objective.lost_leases_per_month
+    if limit < math.inf or wanted is None:
+        end = "longest" if advice.reason == "leases" else "shortest"
+        return (
+            f"Use {named(advice, best)}, which is about the {end} election timeout with at most "
+            f"{yearly(limit, 'lost lease')}, and expect {_rate(best)}."
+        )
+    choice = f"Use {named(advice, best)}" if advice.is_new else _keep(advice)
+    lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
+    return (
+        f"{_trouble(advice)} {choice}, and expect {_rate(best)}. With {named(advice, wanted)} "
+        f"there would be only {_rate(wanted, '')}, but Kubernetes would lose {lost}, and a "
+        "controller that loses its lease exits."
+    )
+
+
+def _is_over(advice: Recommendation) -> bool:
+    return advice.current.expectation.needless_per_month > advice.objective.needless_per_month
+
+
+def _so_far(advice: Recommendation) -> str:
+    """Return why the logs show no trouble although the table expects some."""
+    return (
+        f"No stall was long enough for an election in {days(advice)}, but longer stalls may come: "
+        f"a cautious estimate is {_rate(advice.best)}."
+    )
+
+
+def _meets(advice: Recommendation) -> str:
+    if _is_over(advice):
+        return f"{_keep(advice)}. {_so_far(advice)}"
+    return f"{_keep(advice)}: it meets your limit of {_limit(advice)}."
+
+
+def _kept(advice: Recommendation) -> str:
+    if _is_over(advice):
+        return _meets(advice)
+    return f"{_meets(advice)} A timeout that is a third shorter would not."
+
+
+def _lower_bound(advice: Recommendation) -> str:
+    return (
+        f"{_meets(advice)} A much shorter timeout is not considered: the search ends at "
+        f"{_bound(advice.lowest, is_upper=False)}."
+    )
+
+
+def _few_days(advice: Recommendation) -> str:
+    accepted = advice.objective.needless_per_month
+    text = (
+        f"{_keep(advice)} for now, and expect {_rate(advice.best)}. With only {recorded(advice)}, "
+        f"it is too early to tell which timeout meets your limit of {_limit(advice)}."
+    )
+    if not accepted:
+        return text
+    needed = counted(math.ceil(VOUCHING_DAYS / accepted), "day")
+    return f"{text} Run this again with {needed} of {_source(advice)}."
+
+
+def _stalls(advice: Recommendation) -> str:
+    cause = "" if advice.findings else ", which often come from a slow disk"
+    remain = f"They cost {_rate(advice.best)}"
+    if advice.highest == (advice.best.timeout_ms, "profiles") and advice.present is not None:
+        return (
+            f"You already have {named(advice, advice.best)}, the longest that OpenShift offers, so "
+            f"fix the stalls{cause}. {remain}."
+        )
+    return f"{_keep(advice)}, and fix the stalls{cause}. {remain}. {_longest(advice)}"
+
+
+def _unexplained(advice: Recommendation) -> str:
+    elections = () if advice.data is None else advice.data.elections
+    if any(finding.kind == "no pre-vote" for finding in advice.findings):
+        return f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
+    broken = sum(election.cause == "connection" for election in elections)
+    unknown = sum(election.is_unexplained for election in elections) - broken
+    parts = [f"{counted(broken, NEEDLESS)} came when connections to a running leader broke"] * (
+        broken > 0
+    ) + [f"{counted(unknown, 'election')} had no known cause"] * (unknown > 0)
+    return (
+        f"{_keep(advice)}. In {days(advice)}, {' and '.join(parts)}, and nothing shows that a "
+        f"longer election timeout avoids them: {_CHECK_OTHERS}."
+    )
+
+
+def _chance(advice: Recommendation) -> str:
+    evidence = advice.cluster.evidence
+    elections = counted(evidence.by_stalls + evidence.others, NEEDLESS)
+    return (
+        f"{_meets(advice)} The {_source(advice)} show {elections} in {days(advice)}, but in the "
+        f"long run, such stalls cost {_rate(advice.best, '')}."
+    )
+
+
+def _changed(advice: Recommendation) -> str:
+    return (
+        f"{_keep(advice)}, and expect {_rate(advice.best)}. The timeout has been changed, and too "
+        "little has happened since then to justify another change."
+    )
+
+
+def _cause(advice: Recommendation) -> str:
+    return f"{_keep(advice)} until the cause is fixed; a shorter timeout would make it worse."
+
+
+def _unseen(advice: Recommendation) -> str:
+    return (
+        f"{_meets(advice)} A shorter timeout depends on shorter stalls, which these logs do not "
+        "show."
+    )
+
+
+def _incident(advice: Recommendation) -> str:
+    data = advice.cluster.logs
+    assert data is not None
+    lengths_ms = sorted(stall.length_ms for stall in data.stalls)
+    happened = f"{counted(sum(data.needless), NEEDLESS)}"
+    if lengths_ms:
+        lengths = time_range(lengths_ms[0], lengths_ms[-1])
+        happened = f"{counted(len(lengths_ms), 'stall')} of {lengths} and {happened}"
+    return (
+        f"{_keep(advice)} for now. These {recorded(advice)} show {happened}, but one incident does "
+        f"not tell how often that happens. Run this again with at least {VOUCHING_DAYS:g} days of "
+        f"{_source(advice)}."
+    )
+
+
+def _no_rate(advice: Recommendation) -> str:
+    return f"{_keep(advice)} for now. {_UNKNOWN_RATE}"
+
+
+def _other_elections(advice: Recommendation) -> str:
+    """Return what remains if stalls are not the only cause of too many elections."""
+    evidence = advice.cluster.evidence
+    is_many = evidence.per_month(evidence.others) > advice.objective.needless_per_month
+    if advice.reason not in ("longer", "stalls", "leases") or not is_many:
+        return ""
+    return f" {counted(evidence.others, 'other election')} had no known cause: {_CHECK_OTHERS}."
+
+
+_ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
+    "longer": _longer, "shorter": _shorter, "chosen": _chosen, "round trips": _round_trips,
+    "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _kept,
+    "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
+    "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
+    "unseen": _unseen, "incident": _incident, "no rate": _no_rate,
+}  # fmt: skip

@@ -1,0 +1,107 @@
+"""The causes that `raftfast tune` has found, each with its evidence and its remedy."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, NamedTuple
+
+from ..._util.printable import counted, joined
+from ..._util.units import DAY_S
+from ...tuning.findings import SYNC_P99_MS, Finding
+from .rates import time
+from .words import duration
+
+if TYPE_CHECKING:
+    from ...tuning.clusters.cluster_data import Stall
+
+_FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writes to."
+
+
+class Diagnosis(NamedTuple):
+    """A finding in whole sentences."""
+
+    evidence: str
+    remedy: str
+
+
+def diagnosis(finding: Finding) -> Diagnosis:
+    """Return what a finding shows, and what to do about it."""
+    facts, names = finding.evidence, joined(finding.members) if finding.members else ""
+    count = round(facts.get("count", 0))
+    if finding.kind == "slow disk":
+        disks = f"The disk of {names} is" if len(finding.members) == 1 else "The disks are"
+        disks = f"The disks of {names} are" if len(finding.members) > 1 else disks
+        return Diagnosis(
+            f"{disks} too slow: the median sync takes {time(facts['p50_ms'])} and the 99th "
+            f"percentile {time(facts['p99_ms'])}, but etcd asks for a 99th percentile below "
+            f"{SYNC_P99_MS:g} ms.",
+            _FASTER_DISK,
+        )
+    if finding.kind == "slow syncs":
+        lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
+        return Diagnosis(
+            f"A disk has stalled: {counted(count, 'sync')}{f' on {names}' if names else ''} took "
+            f"{lengths}, but etcd expects every sync within 1 s.",
+            _FASTER_DISK,
+        )
+    if finding.kind == "member stalls":
+        return Diagnosis(
+            f"{names} stalls more than the other members: it had {count} of the "
+            f"{facts['total']:.0f} stalls, but led for only {100 * facts['share']:.0f} % of the "
+            "time.",
+            "Check its disk and its processor load, and move the leadership to another member.",
+        )
+    if finding.kind == "member loses leader":
+        others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
+        return Diagnosis(
+            f"{names} alone loses its leader: that happened about {count} times in "
+            f"{duration(DAY_S * facts['days'])}, and to the other members {others}.",
+            "Check its network, its disk and its processor load.",
+        )
+    share = f"{count} of the {facts['total']:.0f}" if count < facts["total"] else f"All {count}"
+    elections = "A needless election" if count == 1 else f"{share} needless elections"
+    return Diagnosis(
+        f"{elections} came when {names} returned with a higher term, which deposes the leader "
+        "because pre-vote is off.",
+        "Start all members with --pre-vote=true, which is the default from etcd 3.5 on.",
+    )
+
+
+def time_range(low_ms: float, high_ms: float) -> str:
+    """Return two times with one unit if possible, such as "2.5 to 3.1 s"."""
+    low, high = time(low_ms), time(high_ms)
+    unit = f" {high.rpartition(' ')[2]}"
+    return high if low == high else f"{low.removesuffix(unit)} to {high}"
+
+
+_RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
+"""A period in seconds, how close together stalls must be in it, its name, and how times in it are
+written."""
+_LONG = 1 / 3
+"""A stall counts as long from this share of the longest stall on."""
+_STALLS_MIN = 4
+_SHARE_MIN = 2 / 3
+
+
+def habit(stalls: Sequence[Stall]) -> str:
+    """Return a sentence about when most of the long stalls come, or "" if that is any time."""
+    longest_ms = max((stall.length_ms for stall in stalls), default=0.0)
+    ends = [stall.end_s for stall in stalls if stall.length_ms >= _LONG * longest_ms]
+    for period_s, window_s, name, form in _RHYTHMS:
+        phases = sorted(at_s % period_s for at_s in ends)
+        twice = [*phases, *(phase + period_s for phase in phases)]
+        counts = [bisect_right(twice, phase + window_s) - i for i, phase in enumerate(phases)]
+        first_s = phases[counts.index(max(counts))] if counts else 0.0
+        near = [at_s for at_s in ends if (at_s - first_s) % period_s <= window_s]
+        # Several stalls in one period are one incident, not a habit.
+        times = len({(at_s - first_s) // period_s for at_s in near})
+        if times >= _STALLS_MIN and len(near) >= _SHARE_MIN * len(ends):
+            at = datetime.fromtimestamp(first_s, UTC).strftime(form)
+            share = "All" if len(near) == len(ends) else f"{len(near)} of the"
+            return (
+                f"{share} {len(ends)} longest stalls came at about {at}: look for a job "
+                f"that runs then each {name}, such as a backup."
+            )
+    return ""

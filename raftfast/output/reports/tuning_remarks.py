@@ -1,0 +1,217 @@
+"""What `raftfast tune` adds to its answer: its basis, its price, and how to apply and check it."""
+
+from __future__ import annotations
+
+import math
+import shlex
+from typing import TYPE_CHECKING
+
+from ..._util.printable import counted, joined
+from ..._util.toml import inline
+from ...scenarios import preset
+from ...tuning.choices import ELECTION
+from ...tuning.places import HEARTBEAT
+from .document import Lines
+from .rates import DAYS, RARE, often, time, yearly
+from .tuning_answer import NEEDLESS, named, recorded
+from .tuning_findings import habit
+
+if TYPE_CHECKING:
+    from ...tuning.clusters.cluster_data import ClusterData
+    from ...tuning.recommendation import Recommendation
+    from .document import Item
+
+_YEARLY = DAYS["month"] / DAYS["year"]
+_USUAL_TEXTS = ("flags", "environment", "configuration")
+"""The texts to paste that need no --for."""
+_DEARER = 1.1
+"""From this ratio on, a longer time without a leader is worth a sentence."""
+_CLEAR = 2.0
+"""Two rates differ clearly if their ratio is larger than this."""
+_HOW_TO_APPLY = {
+    "openshift": "OpenShift's operator restarts the members.",
+    "talos": "Talos cannot restart etcd alone, so reboot the control plane nodes one by one{last}.",
+    "kubeadm": "All members need the same settings. Saving a manifest restarts its member, so edit "
+    "them one by one{last}, and wait each time until the member is healthy.",
+    None: "All members need the same settings. Restart them one by one{last}.",
+}
+
+
+def remarks(advice: Recommendation) -> list[str]:
+    """Return how far the answer can be trusted and how to apply it, a paragraph each."""
+    data = advice.data
+    texts = []
+    if advice.has_rates and advice.reason != "unexplained":
+        texts += [
+            _leader_lease(advice),
+            _lost_leases(advice),
+            _price(advice),
+            _fewer_stalls(advice),
+        ]
+    if data is not None:
+        texts.append(" ".join([*basis(advice, data), *data.notes]))
+    texts += [current_settings(advice), *advice.cluster.scenario.caveats]
+    if advice.is_new:
+        texts.append(_how_to_apply(advice))
+        others = [place for place in advice.text if place not in _USUAL_TEXTS]
+        if others and advice.cluster.place is None:
+            texts.append(f"For other places: --for {joined(others, 'or')}.")
+    return [text for text in texts if text]
+
+
+def current_settings(advice: Recommendation) -> str:
+    """Return where the current settings are from."""
+    cluster, name, now = advice.cluster, advice.varied[-1], advice.current
+    setting = "election timeout" if name == ELECTION else name
+    value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
+    origin = f"the default of {cluster.distribution or 'raftfast'}"
+    if cluster.source == "default":
+        is_derived = advice.data is not None and advice.data.heartbeat_ms is not None
+        why = "which suits the heartbeat interval" if is_derived else origin
+        option = shlex.quote(f"{name}={inline(now.settings[name]).replace(' ', '')}")
+        return (
+            f"The current {setting} is unknown, so {value} is assumed, {why}. If yours differs, "
+            f"give it as in -p {option}."
+        )
+    source = "from the logs" if cluster.source == "logs" else "as you gave it"
+    text = f"The current {setting} is {value}, {source}."
+    if HEARTBEAT in now.settings and HEARTBEAT not in cluster.known:
+        text += f" For {HEARTBEAT}, {now.settings[HEARTBEAT]} is assumed."
+    return text
+
+
+def _how_to_apply(advice: Recommendation) -> str:
+    scenario, data, name = advice.cluster.scenario, advice.data, advice.varied[-1]
+    if name == ELECTION:
+        is_system = scenario.system in preset.names() and not scenario.declared_settings
+        if is_system and preset.describe(scenario.system).group == "systems":
+            return f"These are keys of a scenario; raftfast knows no setting of {scenario.system}."
+        return "These are keys of a scenario; set the same times in your own Raft."
+    if how := scenario.declared_settings[name].apply:
+        return how
+    names = {} if data is None else {member.id: member.name for member in data.members}
+    leader = names.get(data.leader) if data is not None and data.leader else None
+    last = f", the leader (now {leader}) last" if leader else ", the leader last"
+    return _HOW_TO_APPLY.get(advice.cluster.place, _HOW_TO_APPLY[None]).format(last=last)
+
+
+def _leader_lease(advice: Recommendation) -> str:
+    """Return when a leader steps down before others would replace it, which settings hide."""
+    scenario = advice.cluster.scenario.replace(**advice.best.settings)
+    lease_ms = scenario.protocol.check_quorum_ms
+    if not scenario.protocol.check_quorum or not 0 < lease_ms < advice.best.timeout_ms:
+        return ""
+    return (
+        f"With {named(advice, advice.best)}, a leader steps down when it has not heard from a "
+        f"majority for {time(lease_ms)}, so longer stalls cost an election."
+    )
+
+
+def _fewer_stalls(advice: Recommendation) -> str:
+    """Return a warning if heartbeats could not be skipped, so that fewer stalls were simulated."""
+    scenario = advice.cluster.scenario.replace(**advice.best.settings)
+    if advice.cluster.round_trip_ms <= scenario.timeouts.heartbeat_ms:
+        return ""
+    return (
+        "A round trip is longer than the heartbeat interval, which makes the simulation slow. The "
+        "rates therefore rest on fewer stalls, and are less precise."
+    )
+
+
+def _lost_leases(advice: Recommendation) -> str:
+    """Return how much the timeout matters to a client that holds a lease."""
+    best = advice.best.expectation
+    if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
+        return ""
+    lost = [option.expectation.lost_leases_per_month or 0.0 for option in advice.options]
+    accepted, lease = (
+        advice.objective.lost_leases_per_month,
+        advice.cluster.scenario.clients.in_force,
+    )
+    holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
+    if not max(lost):
+        return f"With these timeouts, no outage cost a client of {holder} its lease."
+    texts = [f"The lost leases are those of {holder}."]
+    if best.lost_leases_per_month > accepted:
+        texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")
+    elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _CLEAR * min(lost)):
+        texts.append("Another timeout loses far fewer; to limit them, add --lost-leases 1/year.")
+    crashes = 0.0
+    if lease.holder != "client":
+        crashes = advice.objective.crashes_per_month
+        texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(crashes)}).")
+    if min(lost) > max(lost) / _CLEAR and min(lost) > _CLEAR * crashes and len(lost) > 1:
+        texts.append(
+            "The election timeout hardly matters to clients with a lease: they lose it when "
+            "leaders stall, often on a slow disk."
+        )
+    if 12 * best.lost_leases_per_month >= RARE:
+        away = time(best.leaseless_ms_per_month / best.lost_leases_per_month)
+        value = named(advice, advice.best)
+        texts.append(f"With {value}, a lost lease stops its service for {away} on average.")
+    return " ".join(texts)
+
+
+def _price(advice: Recommendation) -> str:
+    """Return what fewer elections cost, if the cluster then has no leader for longer."""
+    best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
+    if advice.objective.goal == "availability" or best <= _DEARER * now:
+        return ""
+    crashes = often(advice.objective.crashes_per_month, "crash")
+    return (
+        f"In return, the cluster has no leader for {time(best)} a month instead of {time(now)}, "
+        f"given {crashes}. To minimise that time instead, add --goal availability."
+    )
+
+
+def check(advice: Recommendation, saved: str | None) -> list[Item]:
+    """Return how to check the answer; `saved` is the file that has the cluster."""
+    if advice.reason == "unexplained" or not advice.has_rates:
+        return []
+    best, now = advice.best.settings, advice.current.settings
+    names = [name for name in best if best[name] != now[name]] or advice.varied[-1:]
+    keys = [word for x in names for word in ("-p", f"{x}={inline(best[x]).replace(' ', '')}")]
+    command = shlex.join(["raftfast", "run", saved or "cluster.toml", *keys])
+    save = "" if saved else "add --save cluster.toml, and "
+    return [f"To check this, {save}see the changes of leader in:", Lines([command])]
+
+
+def basis(advice: Recommendation, data: ClusterData) -> list[str]:
+    """Return what the recommendation rests on, and how far it can be trusted."""
+    if not advice.has_rates or advice.counted_per_month is None:
+        return _coverage(data)
+    if data.stalls:
+        about = "about " if data.stalls_from == "metrics" else ""
+        stalled = counted(len(data.stalls), "time")
+        seen = f"leaders stalled {stalled}, for up to {about}{time(advice.longest_stall_ms)}"
+    else:
+        seen = f"no leader logged a stall of over {time(data.stall_threshold_ms or 0.0)}"
+    total, unexplained = sum(data.needless), data.needless[1]
+    needless = f"{counted(total, 'election')} {'was' if total == 1 else 'were'} needless"
+    needless = needless if total else "no election was needless"
+    if unexplained and advice.reason != "unexplained":
+        needless += f", {unexplained} of them without a logged stall"
+    texts = [f"In {recorded(advice)}, {seen}, and {needless}.", *_coverage(data)]
+    low, high = advice.counted_per_month
+    if high > _CLEAR * low and advice.is_new:
+        texts.append(
+            f"That is little data: with {named(advice, advice.best)}, there could be up to "
+            f"{often(high, NEEDLESS)}. Run this again in a month."
+        )
+    return [*texts, *filter(None, [habit(data.stalls)])]
+
+
+def _coverage(data: ClusterData) -> list[str]:
+    """Return which stalls the logs of hashicorp/raft can show."""
+    if data.lease_ms is None:
+        return []
+    text = (
+        "These logs show the length of a stall only if it is one to three leader leases "
+        f"({time(data.lease_ms)} to {time(3 * data.lease_ms)})."
+    )
+    if data.unmeasured_stalls:
+        text += (
+            f" The length of {counted(data.unmeasured_stalls, 'other stall')} is unknown, so the "
+            "rates for longer timeouts may be too low."
+        )
+    return [text]

@@ -1,0 +1,257 @@
+"""Finds the heading of a table of samples, and the column that has them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import chain, islice, takewhile
+from typing import NamedTuple
+
+from .._util.printable import joined
+from .._util.units import TIMES_MS
+from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
+from .tables import COUNTER, Row, Table, counts_up
+
+ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
+LATENCIES = ("one_way_ms", "latency_ms")
+"""The documented headings. They may have any unit."""
+
+_TITLES_MAX = 20
+_NOT_FINITE = re.compile(r"[+-]?(?:nan|inf|infinity)", re.IGNORECASE)
+_OF_PINGS = re.compile(
+    r"host|timestamp|target|dest.*|address|ip|status|ttl|.*seq.*|.*loss.*|url", re.IGNORECASE
+)
+_OF_ELECTIONS = re.compile(r"(?:re)?elect.*|failover|unavailab.*|outage|downtime|recover.*")
+_OF_DURATIONS = {"time", "times", "duration", "elapsed", "took"}
+_NEUTRAL = {
+    *_OF_DURATIONS, "total", "wall", "measured", "observed", "latency", "leader", "new", "raft",
+    "to", "in", "of", "re",
+}  # fmt: skip
+_OF_SETTINGS = {
+    "timeout", "timeouts", "interval", "heartbeat", "tick", "limit", "deadline", "period", "config",
+    "setting", "threshold", "budget", "min", "max", "low", "high", "start", "started", "end", "at",
+    "ts", "timestamp",
+}  # fmt: skip
+"""Words for settings and points in time, which are no measured durations."""
+_OF_NETWORKS = {"latency", "rtt", "ping", "delay", "jitter"}
+
+
+class Wanted(NamedTuple):
+    """Which samples a file must have, and what the user has said about them.
+
+    names: ELECTIONS or LATENCIES. column: a heading, or a number from 1. unit_ms: the unit of
+    numbers for which the file names none.
+    """
+
+    names: tuple[str, ...]
+    column: str | None = None
+    unit_ms: float | None = None
+
+    @property
+    def is_latency(self) -> bool:
+        """Whether the samples are latencies, which a scenario names, rather than elections."""
+        return self.names is LATENCIES
+
+    def option(self, name: str) -> str:
+        """Return how the user gives the "column" or the "unit"."""
+        return f"the key {name}" if self.is_latency else f"--{name}"
+
+
+class Column(NamedTuple):
+    """A column, from 0. is_named: whether the user or a documented heading has chosen it."""
+
+    at: int
+    heading: Row | None
+    is_named: bool
+
+    @property
+    def name(self) -> str:
+        """Its heading; empty if it has none."""
+        return self.heading.cell(self.at) if self.heading else ""
+
+
+def find_column(table: Table, wanted: Wanted) -> Column:
+    """Return the column with the samples, after removing the heading and the titles from the rows.
+
+    Raises InputError if the table has none, or if several columns could be meant.
+    """
+    heading = _take_heading(table, wanted)
+    if not table.rows:
+        raise table.file.fail("has a heading but no samples")
+    names = heading.cells if heading else [""] * table.width
+    named = _named(names, wanted)
+    if len(names) == 1:  # One of the files that are compared may have only the times.
+        return Column(0, heading, bool(named))
+    line = heading.line or None if heading else table.rows[0].line
+    if len(named) > 1:
+        some = joined([names[i] for i in named], "or")
+        problem = f"must have one column {' or '.join(wanted.names)}, not {len(named)}"
+        raise table.file.fail(f"{problem}; choose {some} with {wanted.option('column')}", line)
+    if wanted.column is not None:
+        if not named:
+            known = f"only {', '.join(names)[:80]}" if heading else "and no heading"
+            problem = f"has no column {wanted.column}, {known}"
+            raise table.file.fail(f"{problem}; a number from 1 to {len(names)} works, too", line)
+        return Column(named[0], heading, True)
+    if named:
+        _check_named(table, wanted, names, named[0])
+        return Column(named[0], heading, True)
+    candidates = _candidates(table, names)
+    if heading is None:
+        if not wanted.is_latency and candidates == [1] and _counts_rows(table.rows):
+            return Column(1, None, False)
+        problem = (
+            f"has {len(names)} columns; must have one, or a heading {' or '.join(wanted.names)}"
+        )
+        raise table.file.fail(f"{problem}; or choose one with {wanted.option('column')}", line)
+    chosen = [] if wanted.is_latency else _likely(table, names, candidates)
+    if len(chosen) == 1:
+        return Column(chosen[0], heading, False)
+    problem = f"has no column {' or '.join(wanted.names)}"
+    if candidates:
+        some = ", ".join(names[i] or str(i + 1) for i in candidates)[:80]
+        problem += f"; choose another one with {wanted.option('column')}: {some}"
+        raise table.file.fail(problem, line)
+    raise table.file.fail(f"{problem}, only {', '.join(names)[:80]}", line)
+
+
+def _take_heading(table: Table, wanted: Wanted) -> Row | None:
+    """Remove the heading, if there is one, and what stands above it."""
+    rows = table.rows
+    if len(rows) > 2 and _is_heading_of_pandas(rows):
+        return Row(rows[0].line, [cell and f"column {cell}" for cell in rows.pop(0).cells])
+    if table.file.counts == "item" and rows[0].line == 0:  # The keys of JSON.
+        return rows.pop(0)
+    above = [*takewhile(lambda row: row.is_text, rows[:_TITLES_MAX])]
+    while above and not _is_heading(above[-1], wanted):
+        above.pop()
+    labelled = takewhile(lambda row: not is_number(row.cell(0)), rows[:_TITLES_MAX])
+    by_name = (i for i, row in enumerate(labelled) if row.is_text and _is_named(row, wanted))
+    at = next(by_name, None)
+    if at is None:
+        # There may be titles above a single column. But "about 5" is no heading.
+        plain = [i for i, row in enumerate(above) if not re.search(r" \d|^-$", row.text)]
+        plain = [i for i in plain if not (i and is_unit(above[i].text))]
+        at = (plain[-1] if plain and table.width == 1 else 0) if above else None
+    if at is None:
+        return None
+    table.take_titles(at)
+    heading = rows.pop(0)
+    if rows and len(heading.cells) == 1 and is_unit(rows[0].text):
+        heading.cells[0] += f" ({rows.pop(0).text.strip('()[]')})"
+    while len(heading.cells) > 1 and not heading.cells[-1]:
+        heading.cells.pop()
+    return heading
+
+
+def _is_heading_of_pandas(rows: Sequence[Row]) -> bool:
+    return rows[0].cells == ["", "0"] and rows[1].cell(0) == "0"
+
+
+def _is_heading(row: Row, wanted: Wanted) -> bool:
+    """Return whether a line has words, and neither numbers nor what stands in place of one."""
+    if not wanted.is_latency and row.filled == 1 and NEVER.fullmatch(row.text):
+        return False
+    has_words = any(
+        re.match(r"[(\[_]*[^\W\d]", cell) for cell in row.cells if cell.lower() != "n/a"
+    )
+    return has_words and row.is_text and not any(map(_NOT_FINITE.fullmatch, row.cells))
+
+
+def _is_named(row: Row, wanted: Wanted) -> bool:
+    return bool(_named(row.cells, wanted._replace(column=None))) or (
+        wanted.column is not None and wanted.column.lower() in map(str.lower, row.cells)
+    )
+
+
+def _kind(name: str) -> str:
+    """Return a heading without its unit: "failover" for "Failover time (s)"."""
+    words = re.findall(r"[^\W\d_]+", name.lower())
+    return " ".join(x for x in words if x not in TIMES_MS and x not in ("time", "duration", "in"))
+
+
+def _named(names: Sequence[str], wanted: Wanted) -> list[int]:
+    """Return the columns that the user has chosen, or else those with a documented heading."""
+    sought = wanted.names if wanted.column is None else (wanted.column.lower(),)
+    lower = [name.lower() for name in names]
+    kinds = {*map(_kind, sought)} - {""}
+    found = [i for i, name in enumerate(lower) if name in sought]
+    if wanted.column is not None:
+        found = found or [i for i, name in enumerate(lower) if name.endswith(f".{sought[0]}")]
+        if not found and sought[0].isdecimal():
+            return [i for i in range(len(names)) if str(i + 1) == sought[0]]
+    found = found or [i for i, name in enumerate(names) if _kind(name) in kinds]
+    if wanted.is_latency and wanted.column is None:
+        found = found or [i for i, name in enumerate(names) if ROUND_TRIP.search(name)]
+    return found
+
+
+def _cells(table: Table, column: int) -> list[str]:
+    cells = (row.cell(column) for row in table.rows)
+    return [cell for cell in cells if cell.lower() not in EMPTY and not NEVER.fullmatch(cell)]
+
+
+def _counts_rows(rows: Sequence[Row]) -> bool:
+    numbers = [row.cell(0) for row in rows if row.cell(0).isdecimal()]
+    return len(rows[0].cells) == 2 < len(numbers) and counts_up(numbers) and int(numbers[0]) < 2
+
+
+def _candidates(table: Table, names: Sequence[str]) -> list[int]:
+    """Return the columns of numbers that count nothing."""
+    found = []
+    for i, name in enumerate(names):
+        cells = _cells(table, i)
+        numbers = [cell for cell in cells if is_number(cell)]
+        # A few other cells may be mistakes, which are errors later.
+        if 2 * len(numbers) > len(cells) and not COUNTER.fullmatch(name) and not counts_up(numbers):
+            found.append(i)
+    return found
+
+
+def _is_constant(table: Table, column: int) -> bool:
+    numbers = filter(is_number, (row.cell(column) for row in table.rows))
+    first = [*islice(numbers, 3)]
+    return len(first) > 2 and all(number == first[0] for number in chain(first, numbers))
+
+
+def _check_named(table: Table, wanted: Wanted, names: Sequence[str], column: int) -> None:
+    """Raise InputError if a documented heading probably means something else in this table."""
+    if wanted.is_latency:
+        if (
+            _kind(names[column]) == "latency"
+            and sum(map(bool, map(_OF_PINGS.fullmatch, names))) > 1
+        ):
+            problem = (
+                "is a log of pings, whose latency is a round trip; rename the column to rtt_ms"
+            )
+            raise table.file.fail(f"{problem}, or to one_way_ms if it is not")
+        return
+    candidates = _candidates(table, names) if _is_constant(table, column) else []
+    varying = [i for i in candidates if not _is_constant(table, i) and _is_time(table, names, i)]
+    if varying:
+        others = joined([names[i] for i in varying], "or")
+        problem = f"{names[column]} is the same in all rows, as a setting would be"
+        raise table.file.fail(f"{problem}; choose it, or {others}, with --column")
+
+
+def _is_time(table: Table, names: Sequence[str], column: int) -> bool:
+    """Return whether the heading or the cells of a column say that it has durations."""
+    words = words_of(names[column])
+    if any(word in _OF_DURATIONS or _OF_ELECTIONS.fullmatch(word) for word in words):
+        return True
+    return bool(unit_words(names[column])) or any(map(has_unit, _cells(table, column)))
+
+
+def _likely(table: Table, names: Sequence[str], candidates: Sequence[int]) -> list[int]:
+    """Return the columns that could have the times of elections. Settings have none."""
+    words = {i: {*words_of(names[i])} for i in candidates}
+    measured = [i for i in candidates if not (words[i] & _OF_SETTINGS or _is_constant(table, i))]
+    if len(candidates) == 1 and not words[candidates[0]] & _OF_SETTINGS:
+        return [*candidates]
+    timed = [i for i in measured if _is_time(table, names, i)]
+    of_elections = [i for i in timed if any(map(_OF_ELECTIONS.fullmatch, words[i]))]
+    if len(of_elections) == 1:
+        others = words[of_elections[0]] - _NEUTRAL - TIMES_MS.keys()
+        if all(map(_OF_ELECTIONS.fullmatch, others)) and unit_words(names[of_elections[0]]):
+            return of_elections
+    return timed if len(timed) == 1 and not words[timed[0]] & _OF_NETWORKS else measured

@@ -1,0 +1,72 @@
+"""Custom strategies in the engine: their configuration, and the error when one of them fails."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from typing import Any
+
+from ..core import constants
+from ..core.config import StrategyConfig
+from ..errors import InputError
+from ..scenarios import named_strategies
+from ..scenarios.schema import Timeouts
+
+_NONE = StrategyConfig()
+
+
+def check_loaded(timeouts: Timeouts) -> None:
+    """Raise InputError if the strategy is code that no option or argument has loaded."""
+    if named_strategies.is_code(timeouts.strategy) and timeouts.code is None:
+        name = named_strategies.name_of(timeouts) or ""
+        remedy = f"--strategy {name}" if ":" in name else f"strategy={name} in Python"
+        problem = f"{name} is code, which a file never loads; add {remedy}"
+        raise InputError(problem, key="strategy")
+
+
+def strategy_config(timeouts: Timeouts) -> StrategyConfig:
+    """Return the configuration of a formula or of code. Raises InputError as `check_loaded`."""
+    check_loaded(timeouts)
+    parameters, code = dict(timeouts.parameters or ()), timeouts.code
+    if timeouts.formula is not None:
+        from ..scenarios import formulas
+
+        return StrategyConfig(
+            constants.STRATEGY_FORMULA,
+            name=timeouts.formula,
+            has_history=int(not formulas.HISTORY.isdisjoint(formulas.names_in(timeouts.formula))),
+            formula=formulas.program(timeouts.formula, parameters),
+        )
+    if code is None:
+        return _NONE
+    from .. import callbacks
+
+    if not code.is_python:
+        address = callbacks.address(code.implementation)
+        return StrategyConfig(constants.STRATEGY_C, code.name, function=address)
+    taken = {name: value for name, value in parameters.items() if code.takes(name)}
+    function = partial(_callback, code, taken)
+    return StrategyConfig(constants.STRATEGY_PYTHON, code.name, has_history=1, function=function)
+
+
+def _callback(code: Any, parameters: dict[str, float]) -> object:
+    from ..callbacks import Callback
+
+    return Callback(code.implementation, code.name, parameters)
+
+
+def strategy_error(config: StrategyConfig, strategy: Any) -> BaseException:
+    """Return why the `core.protocol.custom_timeouts.Strategy` of an ensemble has failed."""
+    from ..callbacks import refusal
+    from ..scenarios.formulas import INPUTS, names_in
+
+    if strategy.callback is not None and strategy.callback.error is not None:
+        return strategy.callback.error  # type: ignore[no-any-return]
+    is_formula = config.kind == constants.STRATEGY_FORMULA
+    used = names_in(config.name) if is_formula else ("server", "campaigning", "lost", "u")
+    values = zip(INPUTS, strategy.registers[strategy.invalid_frame :], strict=False)
+    inputs = ", ".join(f"{name} = {value:g}" for name, value in values if name in used)
+    if is_formula and math.isnan(strategy.invalid_ms):
+        causes = "it divides by zero, or takes a root, a logarithm or a power that does not exist"
+        return InputError(f"{config.name} has no value: {causes} ({inputs})", key="strategy")
+    return refusal(config.name, strategy.invalid_ms, inputs)

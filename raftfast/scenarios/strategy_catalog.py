@@ -1,0 +1,115 @@
+"""The strategies for timeouts and votes, from `strategies.toml`."""
+
+from __future__ import annotations
+
+import re
+import tomllib
+from collections.abc import Mapping
+from importlib import resources
+from typing import Any, NamedTuple
+
+from .._util.error_messages import Origin, hint
+from .._util.toml import file_text, inline, pairs
+from .named_strategies import NamedStrategy, named
+
+_FILE = resources.files(__package__) / "strategies.toml"
+_COSTS = resources.files(__package__) / "strategy_prices.toml"
+_LONG = re.compile(r"\b\d{5,}\b")
+_IGNORED = re.compile(r"[\s\"']")
+
+
+class Strategy(NamedTuple):
+    """One value of a scenario key, as an alternative to others.
+
+    `what` it does, `who` uses it, when it `hurts`, and the `toml` lines that enable it.
+    """
+
+    key: str
+    value: Any
+    what: str
+    who: str
+    hurts: str
+    toml: str
+
+    @property
+    def label(self) -> str:
+        """The value as TOML, a string without its quotation marks."""
+        return self.value if isinstance(self.value, str) else inline(self.value)
+
+    @property
+    def name(self) -> str:
+        """KEY=VALUE, as `-p` takes it."""
+        return f"{self.key}={self.label}"
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """The names for `find`: the key with or without its table, the value, or both."""
+        keys = self.key, self.key.rpartition(".")[2]
+        return (*keys, self.label, *(f"{key}={self.label}" for key in keys))
+
+
+def entries() -> tuple[Strategy, ...]:
+    """Return all strategies in the order of the file, grouped by key."""
+    found = []
+    for key, strategies in tomllib.loads(_FILE.read_text(encoding="utf-8")).items():
+        table, _, name = key.rpartition(".")
+        for entry in strategies:
+            file = entry.pop("file", {table: {name: entry["value"]}})
+            found.append(Strategy(key=key, **entry, toml=_toml(file)))
+    return tuple(found)
+
+
+def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
+    """Return a scenario file with one empty line between tables."""
+    parts = []
+    for table, keys in tables.items():
+        lists = {
+            name: value
+            for name, value in keys.items()
+            if isinstance(value, list) and isinstance(value[0], dict)
+        }
+        if own := {name: value for name, value in keys.items() if name not in lists}:
+            parts.append([f"[{table}]", *pairs(own)])
+        for name, entries in lists.items():
+            parts += [[f"[[{table}.{name}]]", *pairs(entry)] for entry in entries]
+    return _LONG.sub(lambda number: f"{int(number[0]):_}", file_text(parts))
+
+
+def costs() -> dict[str, dict[str, tuple[float, float]]]:
+    """Return by situation what each strategy, by name, and the "default" cost there: the ms until
+    there is a new leader after a crash, and needless elections a month."""
+    file = tomllib.loads(_COSTS.read_text(encoding="utf-8"))
+    places = enumerate(file["situations"])
+    return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
+
+
+def find(name: str) -> tuple[Strategy, ...]:
+    """Return the strategies with this name, one or more; see `Strategy.words`.
+
+    Spaces, quotation marks and case are ignored. Raises InputError for an unknown name.
+    """
+    known = entries()
+    wanted = _plain(name)
+    if found := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
+        return found
+    keys = ", ".join(dict.fromkeys(entry.key for entry in known))
+    words = (*named(), *(word for entry in known for word in entry.words))
+    meant = hint(name, words, f"names: {', '.join(named())}; keys: {keys}")
+    raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
+
+
+def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Strategy, ...]]:
+    """Return the named strategy and the entries with a name, or all of both for None.
+
+    Raises InputError if there is neither.
+    """
+    if name is None:
+        return named(), entries()
+    wanted = _plain(name)
+    if wanted not in named():
+        return {}, find(name)
+    return {wanted: named()[wanted]}, tuple(x for x in entries() if wanted in map(_plain, x.words))
+
+
+def _plain(text: str) -> str:
+    return _IGNORED.sub("", text).lower()

@@ -1,0 +1,185 @@
+"""The types of a scenario's values, each with its limits and what errors say must be given."""
+
+# No `from __future__ import annotations` here: msgspec would compile each of them at every start.
+
+import re
+from functools import cached_property
+from typing import Annotated, Any, Literal, get_args, get_origin
+
+import msgspec
+from msgspec import Meta, Struct
+
+from .._util.error_messages import Origin, show
+from .._util.limits import NODES_MAX, SEED_MAX
+from .._util.printable import joined
+from .._util.units import MS_MAX
+from .distributions import Distribution
+
+DURATION_MS_MAX = 3.2e11
+"""The longest trial, and the longest time between two events (ten years)."""
+
+NANOSECOND_MS = 1e-6
+"""The shortest time above 0: the engine counts whole nanoseconds, so less would be rounded to 0."""
+
+_UNPRINTABLE = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
+
+_TIME = "from 1e-6 (one nanosecond) to 1e9 milliseconds"
+
+Ms = Annotated[float, Meta(ge=NANOSECOND_MS, le=MS_MAX, description=f"a number {_TIME}")]
+MsOrZero = Annotated[
+    float, Meta(ge=0, le=MS_MAX, description="a number from 0 to 1e9 milliseconds")
+]
+_DURATION = "from 1e-6 (one nanosecond) to 3.2e11 milliseconds (ten years)"
+DurationMs = Annotated[
+    float, Meta(ge=NANOSECOND_MS, le=DURATION_MS_MAX, description=f"a number {_DURATION}")
+]
+_DurationMsOrZero = Annotated[
+    float,
+    Meta(
+        ge=0, le=DURATION_MS_MAX, description="a number from 0 to 3.2e11 milliseconds (ten years)"
+    ),
+]
+Moment = Annotated[
+    tuple[_DurationMsOrZero, _DurationMsOrZero],
+    Meta(description="a number of milliseconds or a list [low, high], such as [10, 20]"),
+]
+Range = Annotated[
+    tuple[Ms, Ms],
+    Meta(description=f"one number or a list [low, high], such as [150, 300], {_TIME}"),
+]
+RangeOrZero = Annotated[
+    tuple[MsOrZero, MsOrZero],
+    Meta(description="0, a number of milliseconds or a list [low, high], such as [10, 20]"),
+]
+Share = Annotated[float, Meta(ge=0, le=1, description="a number between 0 and 1")]
+NodeId = Annotated[int, Meta(ge=0, lt=NODES_MAX)]
+Ids = Annotated[tuple[NodeId, ...], Meta(description="a list of ids from 0, such as [3, 4]")]
+IdOrIds = Annotated[
+    tuple[NodeId, ...],
+    Meta(min_length=1, description="an id or a list of ids from 0, such as 0 or [1, 2]"),
+]
+Target = Literal["leader", "random"]
+LinkEnd = Annotated[
+    Target | tuple[NodeId, ...],
+    Meta(description='an id, a list of ids from 0, "leader" or "random"'),
+]
+Flag = Annotated[bool, Meta(description="true or false")]
+Places = Annotated[
+    tuple[str, ...],
+    Meta(
+        min_length=1,
+        description='a list of names in the table, one for each server, such as ["eu", "eu", "us"]',
+    ),
+]
+File = Annotated[str, Meta(min_length=1, description="the name of a file, a string")]
+
+UNSETTABLE = (
+    "cluster.leader",
+    "cluster.terms",
+    "timeouts.strategy",
+    "timeouts.formula",
+    "timeouts.candidate_ms",
+    "timeouts.first_ms",
+    "protocol.recheck_ms",
+    "protocol.redraw_on_precandidate",
+)
+"""The keys that None unsets if a lower layer gives them. TOML has no None, Python has."""
+
+
+class Key(Struct, frozen=True, dict=True):
+    """The type of a key's value, and its description for errors ("must be ...")."""
+
+    kind: Any
+    expected: str
+    needed: bool
+    is_distribution: bool
+    is_range: bool
+    is_ids: bool
+
+    @cached_property
+    def box(self) -> Any:
+        """A struct with one such value: msgspec caches the types of a struct, but analyses a bare
+        type anew for every value."""
+        return msgspec.defstruct("Box", [("value", self.kind)], array_like=True)
+
+
+def _choices(kind: Any) -> tuple[str, ...]:
+    """Return the strings that a type accepts by a Literal."""
+    if get_origin(kind) is Literal:
+        return tuple(get_args(kind))
+    return tuple(choice for part in get_args(kind) for choice in _choices(part))
+
+
+def _described(kind: Any) -> str:
+    """Return the outermost description in an annotation, or else its limits or choices."""
+    for meta in reversed(getattr(kind, "__metadata__", ())):  # The outermost one comes last.
+        if meta.description:
+            return str(meta.description)
+        high = f"{meta.le:g}" if meta.lt is None else f"below {meta.lt:g}"
+        whole = "whole " if get_args(kind)[0] is int else ""
+        return f"a {whole}number from {meta.ge:g} to {high.replace('e+0', 'e')}"
+    parts = (part for part in get_args(kind) if hasattr(part, "__metadata__"))
+    if inner := next(filter(None, map(_described, parts)), ""):
+        return inner
+    if choices := _choices(kind):
+        return joined([f'"{choice}"' for choice in choices], "or")
+    return next(filter(None, map(_described, get_args(kind))), "")
+
+
+def key_of(kind: Any, needed: bool) -> Key:
+    """Return the key of a field with this type; `needed` if it has no default."""
+    kinds = (kind, *get_args(kind))
+    return Key(
+        kind,
+        _described(kind),
+        needed,
+        is_distribution=Distribution in kinds,
+        is_range=bool({Range, RangeOrZero, Moment} & set(kinds)),
+        is_ids=IdOrIds in kinds or LinkEnd in kinds,
+    )
+
+
+def short_ids(ids: tuple[int, ...]) -> object:
+    """Return ids as people write them: a single one without a list."""
+    return ids[0] if len(ids) == 1 else ids
+
+
+def convert(shape: Key, value: object, at: Origin) -> Any:
+    """Check the type and range of one key's value, and return it as its struct has it.
+
+    A range becomes a pair, a single id a tuple; None is valid for `UNSETTABLE` keys. Raises
+    InputError with the source, the key, the value, and what it must be.
+    """
+    if value is None:
+        if at.key in UNSETTABLE:
+            return None
+        raise at.mismatch(value, shape.expected)
+    try:
+        converted = msgspec.convert((_prepared(str(at.key), shape, value),), shape.box).value
+    except msgspec.ValidationError:
+        raise at.mismatch(value, shape.expected, _choices(shape.kind)) from None
+    # What msgspec cannot check.
+    if at.key == "seed" and converted > SEED_MAX:
+        raise at.mismatch(value, shape.expected)
+    if at.key == "timeouts.tick_ms" and 0 < converted < NANOSECOND_MS:
+        raise at.wrong(value, f"must be 0 (continuous) or a number {_TIME}")
+    if shape.is_range and converted[0] > converted[1]:
+        raise at.wrong(value, "must be [low, high] with low <= high")
+    if at.key in ("name", "timeouts.strategy") and _UNPRINTABLE.search(converted):
+        raise at.wrong(value, "must be a string of one line without control characters")
+    return converted
+
+
+def _prepared(key: str, shape: Key, value: object) -> object:
+    """Expand the shorthands for ranges and ids, which msgspec does not know."""
+    if isinstance(value, bool):
+        return value
+    if isinstance(value, int | float) and shape.is_range:
+        return (value, value)
+    if isinstance(value, int) and (shape.is_ids or key.endswith(".who")):
+        return (value,)
+    if isinstance(value, int | float) and key in ("timeouts.strategy", "timeouts.formula"):
+        return show(value)  # A number is a formula, too.
+    if key == "trials" and isinstance(value, float) and value.is_integer():
+        return int(value)
+    return value

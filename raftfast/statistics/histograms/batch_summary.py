@@ -1,0 +1,237 @@
+"""Computes the statistics of many points at once, from their histograms.
+
+For each point on its own this would take eight to fifty times as long, mostly for calls of numpy.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Sequence
+from dataclasses import replace
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..._util.limits import NS_PER_MS
+from ...core.constants import EXACT_END, HISTOGRAM_BINS
+from .. import censored, uncensored
+from ..censored import Tallies, running_sum
+from ..columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
+from ..summary import RATES, Floats, Ints, wilson
+from .bins import bin_centers, exact_moments, merged_bins
+from .block import SERIES_COUNT, HistogramBlock
+from .rows import METRICS, PERCENTILES
+
+_METRIC_SERIES = np.array([2 * COLUMNS.index(name) for name in METRICS])
+_UNITS = np.array([NS_PER_MS if name in TIMES else 1 for name in METRICS])
+_RATE_SERIES = np.array([2 * COLUMNS.index(column) for column, _ in RATES.values()])
+_RATE_LIMITS = np.array([most for _, most in RATES.values()])
+_IS_FINAL = np.array(
+    [[(False, name in final) for name in COLUMNS] for final in (FINAL, FINAL_IF_LASTING)]
+)
+"""Which series have final values of censored trials; the second table is for a fixed duration."""
+
+
+class BatchSummary:
+    """The statistics of the points of a block.
+
+    `outages_ms` and `limits_ms` have the arguments of `Histograms.summary` for each point. `trials`
+    and `censored` count the trials of each point. `is_cut` says which metrics of each point have
+    censored values.
+    """
+
+    def __init__(
+        self, block: HistogramBlock, outages_ms: Sequence[float | None], limits_ms: Sequence[float]
+    ) -> None:
+        self._first_series = np.arange(block.size)[:, np.newaxis] * SERIES_COUNT
+        self._series = self._first_series + _METRIC_SERIES  # points x METRICS
+        self._events = np.array([*map(_event_sizes, outages_ms)])
+        self._limits = np.where(_UNITS > 1, np.array(limits_ms)[:, np.newaxis], np.nan)
+        self._use(block)
+        self.censored = self._count(self._first_series + 1).ravel()
+        self.trials = self._count(self._first_series).ravel() + self.censored
+        large_series = block.large_series
+        if self.censored.any():
+            # Values that are final in a censored trial move to the series of the ended trials.
+            is_final = _IS_FINAL[[int(ms is not None) for ms in outages_ms]].ravel()
+            series, bins = np.divmod(block.keys, HISTOGRAM_BINS)
+            keys = block.keys - (is_final[series] & (bins > 0)) * HISTOGRAM_BINS
+            keys, counts = merged_bins(keys, block.counts)
+            self._use(replace(block, keys=keys, counts=counts))
+            large_series = large_series - is_final[large_series]
+        self.is_cut = self._count(self._series + 1) > 0
+        # The minimum and the maximum of each series' values that share bins, or 0, and their sums.
+        self._ranges = np.zeros((2, block.size * SERIES_COUNT))
+        (starts,) = np.diff(large_series, prepend=-1).nonzero()
+        ranges, series = block.large[:2].astype(np.float64), large_series[starts]
+        self._ranges[0, series] = np.minimum.reduceat(ranges[0], starts)
+        self._ranges[1, series] = np.maximum.reduceat(ranges[1], starts)
+        sums = np.add.reduceat(block.large[2:], starts, axis=1)
+        self._with_sums, self._sums = series, np.column_stack([sums, [0, 0]])
+
+    def _use(self, block: HistogramBlock) -> None:
+        self._block, self._keys, self._counts = block, block.keys, block.counts
+        self._before, self._starts = block.before, block.starts
+
+    def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
+        """Return where the bins from `first_bin` on begin in each series."""
+        return self._keys.searchsorted(series * HISTOGRAM_BINS + first_bin)
+
+    def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
+        """Return the number of values of each series, in all bins or from `first_bin` on."""
+        first = self._starts[series] if first_bin is None else self._find(series, first_bin)
+        return self._before[self._starts[series + 1]] - self._before[first]
+
+    def totals(self, column: str) -> list[int]:
+        """Return the sum of a column of counts over all trials of each point."""
+        series = (self._first_series + 2 * COLUMNS.index(column) + np.arange(2)).ravel()
+        sums = self._small_sums(series) + self._large_sums(series)
+        totals: list[int] = sums[0].reshape(-1, 2).sum(axis=1).tolist()
+        return totals
+
+    def rates(self) -> Floats:
+        """Return points x RATES x 3: the value and both ends of its interval."""
+        series = self._first_series + _RATE_SERIES
+        hits = self._count(series, _RATE_LIMITS + 2) + self._count(series + 1, _RATE_LIMITS + 2)
+        return np.stack(wilson(hits, self.trials[:, np.newaxis]), axis=-1)
+
+    def statistics(self) -> tuple[Floats, Floats]:
+        """Return points x METRICS x `complete.names(PERCENTILES)`, and the restricted means.
+
+        Unknown statistics are nan. Only points with a censored trial have restricted means.
+        """
+        sizes = self._count(self._series, 1)
+        table = np.tile(uncensored.nothing(PERCENTILES), (*sizes.shape, 1))
+        is_cut = self.is_cut
+        is_complete = (sizes > 0) & ~is_cut
+        repeats = self._repeats_first_point(is_complete, sizes)
+        if (chosen := is_complete & ~repeats).any():
+            table[chosen] = self._complete(chosen, sizes[chosen])
+        np.copyto(table[1:], table[0], where=repeats[1:, :, np.newaxis])
+        restricted = np.where(self.censored[:, np.newaxis] > 0, table[:, :, 1], np.nan)
+        if is_cut.any():
+            table[is_cut], restricted[is_cut] = self._censored(is_cut)
+            # If trials ended without a value, the censored trials say nothing about the metric.
+            restricted[(self.trials > self.censored)[:, np.newaxis] & (sizes == 0)] = np.nan
+        return table, restricted
+
+    # Metrics without censored values.
+
+    def _repeats_first_point(
+        self, is_complete: NDArray[np.bool_], sizes: Ints
+    ) -> NDArray[np.bool_]:
+        """Return which metrics have one value in all trials, as in the first point. Most have."""
+        last = self._starts[self._series + 1] - 1
+        bins = np.append(self._keys, 0)[last] - self._series * HISTOGRAM_BINS
+        is_constant = is_complete & (last == self._starts[self._series]) & (bins <= EXACT_END)
+        events = np.nan_to_num(self._events, nan=-1.0)
+        repeats = is_constant & is_constant[0] & (bins == bins[0]) & (sizes == sizes[0])
+        repeats &= events == events[0]
+        repeats[0] = False
+        return repeats  # type: ignore[no-any-return]
+
+    def _complete(self, chosen: NDArray[np.bool_], sizes: Ints) -> Floats:
+        series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
+        least, most = self._ranges[:, series, np.newaxis]
+
+        def pick(ranks: Ints) -> Floats:
+            """Exact below EXACT_END and for minimum and maximum, else within 0.05 %."""
+            bins = np.array(ranks, order="C")
+            for matrix in bins.reshape(-1, series.size * bins.shape[-1]):
+                self._block.table.bins_of_ranks(series.data, series.size, matrix.data, matrix.size)
+            values = bin_centers().take(bins)
+            # The center of a bin may lie beyond the minimum or the maximum.
+            large = np.minimum(np.maximum(values, least), most)
+            np.copyto(large, most, where=ranks == sizes[:, np.newaxis])
+            np.copyto(large, least, where=ranks == 1)
+            np.copyto(values, large, where=bins > EXACT_END)
+            values /= units[:, np.newaxis]
+            return values
+
+        means, sds = self._moments(series, sizes, units)
+        return uncensored.statistics(sizes, means, sds, pick, self._events[chosen], PERCENTILES)
+
+    def _moments(self, series: Ints, sizes: Ints, units: Ints) -> Floats:
+        """Return the means and the standard deviations of some series."""
+        totals, squares = small = self._small_sums(series)
+        with np.errstate(invalid="ignore", divide="ignore"):
+            spread = sizes * squares - totals * totals
+            moments = np.array([totals / sizes, np.sqrt(spread / (sizes * (sizes - 1)))])
+        # Large integers are not exact as floats, and times must be divided by their unit.
+        rest = sizes * np.maximum(squares, sizes).astype(np.float64) >= 2.0**53
+        rest |= (units > 1) & (totals > 0) | (self._ranges[1, series] > 0)
+        totals, squares = small[:, rest] + self._large_sums(series[rest])
+        moments[:, rest] = exact_moments(sizes[rest], totals, squares, units[rest])
+        return moments
+
+    def _large_sums(self, series: Ints) -> NDArray[np.object_]:
+        """Return the sums of the values of some series that share bins, and of their squares."""
+        places = np.where(self._ranges[1, series] > 0, self._with_sums.searchsorted(series), -1)
+        return self._sums[:, places]
+
+    def _small_sums(self, series: Ints) -> Ints:
+        """Return the sums of the other values of some series, and of their squares."""
+        owners, entries = _entries(self._starts[series], self._find(series, EXACT_END + 1))
+        values = np.maximum(self._keys[entries] - series[owners] * HISTOGRAM_BINS - 1, 0)
+        weighted = values * self._counts[entries]
+        # Running sums may overflow; their differences are correct all the same.
+        bounds = owners.searchsorted(np.arange(series.size + 1))
+        return np.array([np.diff(running_sum(x)[bounds]) for x in (weighted, weighted * values)])
+
+    # Metrics with censored values.
+
+    def _censored(self, chosen: NDArray[np.bool_]) -> tuple[Floats, Floats]:
+        series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
+        without_value = self._count(series + 1) - self._count(series + 1, 1)
+        return censored.statistics(
+            self._tallies(series, units, is_censored=False),
+            self._tallies(series + 1, units, is_censored=True),
+            without_value * (units > 1),
+            self._limits[chosen],
+            PERCENTILES,
+        )
+
+    def _tallies(self, series: Ints, units: Ints, *, is_censored: bool) -> Tallies:
+        """Return the values of some series.
+
+        Observed values are the centers of their bins, but the minimum and the maximum are exact. Of
+        the censored trials in a shared bin, half count as censored before the observed values of
+        that bin and half after them, as in a life table. Otherwise all quantiles would be too high.
+        """
+        end = self._starts[series + 1]
+        owners, entries = _entries(self._find(series, 1), end)
+        centers, counts = bin_centers()[self._keys[entries] % HISTOGRAM_BINS], self._counts[entries]
+        first_shared = self._find(series, EXACT_END + 1)[owners]
+        is_shared = entries >= first_shared
+        is_first, is_last = entries == first_shared, is_shared & (entries == end[owners] - 1)
+        least, most = np.where(is_shared, self._ranges[:, series[owners]], centers)
+        if is_censored:
+            so_far = self._before[entries + 1] - self._before[first_shared]
+            early = (so_far // 2 - (so_far - counts) // 2) * is_shared
+            early = np.where(is_first, np.maximum(early, 1), early)
+            early = np.where(is_last, np.minimum(early, counts - 1), early)
+            # A bin of 2**k whole numbers begins at 2**10 to 2**11 times 2**k.
+            reach = (np.ldexp(1.0, np.frexp(centers)[1] - 11) - 1) / 2 * is_shared
+            places = [np.clip(centers + side * reach, least, most) for side in (-1, 1)]
+            shares = [early, counts - early]
+        else:
+            centers = np.clip(centers, least, most)
+            below, above = is_first & (centers > least), is_last & (centers < most)
+            places, shares = [least, centers, most], [below, counts - below - above, above]
+        counts = np.column_stack(shares).ravel()
+        used = np.flatnonzero(counts)
+        owners = owners[used // len(shares)]
+        return Tallies(owners, np.column_stack(places).ravel()[used] / units[owners], counts[used])
+
+
+def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
+    """Return all numbers of the ranges first[i] .. end[i] - 1, after the i of each number."""
+    sizes = end - first
+    owners = np.arange(sizes.size).repeat(sizes)
+    return owners, np.arange(owners.size) + (end - sizes.cumsum())[owners]
+
+
+@functools.lru_cache(maxsize=1024)
+def _event_sizes(outage_ms: float | None) -> Floats:
+    """The `event_size` of each metric."""
+    return np.array([event_size(name, outage_ms) for name in METRICS])

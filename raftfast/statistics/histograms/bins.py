@@ -1,0 +1,154 @@
+"""The bins of a histogram, and the values of one series as a sample."""
+
+from __future__ import annotations
+
+import functools
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...core import constants
+from ..summary import Floats, Ints, Ordered
+
+
+class LargeValues(NamedTuple):
+    """Minimum, maximum, sum and sum of squares of the values of a series that share bins."""
+
+    minimum: int
+    maximum: int
+    total: int
+    squares: int
+
+    def joined(self, other: LargeValues) -> LargeValues:
+        """Return the same of the values of both."""
+        return LargeValues(
+            min(self.minimum, other.minimum),
+            max(self.maximum, other.maximum),
+            self.total + other.total,
+            self.squares + other.squares,
+        )
+
+    def clip(self, value: float) -> float:
+        """Limit the center of a bin to the range of the values."""
+        return min(max(value, self.minimum), self.maximum)
+
+
+def bin_of(value: int) -> int:
+    """Return the bin of a value of EXACT_END or more (see `core/measurement/histogram.py`)."""
+    shift = value.bit_length() - constants.EXACT_END.bit_length() + 1
+    return 1 + shift * constants.OCTAVE_BINS + (value >> shift)
+
+
+def series_starts(series_count: int) -> Ints:
+    """Return the first key of each series, and the end of the last one."""
+    return np.arange(series_count + 1) * constants.HISTOGRAM_BINS
+
+
+@functools.cache
+def bin_centers() -> Floats:
+    """Return the value of each bin, or the center of the integers that share it."""
+    plain = np.arange(constants.HISTOGRAM_BINS) - 1
+    shifts = np.maximum(plain // constants.OCTAVE_BINS - 1, 0)
+    found: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
+    return found
+
+
+def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
+    """Return the smallest value of each bin from 1 on, and the smallest value above that bin."""
+    shifts = np.maximum((bins - 1) // constants.OCTAVE_BINS - 1, 0)
+    steps = bins - 1 - constants.OCTAVE_BINS * shifts
+    return steps << shifts, steps + 1 << shifts
+
+
+def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
+    """Return the distinct keys in ascending order, and the sum of the counts of each."""
+    order = keys.argsort(kind="stable")
+    keys = keys[order]
+    (starts,) = np.diff(keys, prepend=-1).nonzero()
+    return keys[starts], np.add.reduceat(counts[order], starts)
+
+
+def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
+    """Return the means and the standard deviations (ddof=1) of samples, in multiples of `units`.
+
+    The arguments are sequences of integers of any size. A single value has the deviation nan.
+    """
+    counts, totals, squares, units = (
+        np.asarray(x).astype(object) for x in (counts, totals, squares, units)
+    )
+    scales = counts * units
+    # Python's quotient of two integers is rounded correctly.
+    variances = (counts * squares - totals * totals) / (np.maximum(scales - units, 1) * scales)
+    sds = np.where(counts > 1, np.sqrt(variances.astype(np.float64)), np.nan)
+    return np.array([(totals / scales).astype(np.float64), sds])
+
+
+class Series:
+    """The values of a series, in multiples of `unit`, and the number of `missing` ones.
+
+    bins: ascending; counts: how many values each has; large: None if no values share a bin.
+    """
+
+    def __init__(self, bins: Ints, counts: Ints, large: LargeValues | None, unit: int) -> None:
+        self.missing = 0
+        if bins.size and bins[0] == 0:
+            self.missing = int(counts[0])
+            bins, counts = bins[1:], counts[1:]
+        self.bins = bins
+        self.counts = counts
+        self.size = int(counts.sum())
+        self.first_shared = int(bins.searchsorted(constants.EXACT_END, side="right"))
+        self.large = large
+        self.unit = unit
+
+    def total(self) -> int:
+        """Return the sum of the values, in the engine's unit."""
+        exact = int(self.counts[: self.first_shared] @ (self.bins[: self.first_shared] - 1))
+        return exact if self.large is None else exact + self.large.total
+
+    def moments(self) -> tuple[float, float | None] | None:
+        """Return the `exact_moments` of the values, or None if there are none."""
+        small = self.bins[: self.first_shared] - 1
+        squares = int(self.counts[: self.first_shared] @ (small * small))
+        squares += 0 if self.large is None else self.large.squares
+        if not self.size:
+            return None
+        sums = np.array([[self.size], [self.total()], [squares], [self.unit]], dtype=object)
+        mean, sd = exact_moments(*sums).ravel().tolist()
+        return mean, sd if self.size > 1 else None
+
+    def ordered(self) -> Ordered:
+        """Return the values as a sample, with exact minimum and maximum."""
+        values, counts = bin_centers()[self.bins], self.counts
+        if self.large is not None:
+            values, counts = _with_ends(values, counts, self.first_shared, self.large)
+        values /= self.unit
+        return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
+
+    def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
+        """Return a sample of this series with `instead`, if not None, for each missing value."""
+        if not self.missing or instead is None:
+            return sample
+        values, counts = sample.value_counts()
+        at = int(values.searchsorted(instead))
+        return Ordered(np.insert(values, at, instead), np.insert(counts, at, self.missing).cumsum())
+
+
+def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:
+    """Split the exact minimum and maximum off the bins from index `first` on."""
+    counts = counts.copy()
+    values[first] = large.clip(values[first])
+    values[-1] = large.clip(values[-1])
+    if values[first] > large.minimum:
+        if counts[first] == 1:
+            values[first] = large.minimum
+        else:
+            counts[first] -= 1
+            values, counts = np.insert(values, first, large.minimum), np.insert(counts, first, 1)
+    if values[-1] < large.maximum:
+        if counts[-1] == 1:
+            values[-1] = large.maximum
+        else:
+            counts[-1] -= 1
+            values, counts = np.append(values, large.maximum), np.append(counts, 1)
+    return values, counts

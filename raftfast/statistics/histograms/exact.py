@@ -1,0 +1,233 @@
+"""The exact summary and the digest of a run, in linear time and on all cores.
+
+A first pass counts the trials into histograms, which give exact counts, means and deviations, but
+which round large values. A second pass collects the exact values of the few bins that hold a
+quantile or an end of its interval. Only a column in which censored trials lie between the others
+needs all of its values, which are then sorted.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from functools import cached_property, partial
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+
+from ... import engine as engines
+from ..._util.cores import map_on_cores
+from ...core.constants import EXACT_END
+from .. import summary
+from ..columns import (
+    CHUNK_MAX,
+    COLUMNS,
+    FINAL,
+    FINAL_IF_LASTING,
+    TIMES,
+    Columns,
+    block_digest,
+    digest_of,
+    event_size,
+)
+from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
+from ..summary import Floats, Ints, Ordered
+from .bins import Series, bin_edges
+from .histograms import Histograms, count_block, merge, new_builder
+
+_TASK_TRIALS = 25 * CHUNK_MAX
+"""The trials that a worker takes at a time: some hundredths of a second of work."""
+
+_STEP_TRIALS = 5 * CHUNK_MAX
+"""The values of one column that are sieved at a time, so that they stay in the cache."""
+
+_SIEVE_BITS = 16
+"""A table of this many bits sorts out most values that are not in the wanted bins."""
+
+
+class ExactSummary:
+    """The statistics of the trials in `columns`, computed by `jobs` workers when first needed."""
+
+    def __init__(self, columns: Columns, jobs: int | None = None) -> None:
+        self._columns = columns
+        self._jobs = jobs
+        self._collected: dict[object, tuple[Ints, Ints]] = {}
+
+    @property
+    def histograms(self) -> Histograms:
+        """The histograms of all columns."""
+        return self._first_pass[0]
+
+    @property
+    def digest(self) -> str:
+        """The digest of the trials: see `columns.digest_of`."""
+        return self._first_pass[1]
+
+    def summary(
+        self, *, limit_ms: float, outage_ms: float | None = None
+    ) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the "metrics" and the "rates" of `run --format json`.
+
+        Each metric is as `summary.summarise` describes it. `limit_ms` is when trials were censored.
+        `outage_ms` is None unless trials end after a fixed duration; it is then the length of an
+        outage to assume if none was seen. Columns that are final (FINAL, FINAL_IF_LASTING) are not
+        censored where they have a value. Rates are over all trials.
+        """
+        final = FINAL if outage_ms is None else FINAL_IF_LASTING
+        histograms = self.histograms.as_ended((*final, *summary.FLAGS))
+        metrics = {}
+        for name in (*summary.METRICS, *summary.FLAGS):
+            is_flag = name in summary.FLAGS
+            ended, cut = histograms.both(name)
+            is_final = is_flag or name in final
+            if cut.size + cut.missing:
+                limit = limit_ms if name in TIMES else None
+                metrics[name] = self._censored_entry(name, ended, cut, limit, is_final=is_final)
+                continue
+            seen = self._ordered(name, ended, _wanted_ranks(ended.size), None if is_final else 0)
+            event = event_size(name, None if is_flag else outage_ms)
+            metrics[name] = summary.summarise_complete(seen, event, ended.moments())
+            if self.histograms.censored and not is_flag:
+                metrics[name]["restricted_mean"] = metrics[name]["mean"]
+        return metrics, self.histograms.rates()
+
+    def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
+        """Return `summary.histogram` of the election_ms of the trials that ended."""
+        ended, _ = self.histograms.both("election_ms")
+        sample = self._ordered("election_ms", ended, _wanted_ranks(ended.size), 0)
+        edges = summary.histogram_edges(sample, bars)
+        # The bins around each edge must be exact now; 1 ns allows for the rounding of the edge.
+        lows, _ = bin_edges(ended.bins)
+        places = lows.searchsorted(np.add.outer(edges[1:-1] * ended.unit, [-1, 1]).ravel()) - 1
+        ranks = ended.counts.cumsum()[places[places >= 0]].tolist()
+        return edges, summary.histogram_counts(self._ordered("election_ms", ended, ranks, 0), edges)
+
+    def _censored_entry(
+        self, name: str, ended: Series, cut: Series, limit: float | None, *, is_final: bool
+    ) -> dict[str, Any]:
+        """Return the entry of a metric that some censored trials have no final value of."""
+        if not ended.size and ended.missing:
+            # If trials ended without a value, those of censored trials say nothing about it.
+            return summary.summarise_censored(ended.ordered(), ended.ordered(), limit)
+        bounds = cut.with_missing(self._ordered(name, cut, None, 1), limit)
+        largest = ended.ordered().at(ended.size) if ended.size else 0.0
+        is_below_bounds = not bounds.size or largest <= bounds.at(1)
+        are_apart = is_below_bounds and (limit is None or largest <= limit)
+        ranks = [*_wanted_ranks(ended.size), *_wanted_ranks(ended.size + bounds.size)]
+        seen = self._ordered(name, ended, ranks if are_apart else None, None if is_final else 0)
+        entry = summary.summarise_censored(seen, bounds, limit)
+        if are_apart and ended.size:
+            # The area under the survival curve is then a plain mean, which needs no exact values.
+            horizon = max([largest, *bounds.values[-1:].tolist()]) if limit is None else limit
+            total = ended.total() / ended.unit + bounds.size * horizon
+            entry["restricted_mean"] = total / (ended.size + bounds.size)
+        return entry
+
+    def _ordered(
+        self, name: str, series: Series, ranks: Iterable[int] | None, censored: int | None
+    ) -> Ordered:
+        """Return a series as a sample that is exact at these ranks, or everywhere for None.
+
+        The series is the column `name` over the trials whose column "censored" has this value, or
+        over all trials for None.
+        """
+        is_wanted = np.full(series.bins.size, ranks is None)
+        if ranks is not None and series.size:
+            places = series.counts.cumsum().searchsorted([1, *ranks, series.size])
+            is_wanted[np.minimum(places, series.bins.size - 1)] = True
+        is_wanted &= series.bins > EXACT_END
+        lows, ends = bin_edges(series.bins)
+        values, counts = lows[~is_wanted], series.counts[~is_wanted]
+        if is_wanted.any():
+            edges = np.column_stack((lows[is_wanted], ends[is_wanted])).ravel()
+            exact = self._collect(name, edges, censored if self.histograms.censored else None)
+            values, counts = _tally([(values, counts), exact])
+        return Ordered(values / series.unit, counts.cumsum()) if series.size else series.ordered()
+
+    @cached_property
+    def _tasks(self) -> list[range]:
+        trials = self._columns.trials
+        return [range(at, min(at + _TASK_TRIALS, trials)) for at in range(0, trials, _TASK_TRIALS)]
+
+    @cached_property
+    def _first_pass(self) -> tuple[Histograms, str]:
+        spare: list[tuple[Any, Ints]] = []  # Fresh memory would cost more than the counting.
+
+        def count(trials: range) -> tuple[Histograms, bytes]:
+            try:
+                builder, buffer = spare.pop()
+            except IndexError:
+                buffer = np.empty(len(COLUMNS) * min(CHUNK_MAX, self._columns.trials), np.int64)
+                builder = new_builder(engines.name())
+            sums = np.empty(len(trials), dtype=np.uint64)
+            for first in trials[::CHUNK_MAX]:
+                block = self._columns.cut(first, min(first + CHUNK_MAX, trials.stop), buffer)
+                count_block(builder, block, sums[first - trials.start :])
+            histograms = Histograms.from_builder(builder)
+            builder.clear()
+            spare.append((builder, buffer))
+            return histograms, block_digest(sums)
+
+        parts = map_on_cores(count, self._tasks, self._jobs)
+        digest = digest_of(self._columns.trials, [blocks for _, blocks in parts])
+        return merge(histograms for histograms, _ in parts), digest
+
+    def _collect(self, name: str, edges: Ints, censored: int | None) -> tuple[Ints, Ints]:
+        """Return the distinct values of a column in some ranges, and how often each occurs.
+
+        `edges` has the first value of each range and the first value after it, in ascending order.
+        """
+        key = self._columns.first_equal(name), edges.tobytes(), censored
+        if key not in self._collected:
+            shift = max(0, int(edges[-1]).bit_length() - _SIEVE_BITS)
+            sieve = np.zeros((int(edges[-1]) >> shift) + 2, dtype=np.bool_)
+            for low, end in (edges.reshape(-1, 2) >> shift).tolist():
+                sieve[low : end + 1] = True
+            task = partial(self._collect_part, name, edges, censored, sieve, shift)
+            parts = map_on_cores(task, self._tasks, self._jobs)
+            # Each worker then joins the values between two borders.
+            borders = [*edges[:: 2 * math.ceil(edges.size / 2 / len(parts))], edges[-1]]
+            joined = map_on_cores(partial(_tally, parts), [*pairwise(borders)], self._jobs)
+            values, counts = map(np.concatenate, zip(*joined, strict=True))
+            self._collected[key] = values, counts
+        return self._collected[key]
+
+    def _collect_part(
+        self, name: str, edges: Ints, censored: int | None, sieve: Any, shift: int, trials: range
+    ) -> tuple[Ints, Ints]:
+        kept = []
+        for start in trials[::_STEP_TRIALS]:
+            end = min(start + _STEP_TRIALS, trials.stop)
+            values = self._columns.integers(name, start, end)
+            if censored is not None:
+                values = values[self._columns.integers("censored", start, end) == censored]
+            kept.append(values[sieve.take(values >> shift, mode="clip")])
+        values, counts = np.unique(np.concatenate(kept), return_counts=True)
+        is_inside = edges.searchsorted(values, "right") % 2 == 1
+        return values[is_inside], counts[is_inside]
+
+
+def _wanted_ranks(size: int) -> list[int]:
+    """Return the ranks that the quantiles of a sample and their intervals can depend on."""
+    ranks = [round(size * share) + step for share in PERCENTILES.values() for step in range(-2, 3)]
+    for name in INTERVALS if size else ():
+        ranks += filter(None, quantile_ranks(size, PERCENTILES[name]))
+    return ranks
+
+
+def _tally(
+    parts: list[tuple[Ints, Ints]], ends: tuple[int, int] | None = None
+) -> tuple[Ints, Ints]:
+    """Join pairs of ascending values and their counts into one pair with distinct values.
+
+    With `ends`, only the values from the first end to just below the second one are joined.
+    """
+    if ends is not None:
+        cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]
+        parts = [(x[cut], counts[cut]) for (x, counts), cut in zip(parts, cuts, strict=True)]
+    values, counts = map(np.concatenate, zip(*parts, strict=True))
+    order = values.argsort(kind="stable")  # This merges runs that are in order already.
+    values = values[order]
+    (starts,) = np.diff(values, prepend=-1).nonzero()
+    return values[starts], np.add.reduceat(counts[order], starts)

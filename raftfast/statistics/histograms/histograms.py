@@ -1,0 +1,227 @@
+"""The distribution of every column over many trials, as histograms of a few kilobytes.
+
+Values below 2048 have a bin each; a bin of larger values holds those within 0.05 % of its center.
+Sums, minimum and maximum are exact integers, so histograms of parts of the trials merge to exactly
+the histograms of all trials.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import engine as engines
+from ..._util.deprecation import warn_renamed
+from ..._util.limits import NS_PER_MS
+from ...core import constants
+from .. import summary, uncensored
+from ..columns import COLUMNS, TIMES, weights
+from ..summary import Floats, Ints
+from .batch_summary import BatchSummary
+from .bins import LargeValues, Series, bin_centers, merged_bins, series_starts
+from .block import SERIES_COUNT, Collector, HistogramBlock
+from .packing import TRIALS_MAX, pack, unpack
+from .rows import METRICS, PERCENTILES
+
+_CENSORED = COLUMNS.index("censored")
+
+
+def new_builder(engine: str) -> Any:
+    """Return a new `HistogramBuilder` of every column, to be filled by `count_block`."""
+    counts = np.zeros(SERIES_COUNT * constants.HISTOGRAM_BINS, dtype=np.int32)
+    make = engines.load_vectorised(engine).HistogramBuilder
+    return make(len(COLUMNS), _CENSORED, weights().copy().data, counts.data)
+
+
+def count_block(builder: Any, block: Ints, sums: NDArray[np.uint64], first: int = 0) -> None:
+    """Count the trials of a block (int64, columns x count) from trial `first` on.
+
+    Their `columns.weighted_sums` are written to sums[first:count].
+    """
+    count = block.shape[1]
+    builder.add(block.ravel().data, count, first, count, sums.data)
+
+
+@dataclass(frozen=True, eq=False)
+class Histograms:
+    """The histograms of all columns; immutable. Equal histograms have equal bytes.
+
+    keys: series * HISTOGRAM_BINS + bin of each bin that is not empty, ascending (see
+    `core/measurement/histogram.py`); counts: how many values each has; large: by series, the exact sums of
+    values that share bins.
+    """
+
+    keys: Ints
+    counts: Ints
+    large: Mapping[int, LargeValues]
+
+    def __post_init__(self) -> None:
+        self.keys.setflags(write=False)
+        self.counts.setflags(write=False)
+
+    @classmethod
+    def from_builder(cls, builder: Any) -> Histograms:
+        """Copy the counts of a `HistogramBuilder` of every column; ValueError if it overflowed."""
+        collector = Collector()
+        collector.add(builder)
+        block = collector.take()
+        large = map(LargeValues._make, block.large.T.tolist())
+        return cls(
+            block.keys, block.counts, dict(zip(block.large_series.tolist(), large, strict=True))
+        )
+
+    @classmethod
+    def from_bytes(cls, data: bytes) -> Histograms:
+        """Read what `to_bytes` returned; ValueError for damaged bytes."""
+        return cls(*unpack(data, SERIES_COUNT))
+
+    def to_bytes(self) -> bytes:
+        """Return the histograms as bytes: a thousand for 100 trials, some thousand for many."""
+        return pack(HistogramBlock.of([self]))[0]
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Histograms):
+            return NotImplemented
+        return (
+            np.array_equal(self.keys, other.keys)
+            and np.array_equal(self.counts, other.counts)
+            and self.large == other.large
+        )
+
+    __hash__ = None  # type: ignore[assignment]
+
+    @cached_property
+    def bounds(self) -> list[int]:
+        """The index in `keys` at which each series begins, and the end of the last one."""
+        bounds: list[int] = self.keys.searchsorted(series_starts(SERIES_COUNT)).tolist()
+        return bounds
+
+    @property
+    def trials(self) -> int:
+        """The number of trials."""
+        return self.ended + self.censored
+
+    @cached_property
+    def censored(self) -> int:
+        """The number of censored trials."""
+        return int(self.counts[self.bounds[1] : self.bounds[2]].sum())
+
+    @cached_property
+    def ended(self) -> int:
+        """The number of trials that ended."""
+        return int(self.counts[: self.bounds[1]].sum())
+
+    def total(self, name: str) -> int:
+        """Return the sum of a column of counts over all trials."""
+        return sum(series.total() for series in self.both(name))
+
+    def column(self, name: str) -> Floats:
+        """Return the values of a column: first of trials that ended, then of censored ones.
+
+        They are float64 in the units of `Columns`, nan for a missing value. Each column is sorted
+        on its own, so that values at the same index are not of the same trial. Values that share a
+        bin become its center. In two samples such values tie, so that neither seems to be smaller.
+        """
+        series = 2 * COLUMNS.index(name)
+        start, end = self.bounds[series], self.bounds[series + 2]
+        bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
+        values = bin_centers()[bins] / (NS_PER_MS if name in TIMES else 1)
+        if not bins.all():  # The missing values of each series come first here, and belong last.
+            values[bins == 0] = np.nan
+            order = np.lexsort((bins == 0, self.keys[start:end] // constants.HISTOGRAM_BINS))
+            values, counts = values[order], counts[order]
+        return values.repeat(counts)
+
+    def samples(self) -> dict[str, Floats]:
+        """Return every `column`: the values of `Result.samples` within 0.05 %, in another order."""
+        return {name: self.column(name) for name in COLUMNS}
+
+    def summary(
+        self, *, limit_ms: float, outage_ms: float | None = None
+    ) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the metrics and rates of `exact.ExactSummary.summary`, with p99.99.
+
+        Counts, means, standard deviations, minima, maxima and rates are exact. Quantiles are exact
+        below 2048, in the engine's unit, and within 0.05 % above. If some trials ended and others
+        were censored within the same bin, their order is unknown: the survival curve is that of a
+        life table, and a quantile may be a neighbour of the sample's. This happens only for counts
+        of 2048 and more, and for `unavailable_ms` if trials continue after the first leader.
+        """
+        batch = BatchSummary(HistogramBlock.of([self]), [outage_ms], [limit_ms])
+        table, restricted = batch.statistics()
+        entries = [uncensored.entry(row, PERCENTILES) for row in table[0].tolist()]
+        for i, mean in enumerate(restricted[0].tolist() if self.censored else ()):
+            items = [*entries[i].items()]
+            # As in the summary of a run, it follows the mean and the deviation that it replaces.
+            place = 3 if batch.is_cut[0, i] else len(items)
+            items.insert(place, ("restricted_mean", None if math.isnan(mean) else mean))
+            entries[i] = dict(items)
+        return dict(zip(METRICS, entries, strict=True)), self.rates()
+
+    def rates(self) -> dict[str, Any]:
+        """Return each of `summary.RATES` over all trials, with its interval."""
+        return {
+            name: summary.rate(self._above(column, most), self.trials)
+            for name, (column, most) in summary.RATES.items()
+        }
+
+    def availability(self, duration_ms: float) -> dict[str, Any]:
+        """Return the rate of availability of trials that all last `duration_ms`.
+
+        `Result.summary` has it with the other rates, and allows for outages that are too rare to
+        have happened.
+        """
+        warn_renamed("Histograms.availability", 'Result.summary()["rates"]["availability"]')
+        metrics, _ = self.summary(limit_ms=duration_ms, outage_ms=0.0)
+        return summary.availability(metrics["unavailable_ms"], duration_ms)
+
+    def as_ended(self, final: Sequence[str]) -> Histograms:
+        """Return the same with the values of censored trials in these columns as ended ones."""
+        moved = [2 * COLUMNS.index(name) + 1 for name in final]
+        series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
+        keys = self.keys - (np.isin(series, moved) & (bins > 0)) * constants.HISTOGRAM_BINS
+        large = [(i - 1 if i in moved else i, one) for i, one in self.large.items()]
+        return _added_up(keys, self.counts, large)
+
+    def both(self, name: str) -> tuple[Series, Series]:
+        """Return the series of a column: of the trials that ended, and of the censored ones."""
+        series = 2 * COLUMNS.index(name)
+        return self._series(series), self._series(series + 1)
+
+    def _series(self, series: int) -> Series:
+        start, end = self.bounds[series : series + 2]
+        places = self.keys[start:end] - series * constants.HISTOGRAM_BINS
+        unit = NS_PER_MS if COLUMNS[series // 2] in TIMES else 1
+        return Series(places, self.counts[start:end], self.large.get(series), unit)
+
+    def _above(self, name: str, most: int) -> int:
+        """Return in how many trials a column exceeds `most`, which must be below EXACT_END."""
+        return sum(int(one.counts[one.bins - 1 > most].sum()) for one in self.both(name))
+
+
+def merge(parts: Iterable[Histograms]) -> Histograms:
+    """Return the histograms of all trials of the parts, in any order and grouping.
+
+    Raises ValueError for more than 2**40 trials.
+    """
+    parts = list(parts)
+    if sum(part.trials for part in parts) > TRIALS_MAX:
+        raise ValueError(f"more than {TRIALS_MAX:,} trials in one histogram")
+    nothing = np.empty(0, dtype=np.int64)
+    keys = np.concatenate([nothing, *(part.keys for part in parts)])
+    counts = np.concatenate([nothing, *(part.counts for part in parts)])
+    return _added_up(keys, counts, [item for part in parts for item in part.large.items()])
+
+
+def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]]) -> Histograms:
+    """Return the histograms of bins and of sums by series, which may be repeated and unordered."""
+    large: dict[int, LargeValues] = {}
+    for series, one in sorted(sums):
+        large[series] = large[series].joined(one) if series in large else one
+    return Histograms(*merged_bins(keys, counts), large)

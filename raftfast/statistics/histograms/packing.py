@@ -1,0 +1,196 @@
+"""Histograms and samples as bytes, compressed by zlib, whose checksum finds damage.
+
+The bytes may come from an untrusted file: their size is limited and their content is checked.
+"""
+
+from __future__ import annotations
+
+import zlib
+from typing import Annotated
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from ...core import constants
+from ..columns import BLOCK, COLUMNS
+from ..summary import Ints
+from .bins import LargeValues, bin_of, series_starts
+from .block import SERIES_COUNT, HistogramBlock
+
+TRIALS_MAX = 1 << 40
+"""The most trials of a histogram: up to here, sums over exact values fit int64."""
+
+_LEVEL = 1  # of zlib: higher levels take several times as long and save a tenth
+_COMPRESSED_MIN = 2048  # bytes: to compress fewer takes longer than to simulate what they are about
+_LARGE_BYTES = 18  # of each number of `LargeValues`: squares are below 2**142
+_LONG_BYTES = 20  # the same if there are values from LONG_VALUE on: squares are below 2**160
+_COLUMNS_MIN = 17  # of the first release; columns that were added later may be missing
+_BINS = 43009  # of each series without such values: records of older versions have no others
+
+_THREE_FIELDS = b"\x93"  # how MessagePack begins `_Stored`
+
+_Count = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
+
+
+class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
+    """`gaps` are the differences between successive keys, the first one that to -1; `large` holds
+    the numbers of each series' `LargeValues`, which MessagePack's integers are too small for."""
+
+    gaps: list[_Count]
+    counts: list[_Count]
+    large: dict[int, bytes]
+
+
+def pack(block: HistogramBlock) -> list[bytes]:
+    """Return the bytes of each point of a block: `unpack` reads them."""
+    is_long = np.zeros(block.size, dtype=bool)
+    is_long[block.large_series[block.large[1] >= constants.LONG_VALUE] // SERIES_COUNT] = True
+    # A gap has up to 5 bytes, a count up to 9, and the length of each list up to 5.
+    out = memoryview(bytearray(14 * int(np.diff(block.starts[::SERIES_COUNT]).max()) + 10))
+    records = []
+    for point, (long, sums) in enumerate(zip(is_long.tolist(), _sums(block, is_long), strict=True)):
+        first, bins_each = point * SERIES_COUNT, constants.HISTOGRAM_BINS if long else _BINS
+        size = block.table.encode(first, first + SERIES_COUNT, bins_each, out)
+        raw = b"".join((_THREE_FIELDS, out[:size], msgspec.msgpack.encode(sums)))
+        records.append(
+            _as_stored(raw) if len(raw) < _COMPRESSED_MIN else zlib.compress(raw, _LEVEL)
+        )
+    return records
+
+
+def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, bytes]]:
+    """Return `_Stored.large` of each point."""
+    points, series = np.divmod(block.large_series, SERIES_COUNT)
+    sizes = np.where(is_long[points], _LONG_BYTES, _LARGE_BYTES)
+    bits = (8 * sizes).astype(object)
+    minima, maxima, totals, squares = block.large
+    joined = minima | (maxima | (totals | squares << bits) << bits) << bits
+    sums: list[dict[int, bytes]] = [{} for _ in range(block.size)]
+    for point, name, number, size in zip(
+        points.tolist(), series.tolist(), joined, sizes.tolist(), strict=True
+    ):
+        sums[point][name] = number.to_bytes(4 * size, "little")
+    return sums
+
+
+def _as_stored(raw: bytes) -> bytes:
+    """Return what `zlib.compress(raw, 0)` does. To set up its compressor takes as long as fifty
+    elections."""
+    size = len(raw)
+    lengths = size.to_bytes(2, "little") + (size ^ 0xFFFF).to_bytes(2, "little")
+    return b"\x78\x01\x01" + lengths + raw + zlib.adler32(raw).to_bytes(4, "big")
+
+
+def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeValues]]:
+    """Return what `pack` was given, with a missing value in each trial for columns that are newer
+    than the bytes. Raises ValueError for bytes that `pack` cannot have returned."""
+    bins_max = series_count * constants.HISTOGRAM_BINS
+    # A gap has up to 5 bytes in MessagePack, a count up to 9.
+    raw = inflate(data, 14 * bins_max + series_count * 100)
+    try:
+        stored = msgspec.msgpack.decode(raw, type=_Stored)
+    except msgspec.DecodeError as error:
+        raise ValueError(str(error)) from None
+    _require(len(stored.gaps) == len(stored.counts) <= bins_max, "bins and counts differ in number")
+    is_long = any(len(numbers) == 4 * _LONG_BYTES for numbers in stored.large.values())
+    bins_each = constants.HISTOGRAM_BINS if is_long else _BINS
+    keys = np.cumsum(stored.gaps, dtype=np.int64) - 1
+    counts = np.array(stored.counts, dtype=np.int64)
+    _require(not keys.size or 0 <= keys[-1] < series_count * bins_each, "a bin is out of range")
+    keys += keys // bins_each * (constants.HISTOGRAM_BINS - bins_each)
+    keys, counts = _with_new_columns(keys, counts, series_count)
+    bounds = keys.searchsorted(series_starts(series_count))
+    # By column the trials that ended, and those that were censored.
+    trials = np.diff(np.append(0, counts.cumsum())[bounds]).reshape(-1, 2)
+    _require(bool((trials == trials[0]).all()), "the columns differ in their number of trials")
+    _require(int(trials[0].sum()) <= TRIALS_MAX, "too many trials")
+    large = {}
+    firsts = keys.searchsorted(series_starts(series_count)[:-1] + constants.EXACT_END + 1)
+    for series in np.flatnonzero(firsts < bounds[1:]).tolist():
+        _require(series in stored.large, "large values without sums")
+        first, end, base = firsts[series], bounds[series + 1], series * constants.HISTOGRAM_BINS
+        ends = int(keys[first]) - base, int(keys[end - 1]) - base
+        size, count = _LONG_BYTES if is_long else _LARGE_BYTES, int(counts[first:end].sum())
+        large[series] = _large_values(stored.large[series], size, ends, count)
+    _require(len(large) == len(stored.large), "sums without large values")
+    return keys, counts, large
+
+
+def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints, Ints]:
+    """Add the columns that a histogram lacks: every trial has a missing value."""
+    if not keys.size:
+        return keys, counts
+    # The last column has all trials, in one of its series or both.
+    series = int(keys[-1]) // constants.HISTOGRAM_BINS // 2 * 2 + 2
+    if series == series_count:
+        return keys, counts
+    _require(series >= 2 * _COLUMNS_MIN, "columns are missing")
+    starts = series_starts(series_count)
+    ended, end = keys.searchsorted(starts[1:3])
+    trials = np.array([counts[:ended].sum(), counts[ended:end].sum()])
+    new = starts[series:series_count].reshape(-1, 2)[:, trials > 0]
+    missing = np.tile(trials[trials > 0], len(new))
+    return np.concatenate([keys, new.ravel()]), np.concatenate([counts, missing])
+
+
+def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> LargeValues:
+    """Read the sums of so many large values, whose first and last bin are `ends`.
+
+    Each number has `size` bytes.
+    """
+    _require(len(data) == 4 * size, "sums of another length")
+    minimum, maximum, total, squares = (
+        int.from_bytes(data[i : i + size], "little") for i in range(0, len(data), size)
+    )
+    _require(
+        constants.EXACT_END <= minimum <= maximum < constants.HISTOGRAM_VALUE_END
+        and (bin_of(minimum), bin_of(maximum)) == ends,
+        "the smallest or the largest value is not in its bin",
+    )
+    # Otherwise a standard deviation would be the root of a negative number.
+    others = count - 1
+    _require(
+        minimum * others + maximum <= total <= minimum + maximum * others
+        and total**2 <= count * squares,
+        "impossible sums",
+    )
+    return LargeValues(minimum, maximum, total, squares)
+
+
+def inflate(data: bytes, size_max: int, *, wbits: int = zlib.MAX_WBITS) -> bytes:
+    """Decompress bytes of zlib. Raises ValueError for damaged bytes, and if the result has
+    more than `size_max` bytes: a small file can expand to a thousand times its size."""
+    try:
+        inflater = zlib.decompressobj(wbits)
+        inflated = inflater.decompress(data, size_max + 1)
+    except zlib.error as error:
+        raise ValueError(f"cannot be decompressed: {error}") from None
+    if len(inflated) > size_max or not inflater.eof or inflater.unused_data:
+        raise ValueError("cannot be decompressed: too long, or cut short")
+    return inflated
+
+
+def _require(condition: bool, problem: str) -> None:
+    if not condition:
+        raise ValueError(problem)
+
+
+def pack_samples(values: Ints) -> bytes:
+    """Return a block of trials (int64, columns x count) as bytes: `unpack_samples` reads them."""
+    return zlib.compress(values.astype("<i8").tobytes(), _LEVEL)
+
+
+def unpack_samples(data: bytes, count: int) -> Ints:
+    """Return the block of `count` trials that `pack_samples` was given, with -1 in columns that are
+    newer than the bytes. Raises ValueError for bytes that it cannot have returned."""
+    _require(0 < count <= BLOCK, f"a block of {count} trials")
+    size = 8 * len(COLUMNS) * count
+    raw = inflate(data, size)
+    columns, rest = divmod(len(raw), 8 * count)
+    _require(columns >= _COLUMNS_MIN and not rest, "wrong number of measurements")
+    values = np.full((len(COLUMNS), count), -1)
+    values[:columns] = np.frombuffer(raw, "<i8").reshape(columns, count)
+    in_range = values.min() >= -1 and values.max() < constants.HISTOGRAM_VALUE_END
+    _require(bool(in_range), "impossible measurements")
+    return values

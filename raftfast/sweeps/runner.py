@@ -1,0 +1,404 @@
+"""Runs a sweep: workers run its points, and finished points are stored, to resume it later."""
+
+from __future__ import annotations
+
+import math
+import os
+import platform
+import time
+import warnings
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ..errors import InputError, Notice, RunError
+from ..runs.strategy_config import check_loaded
+from ..statistics.histograms.block import HistogramBlock
+from ..statistics.summary import Floats
+from ..version import VERSION
+from .executors import Executor, SchedulerLostError, make
+from .part import Part
+from .plan import Plan, join
+from .point_rows import rows_of
+from .points import Outcome, Piece
+from .results import SweepResult
+from .specs.spec import Spec
+from .storage.database import BusyError
+from .storage.opening import open_locked
+from .storage.store import Finished, Store, as_cell
+
+TASK_S = 0.5
+"""Roughly how long a task keeps a worker busy; a worker that dies loses no more than that."""
+
+ATTEMPTS_MAX = 3
+"""How often a task is run together with others while workers die."""
+
+_COMMIT_S = 0.5
+_CHECKPOINT_S = 2.0  # a copy of the file without its log lacks at most the points of this time
+_LOCK_TIMEOUT_S = 0.2  # for another program that writes to the file, while the sweep runs
+_LAST_S = 10.0  # for the same program at the end
+_SHUTDOWN_S = 0.7
+_ALONE_S = 3.0  # without workers, until the sweep says so
+
+
+@dataclass(frozen=True)
+class Progress:
+    """The progress of a sweep, or of its shard, in points and in trials.
+
+    `failed` points are not in `done`. `trials` were run in this session and returned by workers,
+    also for unfinished points. `trials_left` are still missing, but workers have already done
+    `trials_running` of them. With [adaptive], `trials_left` grows with each further stage.
+    """
+
+    points: int
+    done: int
+    failed: int
+    trials: int
+    trials_left: int = 0
+    trials_running: float = 0.0
+
+
+Report = Callable[[Progress], None]
+"""Called regularly in the caller's thread."""
+
+
+def sweep(
+    spec: Spec | str | os.PathLike[str] | Mapping[str, Any],
+    path: str | os.PathLike[str] | None = None,
+    *,
+    jobs: int | None = None,
+    executor: str = "processes",
+    scheduler: str | None = None,
+    shard: tuple[int, int] | None = None,
+    samples: bool = False,
+    fail_fast: bool = False,
+    progress: Report | None = None,
+    strategy: object = None,
+) -> SweepResult:
+    """Run the points of a sweep and return its `SweepResult`.
+
+    `spec` is a `Spec`, the path of a spec file, or its tables. `path` is the results file. If it
+    holds the same spec, the sweep is resumed, and every point gets the trials that it lacks.
+    Without a path the results stay in memory. `executor` is "processes", "threads" or "dask", which
+    may have the address of a `scheduler`; neither it nor the number of `jobs` changes the results.
+    `shard` (k, n) runs every n-th point, beginning with the k-th (k from 1), for `merge`. `samples`
+    keeps every trial's columns. The error of a point that fails is stored, and the others run on,
+    unless `fail_fast`.
+
+    `strategy` is that of all points, as for `raftfast.run`. The results file records a hash of its
+    source, and the sweep can only be resumed with the same source.
+
+    Raises InputError for an invalid spec, or a results file that has another spec or cannot be
+    opened; RunError if another sweep is writing to the file, the file cannot be written, or is
+    deleted or replaced, or a point failed (`fail_fast`); KeyboardInterrupt soon after Ctrl-C, with
+    a message that says what was stored. In all cases finished points are stored, unless another
+    program keeps the file locked; then the error says so.
+
+    Processes are started with the start method of `multiprocessing`, by default with fork where it
+    is safe. With another method, as on macOS, a script must call this under
+    `if __name__ == "__main__":`.
+    """
+    if not isinstance(spec, Spec):
+        spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)
+    if strategy is not None:
+        spec = spec.with_strategy(strategy)
+    spec.validate()
+    check_code(spec, path)
+    points = shard_of(spec.size, shard)
+    with open_locked(spec, path) as (store, spec, in_child):
+        workers = make(
+            executor, spec, jobs, samples=samples, scheduler=scheduler, in_child=in_child
+        )
+        try:
+            _Sweep(spec, store, workers, points, fail_fast, progress).run()
+        finally:
+            workers.close()
+    # The lock is released: another sweep may add trials while these results are open.
+    return SweepResult(store)
+
+
+def check_code(spec: Spec, path: str | os.PathLike[str] | None = None) -> None:
+    """Raise InputError if the code of a strategy is missing, or may differ from that in a file."""
+    for point in spec.strategy_points():
+        check_loaded(spec.table("timeouts", point))
+    for code in spec.parts.codes.values():
+        if not code.has_source and path is not None and os.path.exists(path):
+            problem = f"cannot be resumed, because the source of {code.name} is not known"
+            raise InputError(f"{problem}; give another file", source=os.fspath(path))
+
+
+def shard_of(size: int, shard: tuple[int, int] | None) -> range:
+    """Return the points of shard (k, n) of a sweep. Raises InputError unless 1 <= k <= n."""
+    if shard is None:
+        return range(size)
+    k, n = shard
+    if not 1 <= k <= n:
+        raise InputError(f"{k}/{n}: must be K/N with K from 1 to N", key="--shard")
+    return range(k - 1, size, n)
+
+
+_Whole = tuple[Part, Sequence[Any], Floats]
+"""All trials of a point, and its row of `Rows`."""
+
+
+@dataclass
+class _Task:
+    pieces: list[Piece]
+    attempts: int = 1
+    alone: bool = False
+
+
+@dataclass
+class _Unsaved:
+    """Results since the last commit."""
+
+    finished: dict[int, Finished] = field(default_factory=dict)
+    parts: list[Part] = field(default_factory=list)
+    samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
+    failures: list[tuple[int, str]] = field(default_factory=list)
+
+
+@dataclass(eq=False)
+class _Sweep:
+    """One session of a sweep."""
+
+    spec: Spec
+    store: Store
+    workers: Executor
+    points: range
+    fail_fast: bool
+    report: Report | None
+
+    def __post_init__(self) -> None:
+        self.plan = Plan(self.spec, self.points, self.store)
+        # An existing file may have the keys in another order than the spec.
+        names = self.store.header()
+        self.keys = names[1 : names.index("trials")]
+        self.pending: dict[Future[Outcome], _Task] = {}
+        self.suspects: list[_Task] = []
+        self.unsaved = _Unsaved()
+        self.done = {point for point in self.plan.done if point in self.points}
+        self.failed: set[int] = set()
+        self.trials = 0
+        self.finished = 0
+        self.had_workers = time.monotonic()
+        self.began = self.folded = time.monotonic()
+        self.saved = -math.inf  # The first results are stored at once.
+        self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
+
+    def run(self) -> None:
+        """Run the missing trials. The message of a KeyboardInterrupt says what was stored."""
+        try:
+            try:
+                self._work()
+            except (KeyboardInterrupt, RunError):
+                self._collect_finished()
+                raise
+            finally:
+                self._end()
+        except (KeyboardInterrupt, SchedulerLostError) as error:
+            if self.store.path == ":memory:":
+                raise
+            kept = f"{len(self.done):,} of {len(self.points):,} points are stored in "
+            kept += f"{self.store.path}; run the same command again to resume"
+            raise type(error)("; ".join([*map(str, error.args), kept])) from None
+
+    def _work(self) -> None:
+        while True:
+            self._submit_tasks()
+            if not self.pending:
+                break
+            self._check_workers()
+            done, _ = wait(self.pending, timeout=_COMMIT_S, return_when=FIRST_COMPLETED)
+            for future in done:
+                self._receive(future)
+            if self.fail_fast and self.unsaved.failures:
+                index, error = self.unsaved.failures[0]
+                raise RunError(f"point {index}: {error}")
+            if time.monotonic() - self.saved > _COMMIT_S:
+                # While another program locks the file, results wait for the next commit.
+                with suppress(BusyError):
+                    self._save()
+                if self.store.lost():
+                    break
+            self._report_progress()
+
+    def _check_workers(self) -> None:
+        """Say once that there are no workers, if that lasts."""
+        if self.workers.workers:
+            self.had_workers = time.monotonic()
+        elif time.monotonic() - self.had_workers > _ALONE_S:
+            self.had_workers = math.inf
+            warnings.warn("the Dask scheduler has no workers; waiting for some", Notice, 2)
+
+    def _end(self) -> None:
+        """Commit all results, also after an interrupt of the commit. Raises RunError if the results
+        file was deleted or replaced."""
+        try:
+            self._save_last()
+        except KeyboardInterrupt:
+            self._save_last()
+            raise
+        finally:
+            if lost := self.store.lost():
+                copy = self.store.rescue()
+                kept = f"finished points are in {copy}" if copy else "its results are lost"
+                raise RunError(f"{self.store.path}: was {lost} while the sweep ran; {kept}")
+        self._report_progress()
+
+    def _report_progress(self) -> None:
+        if self.report is not None:
+            points = len(self.points), len(self.done), len(self.failed)
+            left = self.plan.trials_left()
+            running = min(left, max(0.0, self.workers.trials_running())) if self.pending else 0.0
+            self.report(Progress(*points, self.trials, left, running))
+
+    def _submit_tasks(self) -> None:
+        """Submit two tasks for each worker: one runs, and one waits."""
+        if self.suspects and not self.pending:
+            self._submit(self.suspects.pop())
+        while not any(task.alone for task in self.pending.values()) and not self.suspects:
+            if len(self.pending) >= 2 * self.workers.workers:
+                break
+            pieces = self.plan.take(TASK_S, self.workers.workers)
+            if not pieces:
+                break
+            self._submit(_Task(pieces))
+
+    def _submit(self, task: _Task) -> None:
+        self.pending[self.workers.submit(task.pieces)] = task
+
+    def _receive(self, future: Future[Outcome]) -> None:
+        task = self.pending.pop(future)
+        try:
+            outcome = future.result()
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) or not self.workers.died(error):
+                raise
+            self._retry(task)
+            return
+        self._take(outcome)
+        # A worker that was asked to end, or whose task is overdue, returns only some pieces.
+        received = {part[:3] for part in outcome.parts} | {piece for piece, _ in outcome.failures}
+        left = [piece for piece in task.pieces if piece not in received]
+        for half in filter(None, (left[::2], left[1::2])):
+            self._submit(replace(task, pieces=half))
+        parts = outcome.parts
+        self.plan.update_rate(sum(x.trials for x in parts), sum(x.elapsed_s for x in parts))
+
+    def _retry(self, task: _Task) -> None:
+        """Run the task of a worker that died again; after ATTEMPTS_MAX, each piece on its own."""
+        if task.alone:
+            if task.attempts < 2:
+                self.suspects.append(_Task(task.pieces, task.attempts + 1, alone=True))
+            else:
+                crashed = "the worker process crashed twice running only this point; was it out of "
+                self._fail(task.pieces[0].point, f"{crashed}memory?")
+        elif task.attempts < ATTEMPTS_MAX:
+            self._submit(_Task(task.pieces, task.attempts + 1))
+        else:
+            # When a process dies, the tasks of all processes fail: only a piece that runs alone is
+            # known to be the cause.
+            self.suspects += [_Task([piece], alone=True) for piece in task.pieces]
+
+    def _take(self, outcome: Outcome) -> None:
+        """Take the results of a task, except those of points of which a piece has failed."""
+        for piece, error in outcome.failures:
+            self._fail(piece.point, error)
+        self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
+        rows = (row for block in outcome.rows for row in zip(*block, strict=True))
+        finished: list[_Whole] = []
+        complete: list[list[Part]] = []
+        for part, row in zip(outcome.parts, rows, strict=True):
+            if (point := self.plan.open.get(part.point)) is None:
+                continue
+            self.trials += part.trials
+            if part.trials == point.target:
+                finished.append((part, *row))
+                continue
+            joined = point.add(part)
+            if point.contiguous < point.target:
+                self.unsaved.parts.append(joined)
+            else:
+                complete.append(point.parts)
+        self._finish(finished + self._joined(complete))
+
+    def _fail(self, index: int, error: str) -> None:
+        if index in self.plan.open:
+            self.plan.drop(index)
+            self.failed.add(index)
+            self.done.discard(index)
+            self.unsaved.failures.append((index, error))
+
+    def _joined(self, parts_of_points: Sequence[Sequence[Part]]) -> list[_Whole]:
+        """Join the parts of each point that ran in several pieces, and compute its row."""
+        if not parts_of_points:
+            return []
+        wholes, records = zip(*map(join, parts_of_points), strict=True)
+        scenarios = [self.spec.simulated(whole.point) for whole in wholes]
+        rows = rows_of(HistogramBlock.of(records), [whole.blocks for whole in wholes], scenarios)
+        return [*zip(wholes, *rows, strict=True)]
+
+    def _finish(self, points: Sequence[_Whole]) -> None:
+        """Keep points that have all their trials for the next commit."""
+        values = self.spec.swept_values([whole.point for whole, *_ in points], as_cell)
+        swept = zip(*(values[key] for key in self.keys), strict=True)
+        for (whole, counts, statistics), cells in zip(points, swept, strict=True):
+            index = whole.point
+            self.unsaved.finished[index] = Finished([index, *cells, *counts], statistics, whole)
+            if self.plan.close(index, whole, statistics):
+                self.done.add(index)
+                self.finished += 1
+
+    def _save(self) -> None:
+        """Commit all results. After an interrupt they can be committed again."""
+        unsaved = self.unsaved
+        finished = unsaved.finished
+        # A finished point contains its parts, except those of its next stage.
+        parts = [
+            part
+            for part in unsaved.parts
+            if part.point not in finished or part.first >= finished[part.point].whole.trials
+        ]
+        with self.store.writing(_LOCK_TIMEOUT_S):
+            self.store.finish([finished[point] for point in sorted(finished)])
+            self.store.keep_parts(parts)
+            self.store.keep_samples(unsaved.samples)
+            self.store.clear_failures(self.plan.already_done)
+            self.store.fail(unsaved.failures)
+            elapsed = time.monotonic() - self.began
+            self.store.record_session(elapsed, self.finished, self.trials, self.facts)
+        self.unsaved = _Unsaved()
+        self.plan.already_done.clear()
+        self.saved = time.monotonic()
+        if self.saved - self.folded > _CHECKPOINT_S:
+            self.store.checkpoint()
+            self.folded = self.saved
+
+    def _save_last(self) -> None:
+        """Commit the last results. Raises RunError if another program locks the file for long."""
+        until = time.monotonic() + _LAST_S
+        while True:
+            try:
+                return self._save()
+            except BusyError as error:
+                if time.monotonic() > until:
+                    lost = len(self.unsaved.finished)
+                    problem = f"{error}, and {lost:,} finished points could not be stored"
+                    raise RunError(f"{problem}; run the same command again") from None
+
+    def _collect_finished(self) -> None:
+        """Stop the workers, and take the pieces that they return soon."""
+        self.workers.stop()
+        done, _ = wait(self.pending, timeout=_SHUTDOWN_S)
+        for future in done:
+            if not future.cancelled() and future.exception() is None:
+                self._take(future.result())
+
+
+def _machine() -> str:
+    # `platform.platform` would start a process to find out the processor.
+    kind = f"{platform.system()}-{platform.release()}-{platform.machine()}"
+    return f"{platform.node()}, {kind}, {os.cpu_count()} cores"

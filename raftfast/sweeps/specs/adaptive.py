@@ -1,0 +1,106 @@
+"""[adaptive]: adds trials to a point until a metric is precise enough."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ..._util.error_messages import Origin
+from ...scenarios.schema import checked
+from ...statistics.columns import COLUMNS, stop_rule_of
+
+if TYPE_CHECKING:
+    from .spec import Spec
+
+_METRIC = "election_ms.mean"
+_PRECISION = 0.01
+_KEYS = ("metric", "precision", "max_trials")
+
+
+@dataclass(frozen=True)
+class Adaptive:
+    """Adds trials while half of the 95 % interval of `metric` is wider than `precision` times the
+    value of the metric, up to `max_trials` in all.
+
+    If the value is 0, such as the rate of something that never occurred, `precision` itself is the
+    limit, in the unit of the metric.
+
+    `metric` is "COLUMN.mean", .p50, .p99 or .p99.9 of a column in a summary's metrics, or
+    "rate.NAME".
+    """
+
+    metric: str
+    precision: float
+    max_trials: int
+    source: str | None = None
+
+    @classmethod
+    def read(cls, table: object, trials: int, source: str | None) -> Adaptive:
+        """Read the [adaptive] table of a spec whose points begin with `trials` trials. Raises
+        InputError."""
+        at = Origin("adaptive", source)
+        table = at.table(table, "[adaptive]", _KEYS)
+        precision = table.get("precision", _PRECISION)
+        if type(precision) not in (int, float) or not 0 < precision < 1e9:
+            expected = "a number above 0, a share of the metric's value"
+            raise at.part("precision").mismatch(precision, expected)
+        metric, known = table.get("metric", _METRIC), metrics()
+        if metric not in known:
+            expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
+            raise at.part("metric").mismatch(metric, expected, known)
+        if "max_trials" not in table:
+            problem = "is missing; must be a whole number from trials to 2^63-1"
+            raise at.part("max_trials").error(problem)
+        with at.part("max_trials").blamed():
+            most = checked("trials", table["max_trials"])
+        adaptive = cls(metric, float(precision), most, source)
+        adaptive.check_trials(trials)
+        return adaptive
+
+    def check_trials(self, trials: int) -> None:
+        """Raise InputError if `max_trials` is below the trials that a point begins with."""
+        if self.max_trials < trials:
+            at = Origin("adaptive.max_trials", self.source)
+            raise at.wrong(self.max_trials, f"must be at least trials ({trials})")
+
+    def check_stop(self, stop_on: str) -> None:
+        """Raise InputError if the metric has no value in scenarios with this `stop.on`."""
+        if (needed := stop_rule_of(self.metric)) not in (None, stop_on):
+            problem = f'needs stop.on = "{needed}", not "{stop_on}"'
+            raise Origin("adaptive.metric", self.source).wrong(self.metric, problem)
+
+    @property
+    def columns(self) -> tuple[str, str, str]:
+        """The columns of a point's row that `is_enough` takes: the value and its interval."""
+        return self.metric, f"{self.metric}.low", f"{self.metric}.high"
+
+    def is_enough(self, trials: int, *cells: float | None) -> bool:
+        """Return whether a point needs no more trials; `cells` are the values of `columns`."""
+        if trials >= self.max_trials:
+            return True
+        value, low, high = (math.nan if cell is None else cell for cell in cells)
+        # Comparing with nan gives False: an unknown value is never precise enough.
+        return (high - low) / 2 <= self.precision * (abs(value) or 1.0)
+
+
+def needed_columns(spec: Spec) -> tuple[str, ...]:
+    """Return the columns of a point's row that `has_enough` takes."""
+    return ("trials", *(spec.adaptive.columns if spec.adaptive else ()))
+
+
+def has_enough(spec: Spec, trials: int, *cells: float | None) -> bool:
+    """Return whether a point needs no more trials; the arguments are its `needed_columns`."""
+    if trials < spec.trials:
+        return False
+    return spec.adaptive is None or spec.adaptive.is_enough(trials, *cells)
+
+
+def metrics() -> list[str]:
+    """Return the names of the metrics that have an interval."""
+    from ...statistics.intervals import INTERVALS
+    from ...statistics.summary import FLAGS, RATES
+
+    columns = [name for name in COLUMNS if name not in FLAGS]
+    named = [f"{column}.{part}" for column in columns for part in ("mean", *INTERVALS)]
+    return named + [f"rate.{name}" for name in (*RATES, "availability")]

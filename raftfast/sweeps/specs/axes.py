@@ -1,0 +1,396 @@
+"""The axes of a sweep, from [sweep], [[zip]] and the options -P and -L."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import re
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property, partial
+from pathlib import Path, PurePath
+from typing import Any
+
+from ..._util.error_messages import Origin
+from ..._util.units import compound_ms, split
+from ...errors import InputError, Notice
+from ...scenarios import settings
+from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
+from ...scenarios.named_strategies import is_parameter
+from ...scenarios.notation import takes_whole_numbers
+from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
+from ...scenarios.rules import with_absolute_paths
+from ...scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
+
+POINTS_MAX = 10_000_000
+"""The largest number of points in a sweep."""
+
+BASE_KEYS = ("preset", "file", "under")
+"""The keys of a point that are not keys of a scenario; see `base`."""
+
+TOP_KEYS = ("name", "seed", "trials")
+"""The keys of a scenario that a spec has before its first table."""
+ONLY_AT_TOP = "is the same for all points; move it to the top of the spec"
+
+RANGE, LIST = "-P", "-L"
+"""The sources of command line axes, as errors name them."""
+
+Columns = tuple[Sequence[Any], ...]
+
+_ONCE = ("name", "trials")
+_FORMS = (
+    "a list of values, { start = 0, stop = 1, step = 0.1 }, { start = 0, stop = 1, num = 11 } or "
+    "{ log = [1, 100], num = 5 }"
+)
+_RANGE_FORMS = ({"start", "stop", "step"}, {"start", "stop", "num"}, {"log", "num"})
+_COMPOUND = "several"
+_RANGE = re.compile(r"([^:]+?)\.\.([^:]+)(?::([^:]+))?")
+
+
+@dataclass(frozen=True)
+class Axis:
+    """Keys that vary together: `columns[k][j]` is the value of `keys[k]` at position j.
+
+    `source` is the file or option that errors name.
+    """
+
+    keys: tuple[str, ...]
+    columns: Columns
+    source: str | None
+
+    def __len__(self) -> int:
+        return len(self.columns[0])
+
+    @cached_property
+    def comparable(self) -> Columns:
+        """The columns, with each value as `comparable` returns it."""
+        return tuple([*map(comparable, column)] for column in self.columns)
+
+    def values(self, position: int) -> dict[str, Any]:
+        """Return the value of each key at a position."""
+        return {k: column[position] for k, column in zip(self.keys, self.columns, strict=True)}
+
+
+def scenario_key(key: str) -> str:
+    """Return the scenario key that a key sets: itself, network.latency_ms for a part of that
+    distribution, such as network.latency_ms.plus, or settings.NAME for the name of a setting."""
+    whole = key
+    while whole and whole not in KEYS:
+        whole = whole.rpartition(".")[0]
+    return whole or settings.whole_key(key)
+
+
+def layer_key(key: str) -> str:
+    """Return the key under which a layer has the value: `scenario_key`, a part of a range, or a
+    parameter."""
+    return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
+
+
+def parts_of(key: str) -> list[str]:
+    """Return the names after the `layer_key`: ["plus"] for network.latency_ms.plus."""
+    return key[len(layer_key(key)) :].split(".")[1:]
+
+
+def round_to_12_digits(number: float) -> float:
+    """Round to 12 significant digits, so that 3 x 0.05 is 0.15."""
+    return float(f"{number:.12g}")
+
+
+def comparable(value: Any) -> object:
+    """Return an object that is equal for values that [[exclude]] treats as equal: numbers are
+    compared to 12 digits."""
+    if isinstance(value, float):
+        return round_to_12_digits(value)
+    return value if type(value) is int else canonical(value)
+
+
+def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
+    """Yield the dotted scenario keys in a table of a spec, with their values.
+
+    "cluster.nodes" = 3 and cluster.nodes = 3 are the same. `at` is where the table was given.
+    Raises InputError for a value that is not a table, an unknown key, and a key given twice or
+    together with a part of it.
+    """
+    seen: set[str] = set()
+    for key, value in _walk(at.table(table), ""):
+        check_key(key, at.part(key))
+        if key in seen:
+            raise at.part(key).error("is given twice")
+        seen.add(key)
+        whole = layer_key(key)
+        if whole in seen and any(other != whole == layer_key(other) for other in seen):
+            problem = f"{whole} and a part of it are both given; give one of the two"
+            raise at.part(key).error(problem)
+        yield key, plain(value)
+
+
+def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
+    for name, value in table.items():
+        key = dotted(prefix, str(name))
+        is_table = key in TABLES or key in (settings.SETTINGS, PARAMETERS)
+        if key and is_table and isinstance(value, Mapping):
+            yield from _walk(value, key)
+        else:
+            yield key, value
+
+
+def check_key(key: str, at: Origin) -> None:
+    """Raise InputError for a key that points cannot have; `at` is where it was given."""
+    if key in _ONCE:
+        raise at.error(ONLY_AT_TOP)
+    if key == PARAMETERS:
+        raise at.error(f"is a table; name one parameter, such as {PARAMETERS}.factor")
+    if key in (*BASE_KEYS, "strategy") or key in KEYS or key in PART_KEYS or is_parameter(key):
+        return
+    if key and key in TABLES:
+        inside = next(known for known in KEYS if known.startswith(f"{key}."))
+        raise at.error(f"is a table; name a key of it, such as {inside}")
+    with at.blamed():
+        flatten(nested({key: None}), at.source)
+    whole = scenario_key(key)
+    if whole not in DISTRIBUTIONS and not settings.is_setting(whole):
+        raise at.error(f"unknown key; {whole} has no parts")
+
+
+def is_integer_key(key: str) -> bool:
+    """Return whether a key takes whole numbers only."""
+    return takes_whole_numbers(scenario_key(key))
+
+
+def expand(key: str, written: object, at: Origin) -> list[Any]:
+    """Return the values of a list or a range: at least one, at most POINTS_MAX.
+
+    Values of a range are rounded to 12 significant digits. They are whole numbers if the ends and
+    the step are, and if the key takes only those. Raises InputError for anything else, and for an
+    empty list.
+    """
+    if isinstance(written, Mapping):
+        return _range(key, written, at)
+    if not isinstance(written, list):
+        raise at.mismatch(written, _FORMS)
+    if not written:
+        raise at.error("value []: must have at least one value")
+    return [_in_numbers(key, value) for value in written]
+
+
+def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
+    """Return a value without units, as results are stored with numbers, and with a folder, with
+    absolute file names."""
+    if key in BASE_KEYS:
+        return value
+    # Only the whole distribution shows what a part, such as network.latency_ms.samples, means.
+    ((whole, value),) = from_keys({key: value}, source=None, folder=PurePath()).values.items()
+    value = value if folder is None else with_absolute_paths(whole, value, folder)
+    for part in parts_of(key):
+        value = value[part]  # type: ignore[index]
+    return value
+
+
+def _axis_of(key: str, written: object, at: Origin) -> Axis:
+    """Return the axis of one key with a list or a range. Raises InputError."""
+    return _one_axis((key,), (expand(key, written, at),), at)
+
+
+def _one_axis(keys: tuple[str, ...], columns: Columns, at: Origin) -> Axis:
+    """Return an axis. Raises InputError for equal positions, which would repeat points."""
+    rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
+    are_numbers = all(type(row) in (int, float) for row in rows)  # Much faster to compare.
+    if not are_numbers or len({*rows}) < len(rows):
+        seen: set[str] = set()
+        for row in rows:
+            text = canonical(row)
+            if text in seen:
+                raise at.wrong(row, "is given twice")
+            seen.add(text)
+    return Axis(keys, columns, at.source)
+
+
+def canonical(value: object) -> str:
+    """Return a text that is equal for equal values: JSON without spaces, keys sorted, 7.0 as 7."""
+    if isinstance(value, float):
+        return str(int(value)) if value.is_integer() else repr(value)
+    if isinstance(value, Mapping):
+        pairs = sorted((json.dumps(str(name)), canonical(part)) for name, part in value.items())
+        return "{" + ",".join(f"{name}:{part}" for name, part in pairs) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ",".join(map(canonical, value)) + "]"
+    return json.dumps(value, ensure_ascii=False, default=str)
+
+
+def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list[float]:
+    fail = partial(at.wrong, written)
+    if key in RANGES and (parts := [part for part in PARTS if part in written]):
+        raise fail(f'write a part of a range as one quoted key, such as "{key}.{parts[0]}"')
+    if {*written} not in _RANGE_FORMS:
+        raise fail(f"must be {_FORMS}")
+    ends = written["log"] if "log" in written else [written["start"], written["stop"]]
+    if not isinstance(ends, list) or len(ends) != 2 or not all(map(_is_number, ends)):
+        raise fail("both ends must be numbers")
+    if "step" in written:
+        stepped = _stepped(ends[0], ends[1], written["step"], fail)
+        if len(stepped) == 1 and ends[0] != ends[1]:
+            _warn_of_long_step(ends[0], ends[1], written["step"], at)
+        if is_integer_key(key):
+            return [int(value) if value == int(value) else value for value in stepped]
+        return stepped
+    num = written["num"]
+    if not isinstance(num, int) or isinstance(num, bool) or not 2 <= num <= POINTS_MAX:
+        raise fail(f"num must be a whole number from 2 to {POINTS_MAX}")
+    low, high = ends
+    if low == high:
+        raise fail("both ends are equal; they must differ")
+    if "log" not in written:
+        first, last = Fraction(repr(low)), Fraction(repr(high))
+        values = _steps(first, (last - first) / (num - 1), num)
+    elif min(ends) <= 0:
+        raise fail("both ends of log must be above 0")
+    else:
+        ratio = math.log(high / low) / (num - 1)
+        values = [round_to_12_digits(low * math.exp(ratio * i)) for i in range(num - 1)]
+        values.append(round_to_12_digits(high))
+    return [round(value) for value in values] if is_integer_key(key) else values
+
+
+def _warn_of_long_step(start: float, stop: float, step: float, at: Origin) -> None:
+    shorter = f"{(stop - start) / 4:.12g}"
+    meant = f"{start:.12g}..{stop:.12g}:{shorter}" if at.source == RANGE else f"step = {shorter}"
+    problem = f"the step {step:.12g} is longer than the range, so the only value is {start:.12g}"
+    warnings.warn(str(at.error(f"{problem}; did you mean {meant}?")), Notice, stacklevel=2)
+
+
+def _is_number(value: object) -> bool:
+    # The comparison is false for inf and nan.
+    return isinstance(value, int | float) and not isinstance(value, bool) and abs(value) <= 2**64
+
+
+def _stepped(
+    start: float, stop: float, step: object, fail: Callable[[str], InputError]
+) -> list[int] | list[float]:
+    if not isinstance(step, int | float) or not _is_number(step) or step == 0:
+        raise fail("step must be a number other than 0")
+    if (stop - start) * step < 0:
+        raise fail("step has the wrong sign: it leads away from stop")
+    first, last, by = (Fraction(repr(number)) for number in (start, stop, step))
+    count = int((last - first) / by) + 1
+    if count > POINTS_MAX:
+        raise fail(f"gives {count:,} values; a sweep has at most {POINTS_MAX:,} points")
+    if isinstance(start, int) and isinstance(step, int):
+        return [start + i * step for i in range(count)]
+    return _steps(first, by, count)
+
+
+def _steps(first: Fraction, by: Fraction, count: int) -> list[float]:
+    scale = math.lcm(first.denominator, by.denominator)
+    a, b = int(first * scale), int(by * scale)
+    # Python's quotient of two integers is rounded correctly.
+    return [round_to_12_digits((a + i * b) / scale) for i in range(count)]
+
+
+def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
+    """Read the axes of [sweep], then those of every [[zip]]. Raises InputError."""
+    at = Origin("sweep", source)
+    axes = [_axis_of(key, written, at.part(key)) for key, written in entries(sweep, at)]
+    for table, at in tables_of(zips, Origin("zip", source)):
+        columns = {key: expand(key, written, at.part(key)) for key, written in entries(table, at)}
+        if not columns:
+            raise at.error("has no key")
+        lengths = {key: len(values) for key, values in columns.items()}
+        if len({*lengths.values()}) > 1:
+            listed = ", ".join(f"{key} {count}" for key, count in lengths.items())
+            raise at.error(f"all keys must have the same number of values, not {listed}")
+        axes.append(_one_axis(tuple(columns), tuple(columns.values()), at))
+    return axes
+
+
+def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
+    """Return each of a list of tables with its origin. Raises InputError for anything else."""
+    if not isinstance(value, list):
+        raise at.mismatch(value, f"a list of tables, [[{at.key}]]")
+    return ((table, at.item(i)) for i, table in enumerate(value))
+
+
+def parse_range(text: str) -> Axis:
+    """Parse an option `-P KEY=START..STOP[:STEP]`. STOP is included.
+
+    The numbers can have units, as for -p. By default, STEP is 1 in the unit of both ends. Raises
+    InputError with the source "-P".
+    """
+    key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
+    found = _RANGE.fullmatch(written)
+    texts = [text.strip() for text in found.groups() if text] if found else []
+    units = [*map(_unit_of, texts)]
+    if not texts or None in units:
+        raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
+    # Zero is the same in every unit, and bare times are in ms.
+    used = {x or "" for x, text in zip(units, texts, strict=True) if x or text.strip("+-0._")}
+    if "" in used and used - {"", "ms"}:
+        raise at.wrong(written, "must have a unit after every number, or after none")
+    if len(texts) == 2:
+        if len(used - {""}) > 1 or _COMPOUND in used:
+            raise at.wrong(written, "needs a step, because its ends have different units")
+        texts.append(f"1{max(used, default='')}")
+    numbers = [parse_value(text, key, RANGE) for text in texts]
+    numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
+    if not all(map(_is_number, numbers)):
+        raise at.wrong(
+            written, "has a unit that the key does not take, or a number that is too large"
+        )
+    return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+
+
+def _unit_of(text: str) -> str | None:
+    """Return the unit of a quantity, which may be empty or that of a rate; None for other texts."""
+    quantity, slash, period = text.partition("/")
+    if parts := split(quantity):
+        return parts[1] + slash + period
+    return None if compound_ms(text) is None else _COMPOUND
+
+
+def parse_list(text: str) -> Axis:
+    """Parse an option `-L KEY=A,B,C`: values as for `-p`; commas in brackets do not separate them.
+
+    Raises InputError with the source "-L".
+    """
+    key, written, at = _option(text, LIST, "timeouts.election_ms=[150,300],[300,600]")
+    parts = _split(written)
+    if not all(parts):
+        raise at.wrong(written, "must be values separated by commas, such as 3,5,7")
+    # In options, files are relative to the working directory, in a spec to its folder.
+    folder = Path.cwd()
+    values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
+    if key == "file":
+        values = [
+            str(folder / os.path.expanduser(name)) if isinstance(name, str) else name
+            for name in values
+        ]
+    return _axis_of(key, values, at)
+
+
+def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:
+    key, _, written = text.partition("=")
+    key = ".".join(part.strip() for part in key.split("."))
+    at = Origin(key, source)
+    if not key or not written.strip():
+        raise at.wrong(text, f"must be KEY=VALUES, such as {example}")
+    check_key(key, at)
+    return key, written.strip(), at
+
+
+def _split(text: str) -> list[str]:
+    """Split at commas that are neither in brackets nor in quotes."""
+    parts, depth, quote = [""], 0, ""
+    for character in text:
+        if quote:
+            quote = "" if character == quote else quote
+        elif character in "\"'":
+            quote = character
+        else:
+            depth += (character in "([{") - (character in ")]}")
+        if character == "," and not quote and depth <= 0:
+            parts.append("")
+        else:
+            parts[-1] += character
+    return [part.strip() for part in parts]

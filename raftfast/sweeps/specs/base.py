@@ -1,0 +1,220 @@
+"""[base]: what all points of a sweep share.
+
+The layers of a point, each laid over the ones before it: the preset, the scenario file, the
+built-in scenario (`under`), the keys of [base], the -p options, and the point's own values.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path, PurePath
+from typing import Any, NamedTuple
+
+from ..._util.error_messages import Origin, show
+from ...errors import InputError
+from ...scenarios import builtin
+from ...scenarios.layers import (
+    Layer,
+    flatten,
+    from_keys,
+    merge_layers,
+    read_toml,
+    with_derived_keys,
+)
+from ...scenarios.scenario import preset_layers, table_layers
+from ...scenarios.schema import Cluster, Timeouts, checked
+from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
+
+_SELF = "."
+"""The name of the scenario file that is itself the spec; no other file can have it."""
+
+_EXPECTED = {
+    "preset": "the name of a preset, a string",
+    "file": "the name of a scenario file, a string",
+    "under": "the name of a built-in scenario, a string",
+}
+
+
+class BaseSources(NamedTuple):
+    """The preset, the scenario file and the built-in scenario of a point; None without one."""
+
+    preset: str | None
+    file: str | None
+    under: str | None
+
+
+@dataclass(eq=False)
+class Base:
+    """The layers below a point's own values; presets and files are read once.
+
+    `presets` and `files` map the names read so far to their layers. A file that names a preset has
+    two layers, the preset's and its own.
+    """
+
+    sources: BaseSources
+    own: Layer
+    over: tuple[Layer, ...]
+    source: str | None
+    folder: PurePath
+    presets: dict[str, tuple[Layer, ...]] = field(default_factory=dict)
+    files: dict[str, tuple[Layer, ...]] = field(default_factory=dict)
+
+    @classmethod
+    def read(
+        cls, table: object, over: tuple[Layer, ...], source: str | None, folder: PurePath
+    ) -> Base:
+        """Read a [base] table; `over` is the layer of the -p options. Raises InputError."""
+        table = Origin("base", source).table(table, "[base]")
+        for name in TOP_KEYS:
+            if name in table:
+                raise Origin("base", source).part(name).error(ONLY_AT_TOP)
+        keys = {name: value for name, value in table.items() if name not in BASE_KEYS}
+        at = f"{source}: [base]" if source else "[base]"
+        own = Layer(at, folder, flatten(keys, at))
+        base = cls(BaseSources(None, None, None), own, over, source, folder)
+        try:
+            base.sources = base.sources_of(table)
+        except InputError as error:
+            if error.source == source and error.key in BASE_KEYS:
+                raise InputError(error.problem, key=f"base.{error.key}", source=source) from None
+            raise
+        return base
+
+    @classmethod
+    def of_scenario(
+        cls,
+        tables: Mapping[str, Any],
+        over: tuple[Layer, ...],
+        source: str | None,
+        folder: PurePath,
+    ) -> Base:
+        """Return the base of a spec that is a scenario file with these tables. Raises InputError.
+
+        Points can replace its preset, and a built-in scenario lies over its keys, as for
+        `raftfast run`.
+        """
+        base = cls(BaseSources(None, None, None), Layer(source, folder, {}), over, source, folder)
+        own = {name: value for name, value in tables.items() if name != "preset"}
+        base.files[_SELF] = (Layer(source, folder, flatten(own, source)),)
+        base.sources = base.sources_of({**tables, "file": _SELF})
+        return base
+
+    @property
+    def is_scenario(self) -> bool:
+        """Whether `of_scenario` returned it."""
+        return self.sources.file == _SELF
+
+    def sources_of(self, values: Mapping[str, Any]) -> BaseSources:
+        """Return the sources of a point with these values, and read those not read before.
+
+        Raises InputError for an unknown name and for an unreadable file.
+        """
+        named = {name: values[name] for name in BASE_KEYS if name in values}
+        for name, value in named.items():
+            if not isinstance(value, str):
+                raise Origin(name, self.source).mismatch(value, _EXPECTED[name])
+        sources = self.sources._replace(**named)
+        if sources.preset is not None and sources.preset not in self.presets:
+            self._folder_to_read("preset", sources.preset)
+            self.presets[sources.preset] = preset_layers(sources.preset, source=self.source)
+        if sources.file is not None and sources.file not in self.files:
+            folder = self._folder_to_read("file", sources.file)
+            self.files[sources.file] = self._read_file(folder, sources.file)
+        if "under" in values:
+            self._builtin_layer(values["under"], {})  # Raises for an unknown name.
+        return sources
+
+    def read_sources(self, axes: Iterable[Axis], points: Iterable[Mapping[str, Any]]) -> None:
+        """Read the presets and files of [base] and of all points. Raises InputError."""
+        self.sources_of({})
+        for axis in axes:
+            for key, column in zip(axis.keys, axis.columns, strict=True):
+                for value in column if key in BASE_KEYS else ():
+                    self.sources_of({key: value})
+        for values in points:
+            self.sources_of(values)
+
+    def _folder_to_read(self, key: str, name: str) -> Path:
+        """Return the folder of the spec. Raises InputError for a spec from a results file.
+
+        That contains everything it needs; an untrusted file must not make raftfast read others.
+        """
+        if isinstance(self.folder, Path):
+            return self.folder
+        raise Origin(key, self.source).wrong(
+            name, "the results file is damaged and lacks its contents"
+        )
+
+    def _read_file(self, folder: Path, name: str) -> tuple[Layer, ...]:
+        path = folder / os.path.expanduser(name)
+        try:
+            return table_layers(read_toml(path), str(path), path.parent)
+        except InputError as error:
+            raise Origin("file", self.source).wrong(name, str(error)) from None
+
+    def with_layers(self, replaced: Mapping[str | None, Layer]) -> Base:
+        """Return the same base with other layers of presets and files, by their sources."""
+        presets, files = (
+            {
+                name: tuple(replaced.get(layer.source, layer) for layer in layers)
+                for name, layers in named.items()
+            }
+            for named in (self.presets, self.files)
+        )
+        return replace(self, presets=presets, files=files)
+
+    def below(self, sources: BaseSources) -> tuple[Layer, ...]:
+        """Return the layers of the preset and the file, which must have been read.
+
+        Raises InputError if both are given and the file names a preset itself.
+        """
+        preset, file = self.source_layers(sources)
+        if preset and len(file) > 1:
+            problem = f"{show(sources.file)} already names {file[0].source}; give one of the two"
+            raise Origin("preset", self.source).wrong(sources.preset, problem)
+        return (*preset, *file)
+
+    def source_layers(self, sources: BaseSources) -> tuple[tuple[Layer, ...], tuple[Layer, ...]]:
+        """Return the layers of the preset, and those of the file."""
+        preset = () if sources.preset is None else self.presets[sources.preset]
+        return preset, () if sources.file is None else self.files[sources.file]
+
+    def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
+        """Return the layer of a built-in scenario; it depends on servers and timeouts."""
+        own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
+        longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
+        with Origin("under", self.source).blamed():
+            tables = builtin.tables(name, Cluster(**own), longest_ms)
+        (layer,) = table_layers(tables, f"scenario {name}", Path())
+        return layer
+
+    def layer_of(self, own: Mapping[str, Any]) -> Layer:
+        """Return the layer of a point's own values, without its sources."""
+        keys = {key: value for key, value in own.items() if key not in BASE_KEYS}
+        return from_keys(keys, source=self.source, folder=self.folder)
+
+    def above(self, own: Mapping[str, Any]) -> tuple[Layer, ...]:
+        """Return the layers of [base]'s keys, of the -p options, and of a point's own values."""
+        return (self.own, *self.over, self.layer_of(own))
+
+    def layers(self, own: Mapping[str, Any]) -> tuple[Layer, ...]:
+        """Return all layers of a point with these values of its own. Raises InputError."""
+        sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
+        below, above = self.below(sources), self.above(own)
+        if sources.under is None:
+            return (*below, *above)
+        given = with_derived_keys(merge_layers((*below, *above)))
+        values = {
+            key: checked(key, given.values[key], given.layer(key).source)
+            for key in builtin.DECIDING_KEYS
+            if key in given
+        }
+        return (*below, self._builtin_layer(sources.under, values), *above)
+
+    def all_layers(self) -> Iterator[Layer]:
+        """Yield every layer read so far, and those of [base] and -p."""
+        for layers in (*self.presets.values(), *self.files.values()):
+            yield from layers
+        yield from (self.own, *self.over)

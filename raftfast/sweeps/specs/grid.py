@@ -1,0 +1,165 @@
+"""The grid of a sweep: all combinations of its axes without the excluded ones, numbered from 0."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from ..._util.error_messages import Origin, hint, show
+from ...errors import InputError
+from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
+
+if TYPE_CHECKING:
+    import numpy as np
+    from numpy.typing import NDArray
+
+Excludes = tuple[Mapping[str, Any], ...]
+
+# More comparisons of values, or of points, take longer than some seconds.
+_COMPARED_MAX = 50_000_000
+_EXCLUDED_MAX = 20_000_000_000
+
+
+class Grid:
+    """All combinations of the axes but the excluded ones; the last axis varies fastest.
+
+    Without an axis there are no points. Raises InputError for more than POINTS_MAX combinations,
+    before any is built, and if all of them are excluded.
+    """
+
+    def __init__(self, axes: Sequence[Axis], excludes: Excludes, source: str | None) -> None:
+        self.axes = tuple(axes)
+        self.excludes = excludes
+        self.total = math.prod(map(len, self.axes)) if self.axes else 0
+        if self.total > POINTS_MAX:
+            lengths = " x ".join(f"{len(axis):,}" for axis in self.axes)
+            problem = f"{lengths} combinations are {self.total:,} points; at most {POINTS_MAX:,}"
+            raise InputError(problem, key="sweep", source=source)
+        compared = len(excludes) * sum(map(len, self.axes))
+        if compared > _COMPARED_MAX or len(excludes) * self.total > _EXCLUDED_MAX:
+            problem = f"{len(excludes):,} tables are too many for {self.total:,} points"
+            raise InputError(problem, key="exclude", source=source)
+        if self.total and not len(self):
+            raise InputError("excludes every point of the grid", key="exclude", source=source)
+
+    def __len__(self) -> int:
+        return self.total if self._included is None else len(self._included)
+
+    @property
+    def keys(self) -> tuple[str, ...]:
+        """The keys of all axes, in order."""
+        return tuple(key for axis in self.axes for key in axis.keys)
+
+    @property
+    def combinations(self) -> NDArray[np.integer]:
+        """The number of each point's combination, among all of the axes."""
+        import numpy as np
+
+        return np.arange(self.total) if self._included is None else self._included
+
+    def values(self, point: int) -> dict[str, Any]:
+        """Return the value of every key at a point."""
+        return {
+            key: column[position]
+            for axis, position in zip(self.axes, self.positions(point), strict=True)
+            for key, column in zip(axis.keys, axis.columns, strict=True)
+        }
+
+    def positions(self, point: int) -> list[int]:
+        """Return the position of a point on every axis."""
+        at = point if self._included is None else int(self._included[point])
+        return [at // step % size for step, size in self._steps]
+
+    def positions_of(self, points: Sequence[int]) -> list[list[int]]:
+        """Return the positions of many points, as one list for each axis."""
+        import numpy as np
+
+        at = np.array(points) if self._included is None else self._included[list(points)]
+        return [(at // step % size).tolist() for step, size in self._steps]
+
+    def first_points(self, axes: Collection[int]) -> NDArray[np.integer]:
+        """Return the first point with each combination of positions on some of the axes."""
+        import numpy as np
+
+        place = np.zeros(len(self), dtype=np.int64)
+        for i in axes:
+            step, size = self._steps[i]
+            place = place * size + self.combinations // step % size
+        return np.unique(place, return_index=True)[1]
+
+    @cached_property
+    def _steps(self) -> list[tuple[int, int]]:
+        """By axis the number of combinations of those that vary faster, and its length."""
+        sizes = [len(axis) for axis in self.axes]
+        return [(math.prod(sizes[i + 1 :]), size) for i, size in enumerate(sizes)]
+
+    @cached_property
+    def _included(self) -> NDArray[np.integer] | None:
+        """The number of each point's combination; None if none is excluded."""
+        if not self.excludes or not self.total:
+            return None
+        import numpy as np
+
+        included = np.ones(self.total, dtype=bool)
+        for exclude in self.excludes:
+            matches = np.ones(1, dtype=bool)
+            for axis in self.axes:
+                here = np.zeros(len(axis), dtype=bool)
+                here[matching(axis, exclude)] = True
+                matches = np.logical_and.outer(matches, here).reshape(-1)
+            included &= ~matches
+        return np.flatnonzero(included).astype(np.uint32)
+
+
+def matching(axis: Axis, exclude: Mapping[str, Any]) -> Sequence[int]:
+    """Return the positions of an axis that have the values of an exclude, if it has its keys."""
+    named = [
+        (column, comparable(exclude[key]))
+        for key, column in zip(axis.keys, axis.comparable, strict=True)
+        if key in exclude
+    ]
+    if not named:
+        return range(len(axis))
+    wanted = tuple(value for _, value in named)
+    rows = zip(*(column for column, _ in named), strict=True)
+    return [j for j, values in enumerate(rows) if values == wanted]
+
+
+def read_excludes(
+    tables: object, written: Sequence[Axis], axes: Sequence[Axis], source: str | None
+) -> Excludes:
+    """Read [[exclude]]: each table has values by key, and excludes the points with all of them.
+
+    `written` are the axes of the spec, `axes` the same after -P and -L replaced some. Raises
+    InputError for a table that excludes nothing: its key does not vary, or no point has its values.
+    """
+    excludes = []
+    swept = [key for axis in axes for key in axis.keys]
+    for table, at in tables_of(tables, Origin("exclude", source)):
+        exclude = dict(entries(table, at))
+        if not exclude:
+            raise at.error("has no key; it would exclude every point")
+        for key in exclude:
+            if key not in swept:
+                meant = hint(key, swept, f"{', '.join(swept)} vary")
+                raise at.part(key).error(f"does not vary; {meant}")
+        if not _occurs(exclude, written) and not _occurs(exclude, axes):
+            raise _no_match_error(exclude, axes, at)
+        excludes.append(exclude)
+    return tuple(excludes)
+
+
+def _occurs(exclude: Mapping[str, Any], axes: Sequence[Axis]) -> bool:
+    keys = {key for axis in axes for key in axis.keys}
+    return keys >= exclude.keys() and all(matching(axis, exclude) for axis in axes)
+
+
+def _no_match_error(exclude: Mapping[str, Any], axes: Sequence[Axis], at: Origin) -> InputError:
+    for key, value in exclude.items():
+        axis = next(axis for axis in axes if key in axis.keys)
+        if not matching(axis, {key: value}):
+            values = ", ".join(map(show, axis.columns[axis.keys.index(key)][:10]))
+            return at.part(key).wrong(value, f"no point has it; the values are {values}")
+    return at.wrong(exclude, "no point has all of these values")

@@ -1,0 +1,168 @@
+"""The identity of a sweep: all that determines its results, to hash and to compare."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from ..._util.error_messages import show
+from ...scenarios.layers import Layer, merge_layers
+from ...scenarios.rules import ParsedFiles, names_file
+from ...scenarios.settings import SETTINGS, is_setting, keys_behind, without_advice
+from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
+from .base import Base
+from .contents import comparable_value, digest
+from .grid import Grid
+
+if TYPE_CHECKING:
+    from .parser import SpecParts
+
+_ELSEWHERE = (*TOP_KEYS, SETTINGS)
+_SWEEP = "sweep."
+_BELOW = " (below base.under)"
+_LOSS, _LATENCY = "network.loss", "network.latency_ms"
+
+Identity = Mapping[str, Any]
+"""All that determines results, by names for a reader; ready for JSON, with hashes for files."""
+
+
+def identity(spec: SpecParts, grid: Grid) -> Identity:
+    """Return the identity of a spec with its grid.
+
+    It is the same whether a key is given by a preset, a file or [base], unless points have layers
+    in between, and it ignores a preset that no point uses. Raises InputError for an unreadable
+    file.
+    """
+    base, known = spec.base, spec.known
+    points = [values for _, values in spec.points]
+    columns = dict(zip(grid.keys, chain(*(axis.columns for axis in grid.axes)), strict=True))
+    varied = {*columns}.union(*points)
+
+    def comparable(key: str, value: Any) -> Any:
+        return comparable_value(key, value, base.source, base.folder, known)
+
+    parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
+    parts |= _base(spec, grid, varied)
+    # The values of the presets and files that points choose themselves.
+    for name, layers_of in (("preset", base.presets), ("file", base.files)):
+        chosen = [point[name] for point in points if name in point]
+        for one in dict.fromkeys([*chosen, *columns.get(name, ())]):
+            for key, value, _ in _given_values(layers_of[one], known):
+                parts[f"{name} {one}: {key}"] = value
+    for key, column in columns.items():
+        parts[f"{_SWEEP}{key}"] = [comparable(key, value) for value in column]
+    parts |= _settings(base, varied)
+    parts["axes"] = [sorted(axis.keys) for axis in grid.axes]
+    parts["exclude"] = [
+        {key: comparable(key, value) for key, value in exclude.items()}
+        for exclude in sorted(grid.excludes, key=canonical)
+    ]
+    for i, point in enumerate(points):
+        parts[f"point[{i}]"] = {key: comparable(key, value) for key, value in point.items()}
+    return parts
+
+
+def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, Any]]:
+    """Yield the values below those of the points, without the defaults that depend on them.
+
+    Layers are merged, except for those that points can replace and those below a built-in scenario.
+    """
+    base, known = spec.base, spec.known
+    in_grid = {*grid.keys} if len(grid) else varied
+    set_by_all = in_grid.intersection(*(values for _, values in spec.points))
+    under = base.sources.under is not None or "under" in varied
+    below: tuple[Layer, ...] = ()
+    if varied.isdisjoint(BASE_KEYS[:2]):
+        below = base.below(base.sources)
+    else:
+        for name, layers in zip(BASE_KEYS[:2], base.source_layers(base.sources), strict=True):
+            if name not in set_by_all:
+                for key, value, _ in _given_values(layers, known):
+                    yield f"base.{name}: {key}", value
+    for key, value, rank in _given_values((*below, *base.above({})), known):
+        yield f"base.{key}{_BELOW if under and rank <= len(below) else ''}", value
+    if base.sources.under is not None and "under" not in set_by_all:
+        yield "base.under", base.sources.under
+
+
+def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
+    """Return what determines the keys behind settings, or nothing if no setting is used.
+
+    Such a key depends on the order of the layers, so each layer is listed by itself.
+    """
+    layers = [layer.values for layer in base.all_layers()]
+    if not any(map(is_setting, {*map(scenario_key, varied)}.union(*layers))):
+        return {}
+    behind = keys_behind(base.all_layers())
+    return {
+        f"layer {i}: {key}": msgspec.to_builtins(
+            without_advice(value) if key == SETTINGS else value
+        )
+        for i, values in enumerate(layers)
+        for key, value in values.items()
+        if key in behind or key == SETTINGS or is_setting(key)
+    }
+
+
+def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
+    """Yield the keys that layers give, with the value as `comparable_value` returns it and the
+    number of its layer, from 1."""
+    given = merge_layers(layers)
+    for key, value in given.values.items():
+        if key in given and key not in _ELSEWHERE:
+            layer = given.layer(key)
+            comparable = comparable_value(key, value, layer.source, layer.folder, known)
+            if (
+                key == _LOSS
+                and given.rank[_LOSS] < given.rank.get(_LATENCY, 0)
+                and names_file(_LATENCY, given.values[_LATENCY])
+            ):
+                # The loss measured by a ping file replaces one that a lower layer gives.
+                comparable = {f"below {_LATENCY}": value}
+            yield key, comparable, given.rank[key]
+
+
+def fingerprint(parts: Identity) -> str:
+    """Return the SHA-256, in hex, of an identity."""
+    return digest(parts)
+
+
+def differences(
+    one: Identity, other: Identity, places: tuple[str, str] = ("here", "there")
+) -> list[str]:
+    """Return the differences between two identities, one line each.
+
+    `places` says where each of the two is, such as "in wan.db" and "now".
+    """
+    lines = []
+    for name in dict.fromkeys((*one, *other)):
+        values = one.get(name, _NOTHING), other.get(name, _NOTHING)
+        if _NOTHING in values or canonical(values[0]) != canonical(values[1]):
+            lines.append(f"{name}: {_difference(name, *values, places)}")
+    return lines
+
+
+_NOTHING = object()
+
+
+def _difference(name: str, one: Any, other: Any, places: tuple[str, str]) -> str:
+    at = ""
+    both = isinstance(one, list) and isinstance(other, list)
+    if name.startswith(_SWEEP) and both and len(one) == len(other):
+        j = next(j for j in range(len(one)) if canonical(one[j]) != canonical(other[j]))
+        at, one, other = f"[{j}] is ", one[j], other[j]
+    return f"{at}{_shown(one)} {places[0]}, {_shown(other)} {places[1]}"
+
+
+def _shown(value: Any) -> str:
+    if value is _NOTHING:
+        return "nothing"
+    if isinstance(value, Mapping) and {*value} == {"sha256"}:
+        return f"a file with contents {value['sha256'][:12]}"
+    shown = show(value)
+    if isinstance(value, list) and shown.endswith("..."):
+        shown += f" ({len(value)} values)"
+    return shown

@@ -1,0 +1,283 @@
+"""Reads the tables of a sweep's spec and checks each of them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import asdict
+
+from ..._util.error_messages import Origin, show, unknown_key
+from ..._util.printable import joined
+from ...errors import InputError
+from ...scenarios.layers import Layer, from_overrides
+from ...scenarios.named_strategies import is_parameter
+from ...scenarios.range_parts import PART_KEYS
+from ...scenarios.rules import ParsedFiles
+from ...scenarios.schema import KEYS, TABLES, Top, checked
+from ...scenarios.settings import SETTINGS, is_setting, keys_behind, of_preset, whole_key
+from ...scenarios.value_types import convert
+from . import contents
+from .adaptive import Adaptive
+from .axes import (
+    BASE_KEYS,
+    LIST,
+    TOP_KEYS,
+    Axis,
+    entries,
+    layer_key,
+    read_axes,
+    scenario_key,
+    tables_of,
+)
+from .base import Base
+from .grid import read_excludes
+from .sampling import read_sample
+
+if TYPE_CHECKING:
+    from ...scenarios.strategy_code import Code
+
+_NUMBERS = ("seed", "trials")
+_ONLY_SPEC = (
+    "common_random_numbers", "adaptive", "base", "sweep", "zip", "exclude", "point", "sample",
+)  # fmt: skip
+_KEYS = (*TOP_KEYS, *_ONLY_SPEC)
+
+Explicit = tuple[str | None, dict[str, Any]]
+"""A [[point]]: its name or None, and its values by key."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SpecParts:
+    """The checked parts of a spec.
+
+    The last of the `axes` varies fastest; `points` are those of [[point]]; `known` has the contents
+    of all files that a value names. `codes` are the loaded strategies, which are never stored.
+    """
+
+    name: str
+    seed: int
+    trials: int
+    common_random_numbers: bool
+    adaptive: Adaptive | None
+    base: Base
+    axes: tuple[Axis, ...]
+    excludes: tuple[Mapping[str, Any], ...]
+    points: tuple[Explicit, ...]
+    sampling: Mapping[str, Any] | None
+    known: ParsedFiles
+    codes: Mapping[str, Code] = field(default_factory=dict)
+
+
+def is_scenario(tables: Mapping[str, Any]) -> bool:
+    """Return whether tables are those of a scenario file, which has keys that a spec has not."""
+    return not any(name in _ONLY_SPEC for name in tables) and any(
+        name in TABLES or name in ("preset", "strategy", SETTINGS) or is_setting(whole_key(name))
+        for name in tables
+    )
+
+
+class SpecParser:
+    """Reads the tables of a spec, or of a scenario file to vary with -P and -L."""
+
+    def __init__(self, tables: Mapping[str, Any], source: str | None, folder: Path) -> None:
+        self.tables = Origin(None, source).table(tables)
+        self.is_scenario = is_scenario(tables)
+        for name in () if self.is_scenario else tables:
+            if name not in _KEYS:
+                problem = unknown_key(name, _KEYS, "a spec")
+                if name in KEYS or name in TABLES or name in (*BASE_KEYS, "strategy"):
+                    problem = "unknown key; keys of a scenario belong in [base]"
+                raise InputError(problem, key=str(name), source=source)
+        self.source = source
+        self.folder = folder
+
+    def parts(
+        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None = None
+    ) -> SpecParts:
+        """Read all parts; the arguments are those of `Spec.from_dict`. Raises InputError."""
+        base = self.tables if self.is_scenario else self.tables.get("base")
+        with of_preset(base.get("preset") if isinstance(base, Mapping) else None):
+            return self._parts(overrides, axes, under)
+
+    def _parts(
+        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None
+    ) -> SpecParts:
+        given = from_overrides(overrides)
+        over = _without_top(given)
+        if self.is_scenario:
+            base = Base.of_scenario(self.tables, over, self.source, self.folder)
+        else:
+            base = Base.read(self.tables.get("base", {}), over, self.source, self.folder)
+        top = self._top(base, given)
+        sample = self.tables.get("sample")
+        written = [] if sample is None else [read_sample(sample, self.source)]
+        written += read_axes(self.tables.get("sweep", {}), self.tables.get("zip", []), self.source)
+        both = self._replaced(written, axes)
+        excludes = read_excludes(self.tables.get("exclude", []), written, both, self.source)
+        points = self._points()
+        if not both and not any(values for _, values in points):
+            if self.is_scenario:
+                problem = "is a scenario, in which nothing varies; use -P or -L"
+                raise InputError(problem, source=self.source)
+            problem = "nothing varies; add [sweep], [[zip]], [[point]] or [sample], or use -P or -L"
+            raise InputError(problem, key="sweep", source=self.source)
+        self._check_over(given, both, points, base)
+        if under is not None:
+            if any("under" in keys for keys in (*(x.keys for x in both), *(x for _, x in points))):
+                raise varying_key_error("under", under, "--scenario", self.source)
+            with Origin("--scenario").blamed():
+                base.sources = base.sources_of({"under": under})
+        common = self.tables.get("common_random_numbers", True)
+        if not isinstance(common, bool):
+            raise Origin("common_random_numbers", self.source).mismatch(common, "true or false")
+        adaptive = self.tables.get("adaptive")
+        if adaptive is not None:
+            adaptive = Adaptive.read(adaptive, top["trials"], self.source)
+        known = self._known(base, both, points)
+        return SpecParts(
+            **top,
+            common_random_numbers=common,
+            adaptive=adaptive,
+            base=base,
+            axes=tuple(both),
+            excludes=excludes,
+            points=tuple(points),
+            sampling=None if sample is None else {k: v for k, v in sample.items() if k != "keys"},
+            known=known,
+        )
+
+    def _top(self, base: Base, over: tuple[Layer, ...]) -> dict[str, Any]:
+        """Return the name, seed and trials: from the options, else from the spec. Without those,
+        the seed and trials are those of the file or preset that [base] names."""
+        top = asdict(Top())
+        preset, file = base.source_layers(base.sources)
+        own = Layer(self.source, self.folder, self.tables)
+        for layer in (*preset, *file, own, *over):
+            for key in _NUMBERS if layer in (*preset, *file) else TOP_KEYS:
+                if key in layer.values:
+                    top[key] = checked(key, layer.values[key], layer.source)
+        return top
+
+    def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
+        """Replace the axes of the spec that the command line gives again, and append its others."""
+        both = list(written)
+        for given in axes:
+            axis = _from_folder(given, self.folder)
+            (key,) = axis.keys
+            at = next((a for a, other in enumerate(both) if key in other.keys), len(both))
+            if at < len(both) and both[at].source != self.source:
+                raise InputError("is given twice", key=key, source=axis.source)
+            if at < len(both) and both[at].keys != axis.keys:
+                problem = f"varies together with other keys in {self.source or 'the spec'}"
+                raise InputError(f"{problem}; remove it there", key=key, source=axis.source)
+            both[at : at + 1] = [axis]
+        swept: dict[str, tuple[int, str]] = {}
+        for a, axis in enumerate(both):
+            for key in axis.keys:
+                other, as_key = swept.setdefault(layer_key(key), (a, key))
+                if other == a:
+                    continue
+                if key == as_key:
+                    raise InputError("varies in two axes", key=key, source=axis.source)
+                problem = f"sets a part of the same value as {as_key}, which varies, too"
+                problem += "; put both into one [[zip]], or vary the whole value"
+                raise InputError(problem, key=key, source=axis.source)
+        return both
+
+    def _points(self) -> list[Explicit]:
+        points = []
+        for given, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
+            name, table = None, dict(at.table(given))
+            if "name" in table:
+                name = convert(KEYS["name"], table.pop("name"), at.part("name"))
+            values = dict(entries(table, at))
+            if not values and name is None:
+                raise at.error("has no key; to run [base] unchanged, give the point a name")
+            points.append((name, values))
+        return points
+
+    def _check_over(
+        self,
+        over: tuple[Layer, ...],
+        axes: Sequence[Axis],
+        points: Sequence[Explicit],
+        base: Base,
+    ) -> None:
+        """Raise InputError for a -p option of a key that varies: it would have no effect."""
+        keys = {key for axis in axes for key in axis.keys}.union(*(values for _, values in points))
+        vary = {*map(layer_key, keys)}
+        behind = keys_behind(base.all_layers())
+        for layer in over:
+            for key, value in layer.values.items():
+                if key in vary:
+                    raise varying_key_error(key, value, layer.source, self.source)
+                if is_parameter(key):
+                    continue
+                whole = scenario_key(key)
+                setting = [one for one in (whole, behind.get(whole, "")) if one in vary]
+                parts = sorted(one for one in vary if one != whole == scenario_key(one))
+                if setting or len(parts) > 1:
+                    what = f"{setting[0]} varies" if setting else f"{joined(parts)} vary"
+                    problem = f"value {show(value)}: {what}, which sets this key"
+                    if key in PART_KEYS and setting:
+                        problem += f"; use -L {key}={value} to apply it to every point"
+                    raise InputError(problem, key=key, source=layer.source)
+
+    def _known(self, base: Base, axes: Sequence[Axis], points: Sequence[Explicit]) -> ParsedFiles:
+        """Read all files that the spec names, and return the contents of those with latencies."""
+        base.read_sources(axes, (values for _, values in points))
+        known: ParsedFiles = {}
+        for layer in base.all_layers():
+            contents.read(layer.values.items(), layer.source, layer.folder, known)
+        for axis in axes:
+            contents.read(_pairs(axis, base), self.source, self.folder, known)
+        for _, values in points:
+            own = base.layer_of(values).values
+            contents.read(own.items(), self.source, self.folder, known)
+        return known
+
+
+def _from_folder(axis: Axis, folder: Path) -> Axis:
+    """Make the file names in the axis of an option relative to the spec's folder, so that the axis
+    is the same in a copy of that folder."""
+
+    def named(value: Any) -> Any:
+        if isinstance(value, str):
+            return value.removeprefix(f"{folder}{os.sep}")
+        if isinstance(value, Mapping):
+            return {key: named(part) for key, part in value.items()}
+        return [*map(named, value)] if isinstance(value, list) else value
+
+    columns = tuple([*map(named, column)] for column in axis.columns)
+    return replace(axis, columns=columns) if axis.source == LIST else axis
+
+
+def _without_top(over: tuple[Layer, ...]) -> tuple[Layer, ...]:
+    """Return the layers of the -p options without `name`, `seed` and `trials`."""
+    rest = (
+        Layer(o.source, o.folder, {k: v for k, v in o.values.items() if k not in TOP_KEYS})
+        for o in over
+    )
+    return tuple(layer for layer in rest if layer.values)
+
+
+def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
+    """Yield the scenario key and the value for every value of an axis."""
+    if any(layer_key(key) != key for key in axis.keys):
+        # The parts of a distribution can only be parsed together.
+        for j in range(len(axis)):
+            yield from base.layer_of(axis.values(j)).values.items()
+        return
+    for key, column in zip(axis.keys, axis.columns, strict=True):
+        for value in column:
+            yield key, value
+
+
+def varying_key_error(key: str, value: object, source: str | None, spec: str | None) -> InputError:
+    """Return the error for a source that gives one value to a key that varies in a spec."""
+    problem = f"value {show(value)}: the key varies in {spec or 'the spec'}; use -L {key}=... to "
+    return InputError(f"{problem}replace its values", key=key, source=source)

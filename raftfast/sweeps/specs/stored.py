@@ -1,0 +1,217 @@
+"""Specs in results files: stored with the contents of all files they name."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Iterable, Mapping
+from itertools import chain
+from pathlib import PurePath
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from ..._util.error_messages import Origin
+from ...errors import InputError
+from ...scenarios.layers import Layer
+from ...scenarios.named_strategies import is_parameter
+from ...scenarios.range_parts import PART_KEYS
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import KEYS, checked
+from ...scenarios.settings import SETTINGS, is_setting, read
+from . import contents
+from .adaptive import Adaptive
+from .axes import TOP_KEYS, Axis, check_key
+from .base import Base, BaseSources
+from .parser import SpecParts
+
+FORMAT = 1
+"""The version of the stored form."""
+
+_SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
+"""The parts of a spec that are stored as they are."""
+
+# Limits for untrusted files.
+_CONTAINERS_MAX = 1 << 21
+"""Lists and tables: each takes some hundred bytes of memory, but as few as three in the file."""
+
+TEXT_MAX = 1 << 20
+"""Characters in one string, which may be shown in a table or an error."""
+
+_DEPTH_MAX = 60
+"""Levels of nesting, so that recursive functions do not run out of stack. Nested mixtures need some
+thirty."""
+
+
+class _Layer(Struct):
+    source: str | None
+    folder: str
+    values: dict[str, Any]
+
+
+class _Axis(Struct):
+    keys: list[str]
+    values: list[list[Any]]
+    source: str | None
+
+
+class _Point(Struct):
+    name: str | None
+    values: dict[str, Any]
+
+
+class _Stored(Struct, kw_only=True):
+    """The stored form of a spec.
+
+    base: the scenario of [base] alone, for readers of the file; None if it is not valid.
+    ways: the preset, the scenario file and the built-in scenario of [base].
+    own, over: the keys of [base] and those of the -p options.
+    """
+
+    format: int
+    name: str
+    seed: int
+    trials: int
+    common_random_numbers: bool
+    adaptive: Adaptive | None
+    source: str | None
+    folder: str
+    base: dict[str, Any] | None
+    ways: BaseSources
+    own: _Layer
+    over: list[_Layer]
+    presets: dict[str, list[_Layer]]
+    files: dict[str, list[_Layer]]
+    axes: list[_Axis]
+    exclude: list[dict[str, Any]]
+    points: list[_Point]
+    sampling: dict[str, Any] | None
+    contents: list[dict[str, Any]]
+
+
+def to_stored(parts: SpecParts) -> dict[str, Any]:
+    """Return the parts of a spec ready for JSON."""
+    base = parts.base
+    stored = _Stored(
+        format=FORMAT,
+        **{name: getattr(parts, name) for name in _SAME},
+        source=base.source,
+        folder=str(base.folder),
+        base=_base(parts),
+        ways=base.sources,
+        own=_written(base.own),
+        over=[_written(layer) for layer in base.over],
+        presets={name: [*map(_written, layers)] for name, layers in base.presets.items()},
+        files={name: [*map(_written, layers)] for name, layers in base.files.items()},
+        axes=[_Axis([*a.keys], [[*c] for c in a.columns], a.source) for a in parts.axes],
+        exclude=[dict(exclude) for exclude in parts.excludes],
+        points=[_Point(name, values) for name, values in parts.points],
+        contents=contents.store(parts.known),
+    )
+    tables: dict[str, Any] = msgspec.to_builtins(stored)
+    return tables
+
+
+def _base(parts: SpecParts) -> dict[str, Any] | None:
+    try:
+        return Scenario.from_layers(parts.base.layers({}), parts.known).to_dict()
+    except InputError:
+        return None
+
+
+def _written(layer: Layer) -> _Layer:
+    return _Layer(layer.source, str(layer.folder), dict(layer.values))
+
+
+def _read(layer: _Layer) -> Layer:
+    values = dict(layer.values)
+    for key in values:
+        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key)
+        if key not in KEYS and key != SETTINGS and not is_part:
+            raise InputError("unknown key", key=key)
+    if SETTINGS in values:
+        values[SETTINGS] = read(values[SETTINGS], layer.source)
+    return Layer(layer.source, PurePath(layer.folder), values)
+
+
+def parse(text: str) -> Any:
+    """Parse the JSON of a stored spec from an untrusted file. Raises InputError."""
+    if text.count("[") + text.count("{") > _CONTAINERS_MAX:
+        raise InputError("has too many lists and tables", key="spec")
+    try:
+        tables = json.loads(text, parse_constant=float)
+    except (ValueError, RecursionError) as error:
+        raise InputError(f"is not valid JSON: {error}", key="spec") from None
+    level = [tables]
+    for _ in range(_DEPTH_MAX):
+        within = [part for value in level for part in _parts(value)]
+        if any(isinstance(part, float) and not math.isfinite(part) for part in within):
+            raise InputError("has a number that is not finite", key="spec")
+        if any(isinstance(part, str) and len(part) > TEXT_MAX for part in within):
+            raise InputError(f"has a string of over {TEXT_MAX:,} characters", key="spec")
+        level = [part for part in within if isinstance(part, dict | list)]
+    if level:
+        raise InputError("is nested too deeply", key="spec")
+    return tables
+
+
+def _parts(value: Any) -> Iterable[Any]:
+    if isinstance(value, dict):
+        return chain(value, value.values())
+    return value if isinstance(value, list) else ()
+
+
+def from_stored(tables: Mapping[str, Any]) -> SpecParts:
+    """Return the parts of a spec from what `to_stored` returned. Raises InputError for anything
+    else."""
+    version = tables.get("format") if isinstance(tables, Mapping) else None
+    if version != FORMAT:
+        problem = f"must be a stored spec of format {FORMAT}, not {version}"
+        raise InputError(problem, key="spec")
+    try:
+        stored = msgspec.convert(tables, _Stored)
+    except msgspec.ValidationError as error:
+        raise InputError(f"is not a stored spec: {error}", key="spec") from None
+    _check(stored)
+    base = Base(
+        stored.ways,
+        _read(stored.own),
+        tuple(map(_read, stored.over)),
+        stored.source,
+        PurePath(stored.folder),
+        {name: tuple(map(_read, layers)) for name, layers in stored.presets.items()},
+        {name: tuple(map(_read, layers)) for name, layers in stored.files.items()},
+    )
+    axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
+    base.read_sources(axes, (point.values for point in stored.points))
+    return SpecParts(
+        **{name: getattr(stored, name) for name in _SAME},
+        base=base,
+        axes=axes,
+        excludes=tuple(stored.exclude),
+        points=tuple((point.name, point.values) for point in stored.points),
+        known=contents.restore(stored.contents),
+    )
+
+
+def _check(stored: _Stored) -> None:
+    """Raise InputError for parts that `SpecParser` refuses. The values of scenario keys are checked
+    when a scenario is built from them."""
+    for name in TOP_KEYS:
+        checked(name, getattr(stored, name))
+    if stored.adaptive is not None:
+        names = ("metric", "precision", "max_trials")
+        table = {name: getattr(stored.adaptive, name) for name in names}
+        Adaptive.read(table, stored.trials, None)
+    swept = [key for axis in stored.axes for key in axis.keys]
+    for axis in stored.axes:
+        lengths = {len(column) for column in axis.values}
+        if not axis.keys or len(axis.keys) != len(axis.values) or len(lengths) > 1 or 0 in lengths:
+            raise InputError("an axis must have the same number of values for each key", key="axes")
+    if len({*swept}) < len(swept):
+        raise InputError("a key varies in two axes", key="axes")
+    for key in dict.fromkeys([*swept, *(key for point in stored.points for key in point.values)]):
+        check_key(key, Origin(key, None))
+    if not swept and not stored.points:
+        raise InputError("nothing varies", key="axes")

@@ -1,0 +1,1 @@
+"""The results file of a sweep: an SQLite database, and its earlier formats."""

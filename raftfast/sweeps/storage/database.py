@@ -1,0 +1,162 @@
+"""Opens SQLite files, and turns SQLite's errors into errors of raftfast."""
+
+from __future__ import annotations
+
+import os
+import re
+import sqlite3
+from pathlib import Path, PurePath
+
+from ..._util.files import is_special
+from ...errors import InputError, RunError
+
+MEMORY = ":memory:"
+"""The path of a store in memory."""
+
+CELL_MAX = 1 << 25
+"""The most bytes of a value. The largest is the spec; to read this many takes some 500 MB."""
+
+BUSY_S = 10.0
+"""How long to wait for another program that writes to the file."""
+
+_MOUNTS = "/proc/self/mounts"
+_NETWORK_KINDS = (
+    "nfs", "nfs4", "cifs", "smb3", "smbfs", "afs", "ceph", "glusterfs", "lustre", "gpfs", "beegfs",
+    "sshfs", "9p",
+)  # fmt: skip
+_MAGIC = b"SQLite format 3\0"
+_DAMAGE = ("no such", "decode", "overflow")  # in messages of errors without a specific code
+_PROBLEMS = {
+    sqlite3.SQLITE_NOTADB: "is not a raftfast results file",
+    sqlite3.SQLITE_INTERRUPT: "is damaged: it seems to have more rows than its size allows",
+    sqlite3.SQLITE_TOOBIG: f"a value takes more than {CELL_MAX >> 20} MiB; use a spec with fewer "
+    "points",
+}
+_KIND = 0xFF  # the bits of an extended error code that hold the primary code
+
+
+class BusyError(RunError):
+    """Another program has locked the file; writing may succeed later."""
+
+
+def refuse_special(path: str | os.PathLike[str]) -> None:
+    """Raise InputError if `path` is a device, a pipe or a folder."""
+    try:
+        if not is_special(path):
+            return
+        problem = "is a device, a pipe or a folder; results need a regular file"
+    except OSError as error:
+        problem = f"cannot be read: {error.strerror}"
+    raise InputError(problem, source=os.fspath(path))
+
+
+def is_database(path: str | os.PathLike[str]) -> bool:
+    """Return whether `path` is an SQLite file, by its first bytes.
+
+    Must not be called while this process has the file open: SQLite would lose its locks on it.
+    """
+    try:
+        if is_special(path):  # To read a pipe would take its text away from the next reader.
+            return False
+        with open(path, "rb") as file:
+            return file.read(len(_MAGIC)) == _MAGIC
+    except (OSError, ValueError):  # ValueError: a NUL in the name.
+        return False
+
+
+def uri_of(path: PurePath) -> str:
+    """Return the URI of an absolute path. SQLite refuses the server of a UNC path as a host."""
+    uri = path.as_uri()
+    return uri if uri.startswith("file:///") else f"file:////{uri.removeprefix('file://')}"
+
+
+def is_on_network(path: str) -> bool:
+    """Return whether a file is known to be on a network file system, such as NFS or SMB."""
+    place = os.path.realpath(path)
+    try:
+        with open(_MOUNTS, encoding="utf-8", errors="surrogateescape") as file:
+            mounts = [line.split()[1:3] for line in file]
+    except OSError:  # Only Linux has this list.
+        return place.startswith("\\\\")
+    # Of two file systems at one folder, the later one hides the earlier one.
+    kinds = {re.sub(r"\\([0-7]{3})", lambda x: chr(int(x[1], 8)), at): kind for at, kind in mounts}
+    nearest = next((str(x) for x in PurePath(place).parents if str(x) in kinds), "")
+    return kinds.get(nearest, "").removeprefix("fuse.") in _NETWORK_KINDS
+
+
+def connect(path: str, how: str) -> sqlite3.Connection:
+    """Open a database in autocommit mode; `how` is the query of an SQLite URI."""
+    try:
+        if path == MEMORY:
+            return sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+        uri = f"{uri_of(Path(os.path.abspath(path)))}?{how}"
+        connection = sqlite3.connect(
+            uri, uri=True, isolation_level=None, timeout=BUSY_S, check_same_thread=False
+        )
+        # SQLite advises this for files from untrusted sources.
+        connection.execute("PRAGMA trusted_schema = OFF")
+        connection.execute("PRAGMA cell_size_check = ON")
+        connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, CELL_MAX)
+        return connection
+    except sqlite3.DatabaseError as error:
+        raise to_raftfast_error(error, path) from None
+
+
+def open_to_read(path: str) -> sqlite3.Connection:
+    """Open a database to read, also in a folder that cannot be written to."""
+    connection = connect(path, "mode=ro")
+    try:
+        connection.execute("PRAGMA schema_version")
+        return connection
+    except sqlite3.DatabaseError as error:
+        code = error.sqlite_errorcode
+    if code == sqlite3.SQLITE_READONLY_ROLLBACK:
+        # A killed process left a half-written transaction, which SQLite must roll back.
+        connection.close()
+        return connect(path, "mode=rw")
+    log = f"{os.path.realpath(path)}-wal"
+    if code & _KIND == sqlite3.SQLITE_CANTOPEN and not os.path.exists(log):
+        # An open reader prevented the end of the write-ahead log, and SQLite cannot create one in
+        # this folder. Nobody else can write there either, so the file does not change.
+        connection.close()
+        return connect(path, "mode=ro&immutable=1")
+    return connection
+
+
+def temporary_copy(db: sqlite3.Connection) -> sqlite3.Connection:
+    """Return a private copy of an open database, in a temporary file that SQLite deletes."""
+    copy = sqlite3.connect("", isolation_level=None, check_same_thread=False)
+    db.backup(copy)
+    copy.execute("PRAGMA trusted_schema = OFF")
+    copy.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, CELL_MAX)
+    return copy
+
+
+def identity(path: str) -> tuple[int, int] | None:
+    """Return device and inode of a file; None if it is missing.
+
+    To open and close the file would end SQLite's locks on it.
+    """
+    try:
+        found = os.stat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    return found.st_dev, found.st_ino
+
+
+def to_raftfast_error(error: sqlite3.DatabaseError, path: str) -> InputError | RunError:
+    """Turn an error of SQLite into one line that names the file."""
+    text = str(error)
+    code = getattr(error, "sqlite_errorcode", 0) & _KIND
+    if code == sqlite3.SQLITE_FULL:
+        kept = "stored points are kept; free some space and run the same command again"
+        return RunError(f"{path}: the disk is full; {kept}")
+    if code in _PROBLEMS:
+        return InputError(_PROBLEMS[code], source=path)
+    if code == sqlite3.SQLITE_CORRUPT or any(sign in text for sign in _DAMAGE):
+        return InputError(f"is damaged: {text}", source=path)
+    if code in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED):
+        return BusyError(f"{path}: is locked by another program")
+    if code in (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN):
+        return InputError(f"cannot be opened or written: {text}", source=path)
+    return RunError(f"{path}: {text}")

@@ -1,0 +1,148 @@
+"""The finished points of a sweep as a table, which is read column by column or in blocks of rows.
+
+Besides the stored columns, the table has one for each range of a scenario and for each of its
+parts, such as timeouts.election_ms.low. If these are not swept, they are derived from the spec.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import cache, cached_property, lru_cache
+from operator import itemgetter
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import InputError
+from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
+from ...statistics.histograms.rows import COUNTS
+from ...statistics.summary import Floats
+from ..conditions import Condition
+from ..specs.spec import Spec
+from ..specs.stored import parse
+from .store import RowBlock, Store
+
+DERIVED = (*RANGES, *PART_KEYS)
+"""The columns that every sweep has, even if its file does not."""
+
+_KEPT_MAX = 32  # columns
+_ALWAYS_READ = ("point", "trials", "censored", "violations")
+
+
+class Table:
+    """The rows of a results file, with swept values as the spec has them instead of as JSON."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._revision: object = None
+        self._kept: dict[str, Sequence[Any]] = {}
+        self._arrays: dict[str, Floats | None] = {}
+        self._decoded = lru_cache(maxsize=4096)(_decoded)
+
+    @cached_property
+    def spec(self) -> Spec:
+        """The resolved spec."""
+        return self._store.spec()
+
+    @cached_property
+    def header(self) -> list[str]:
+        """The names of the stored columns."""
+        return self._store.header()
+
+    @cached_property
+    def head_size(self) -> int:
+        """The number of stored columns before the statistics."""
+        return self.header.index(COUNTS[-1]) + 1
+
+    def columns(self, names: Sequence[str], also: Sequence[str] = ()) -> list[Sequence[Any]]:
+        """Return the values of some columns; they are shared, and must not be changed.
+
+        Reading one column takes almost as long as reading several. So columns are kept until the
+        file changes, and those in `also`, which will be needed later, are read with them.
+        """
+        with self._store.reading():
+            revision = self._store.revision()
+            if revision != self._revision or len(self._kept) > _KEPT_MAX:
+                self._revision, self._kept, self._arrays = revision, {}, {}
+            needed = [name if name in self.header else "point" for name in names]
+            if any(name not in self._kept for name in needed):
+                wanted = dict.fromkeys([*needed, *also, *_ALWAYS_READ])
+                missing = [
+                    name for name in wanted if name in self.header and name not in self._kept
+                ]
+                for name, cells in zip(missing, self._store.columns(missing), strict=True):
+                    self._kept[name] = self._values(name, cells)
+        for name in names:
+            if name not in self._kept:
+                self._kept[name] = self._derived(name, self._kept["point"])
+        return [self._kept[name] for name in names]
+
+    def numbers(self, name: str, also: Sequence[str] = ()) -> Floats | None:
+        """Return a column of numbers as a shared array with nan for None, or else None."""
+        (values,) = self.columns([name], also)
+        if name not in self._arrays:
+            are_numbers = {*map(type, values)} <= {int, float, bool, type(None)}
+            self._arrays[name] = np.array(values, dtype=np.float64) if are_numbers else None
+        return self._arrays[name]
+
+    def meet(
+        self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
+    ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
+        """Return which points meet all conditions, and their numbers followed by other columns."""
+        columns = self.columns(["point", *names, *(one.column for one in conditions)], also)
+        meets = np.ones(len(columns[0]), dtype=bool)
+        for condition, values in zip(conditions, columns[1 + len(names) :], strict=True):
+            meets &= np.array(condition.holds(values), dtype=bool)
+        return meets, columns[: 1 + len(names)]
+
+    def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
+        """Yield the whole rows of all points or of some, after a check of their checksums."""
+        for block in self._store.blocks(points):
+            by_column = zip(self.header, zip(*block.heads, strict=True), strict=False)
+            columns = (self._values(name, cells) for name, cells in by_column)
+            yield block._replace(heads=[*zip(*columns, strict=True)])
+
+    def rows(self, block: RowBlock, names: Sequence[str]) -> list[Sequence[Any]]:
+        """Return the values of some columns in each row of a block."""
+        rows: list[Sequence[Any]] = [
+            (*x, *y) for x, y in zip(block.heads, block.cells, strict=True)
+        ]
+        if names == self.header:
+            return rows
+        points = [head[0] for head in block.heads]
+        columns = (
+            map(itemgetter(self._places[name]), rows)
+            if name in self._places
+            else self._derived(name, points)
+            for name in names
+        )
+        return [*zip(*columns, strict=True)]
+
+    @cached_property
+    def _places(self) -> dict[str, int]:
+        return {name: place for place, name in enumerate(self.header)}
+
+    def _values(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
+        """Return the values that were stored as cells."""
+        if name not in self.header[1 : self.head_size - len(COUNTS)]:
+            return cells
+        return [self._decoded(cell) if type(cell) is str else cell for cell in cells]
+
+    def _derived(self, name: str, points: Sequence[int]) -> list[Any]:
+        key, part = PART_KEYS.get(name, (name, ""))
+
+        @cache
+        def value(ends: tuple[float, float]) -> Any:
+            return part_of(ends, part) if part else [part_of(ends, "low"), part_of(ends, "high")]
+
+        return [value(range_of(self.spec.table("timeouts", point), key)) for point in points]
+
+
+def _decoded(cell: str) -> Any:
+    """Return a swept value that was stored as text: lists, tables and flags are stored as JSON."""
+    if cell[:1] in ("[", "{", "t", "f"):
+        with suppress(InputError):
+            return parse(cell)
+    return cell

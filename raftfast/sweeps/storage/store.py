@@ -1,0 +1,583 @@
+"""The results file of a sweep: an SQLite database with the spec, and each point's row and
+histograms."""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+import time
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import cached_property
+from itertools import chain, islice
+from typing import Annotated, Any, NamedTuple
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from ..._util.limits import INT64_MAX
+from ...errors import InputError
+from ...statistics.histograms import rows
+from ..part import Part
+from ..specs.spec import Spec
+from ..specs.stored import TEXT_MAX, parse
+from . import database, sql_schema
+from .migration import OLDEST, migrate
+
+_CHECKED_MAX = 1 << 28  # bytes: checking the pages of a larger file takes seconds
+_READ_MAX = 1 << 22  # bytes: all points of a smaller file are read when it is opened
+_STEPS = 10_000_000  # of SQLite's virtual machine, between two calls of the progress handler
+_STEPS_A_BYTE = 4  # reading a whole file takes two at most
+_NUMBER_MAX = 1e30  # far beyond any statistic, and its square is finite
+_SESSIONS_MAX = 100_000
+_MANY_POINTS = 1000
+_BLOCK = 256  # rows that are read or written at once
+_OBJECTS_MAX = 100  # read of what a file defines; a results file defines ten
+_META = ("spec", "fingerprint", "version")
+
+# Types of cells: SQLite stores any value in any column.
+_Count = Annotated[int, msgspec.Meta(ge=0)]
+_Duration = Annotated[float, msgspec.Meta(ge=0, lt=_NUMBER_MAX)]
+_Statistic = Annotated[float, msgspec.Meta(gt=-_NUMBER_MAX, lt=_NUMBER_MAX)] | None
+_Value = _Statistic | Annotated[str, msgspec.Meta(max_length=TEXT_MAX)]
+
+_PART = (_Count, _Count, _Count, bytes, bytes, _Duration, _Count, _Count)
+_SESSION = (_Count, _Duration, _Duration, _Count, _Count, _Count, str, str, str)
+_COUNTS = dict(zip(rows.COUNTS, (_Count, _Count, _Count, str), strict=True))
+
+
+def _are(kind: Any, cells: Sequence[object]) -> bool:
+    """Whether all cells have this type."""
+    try:
+        # Without `builtin_types`, text in base64 would pass for bytes.
+        msgspec.convert(cells, list[kind], builtin_types=(bytes,))
+    except msgspec.ValidationError:
+        return False
+    return True
+
+
+class Finished(NamedTuple):
+    """A finished point: the cells of its row before the statistics, in the order of the file's
+    header, the statistics, with nan for a missing one, and all trials."""
+
+    head: Sequence[Any]
+    statistics: NDArray[np.float64]
+    whole: Part
+
+
+class RowBlock(NamedTuple):
+    """Some rows of finished points: the cells before the statistics, the statistics as cells with
+    None for a missing value, and the statistics as an array with nan."""
+
+    heads: Sequence[Sequence[Any]]
+    cells: Sequence[Sequence[float | None]]
+    statistics: NDArray[np.float64]
+
+
+class Store:
+    """An open results file; its tables are defined in `schema`.
+
+    A file of an earlier format is migrated when it is opened to write. To read it, a temporary copy
+    is, and the file stays as it was.
+
+    Table `result` has the row of each finished point, as `raftfast export` writes it;
+    `distribution` the histograms that the row was computed from; `part` the trials so far of
+    unfinished points; `failure` the errors of failed points; `sample` every trial's columns, if the
+    sweep keeps them; `session` when, where and how fast the sweep ran; `meta` the spec.
+
+    Errors of the file are raised as InputError (not a results file, damaged) or RunError (a full
+    disk, for example); committed data stays.
+    """
+
+    def __init__(self, connection: sqlite3.Connection, path: str) -> None:
+        self.path = path
+        self._db = connection
+        self._session: tuple[int, float] | None = None
+        self._logs = False
+        self._place = os.path.realpath(path)
+        self._file = database.identity(self._place)
+        self._log: tuple[int, int] | None = None
+        self._steps = 0
+
+    @classmethod
+    def open(cls, path: str | os.PathLike[str]) -> Store:
+        """Open an existing file to read. Raises InputError if it is missing, damaged, no results
+        file, or of another format."""
+        source = os.fspath(path)
+        # Only SQLite may open it: to close any descriptor ends all locks of this process on a file.
+        try:
+            os.stat(source)
+        except OSError as error:
+            raise InputError(f"cannot be read: {error.strerror}", source=source) from None
+        if not os.access(source, os.R_OK):
+            raise InputError("cannot be read: Permission denied", source=source)
+        database.refuse_special(source)
+        return cls(database.open_to_read(source), source)._checked()
+
+    @classmethod
+    def create(
+        cls,
+        path: str | os.PathLike[str],
+        meta: Mapping[str, str],
+        header: Sequence[str],
+        points: int = 0,
+    ) -> Store:
+        """Open a file to write, or create it; `header` names the columns of a new file's rows,
+        `point` first, and `points` is their expected number. Raises InputError as `open` does."""
+        source = os.fspath(path)
+        store = cls(database.connect(source, "mode=rwc"), source)
+        with store.closed_on_error(), store._translate_errors():
+            # A process killed while it created the tables leaves an empty file, or one that
+            # SQLite rolls back to empty at the first query.
+            (pages,) = store._db.execute("PRAGMA page_count").fetchone()
+            if not pages and (source == database.MEMORY or not os.path.getsize(source)):
+                if points >= _MANY_POINTS:  # The default page holds two rows and is a fifth empty.
+                    store._db.execute("PRAGMA page_size = 16384")
+                store._create_tables(meta, header)
+        return store if source == database.MEMORY else store._checked(log=True)
+
+    def _create_tables(self, meta: Mapping[str, str], header: Sequence[str]) -> None:
+        with self.writing():
+            for statement in sql_schema.statements(header):
+                self._db.execute(statement)
+            for key, value in meta.items():
+                self._set_meta(key, value)
+
+    def _checked(self, log: bool = False) -> Store:
+        """Return this store if the file is a valid results file; otherwise close it and raise
+        InputError.
+
+        With a write-ahead `log`, readers and the writer do not wait for each other, and committed
+        data survives a killed process.
+        """
+        with self.closed_on_error(), self._translate_errors():
+            self._db.set_progress_handler(self._is_endless, _STEPS)
+            version = self._check_format()
+            self._check_tables(sql_schema.metrics_of(version))
+            if version != sql_schema.FORMAT:
+                self._migrate(version, in_place=log)
+            self._check_rows()
+            if log:
+                self._begin_log()
+        return self
+
+    def _begin_log(self) -> None:
+        # The log needs memory that all readers share, which a network file system cannot provide.
+        if database.is_on_network(self._place):
+            self._db.execute("PRAGMA journal_mode = DELETE")
+            return
+        self._logs = True
+        self._db.execute("PRAGMA journal_mode = WAL")
+        self._db.execute("PRAGMA synchronous = NORMAL")
+        self._db.execute("PRAGMA schema_version")  # The first read creates the log.
+        self._log = database.identity(f"{self._place}-wal")
+
+    def _migrate(self, version: int, *, in_place: bool) -> None:
+        """Bring the file, or a copy of it that replaces it here, to today's format."""
+        if in_place:
+            # With a log, the file itself stays as it was until the migration is complete.
+            self._begin_log()
+        else:
+            copy = database.temporary_copy(self._db)
+            self._db.close()
+            self._db = copy
+            copy.set_progress_handler(self._is_endless, _STEPS)
+        with self.writing():
+            try:
+                migrate(self._db, version)
+                del self._header  # It may have more columns now.
+            except ValueError as error:
+                raise self._damaged(str(error)) from None
+
+    def _is_endless(self) -> bool:
+        """Whether a query takes more steps than the file has data for: SQLite calls this now and
+        then, and ends the query. In a damaged file, which is too large for all its pages to be
+        checked, many pages may refer to the same one."""
+        self._steps += _STEPS
+        return self._steps > _STEPS_A_BYTE * max(_CHECKED_MAX, os.path.getsize(self._place))
+
+    def _check_format(self) -> int:
+        """Return the format. Raises InputError if it is unknown, or if this is no results file."""
+        (application,) = self._db.execute("PRAGMA application_id").fetchone()
+        (version,) = self._db.execute("PRAGMA user_version").fetchone()
+        (pages,) = self._db.execute("PRAGMA page_count").fetchone()
+        if not pages:
+            problem = "is empty: no sweep has written to it yet"
+            raise InputError(problem, source=self.path)
+        if application != sql_schema.APPLICATION:
+            raise InputError("is an SQLite file, but not a raftfast results file", source=self.path)
+        if not OLDEST <= version <= sql_schema.FORMAT:
+            age, remedy = "an older", "run the sweep again into a new file"
+            if version > sql_schema.FORMAT:
+                age, remedy = "a newer", "upgrade raftfast to read it"
+            problem = f"was written by {age} raftfast (format {version}); {remedy}"
+            raise InputError(problem, source=self.path)
+        return int(version)
+
+    def _check_rows(self) -> None:
+        size = os.path.getsize(self.path)
+        if size <= _CHECKED_MAX:
+            (verdict,) = self._db.execute("PRAGMA quick_check(1)").fetchone()
+            if verdict != "ok":
+                raise self._damaged(verdict)
+        if size <= _READ_MAX:  # Reading checks every row.
+            deque(self.blocks(), maxlen=0)
+            deque(self._wholes(), maxlen=0)
+
+    def _check_tables(self, metrics: Sequence[str]) -> None:
+        """Raise InputError unless the file defines the tables of `schema` and nothing else: a view
+        in place of a table may never end, and triggers run when something is written."""
+        found = self._db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
+        (result,) = [sql for _, name, _, sql in found if name == "result"] or [None]
+        if isinstance(result, str) and result.startswith("CREATE TABLE"):
+            header = self._header
+            swept = header[1 : -len(rows.header((), metrics)) + 1]
+            if header == rows.header(swept, metrics) and {*found} == sql_schema.objects(header):
+                return
+        raise self._damaged("its tables are not those of a results file")
+
+    def _damaged(self, problem: str) -> InputError:
+        return InputError(f"is damaged: {problem}", source=self.path)
+
+    def _select(
+        self, query: str, kinds: Sequence[Any], *values: object
+    ) -> Iterator[tuple[Any, ...]]:
+        """Yield the rows of a query. Raises InputError if a cell is not of its kind; cells beyond
+        `kinds` are not checked."""
+        return chain.from_iterable(self._select_blocks(query, kinds, *values))
+
+    def _select_blocks(
+        self, query: str, kinds: Sequence[Any], *values: object
+    ) -> Iterator[list[tuple[Any, ...]]]:
+        with self._translate_errors():
+            found = self._db.execute(query, values)
+            while block := found.fetchmany(_BLOCK):
+                # Column by column this takes a fraction of the time.
+                for i, kind in enumerate(kinds):
+                    if not _are(kind, [row[i] for row in block]):
+                        wrong = next(row for row in block if not _are(kind, [row[i]]))
+                        problem = f"a row has a value of the wrong type: {wrong[:3]!r:.100}"
+                        raise self._damaged(problem)
+                yield block
+
+    # Reading.
+
+    def meta(self) -> dict[str, str]:
+        """Return the spec, its fingerprint, and the version of raftfast that began the sweep."""
+        query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
+        found = list(self._select(query, (str, str, _Count), *_META))
+        for key, value, checksum in found:
+            self._compare(f"the {key} of the sweep", checksum, sql_schema.text_checksum(key, value))
+        if len(found) < len(_META):
+            raise self._damaged(f"it lacks one of {', '.join(_META)}")
+        return {key: value for key, value, _ in found}
+
+    def spec(self) -> Spec:
+        """Return the resolved spec. Raises InputError if it is damaged, or does not match the
+        points of the file."""
+        text = self.meta()["spec"]
+        try:
+            spec = Spec.from_resolved(parse(text))
+        except InputError as error:
+            raise self._damaged(str(error)) from None
+        if {*rows.header(spec.keys)} != {*self._header}:
+            raise self._damaged("its columns are not those of its spec")
+        for table in ("result", "part", "failure"):
+            ((last,),) = self._select(f"SELECT max(point) FROM {table}", ())
+            if last is not None and not (_are(_Count, [last]) and last < spec.size):
+                raise self._damaged(f"it has a point {last!r:.30}, and its spec has {spec.size:,}")
+        return spec
+
+    def header(self) -> list[str]:
+        """Return the columns of a row."""
+        return list(self._header)
+
+    @cached_property
+    def _header(self) -> list[str]:
+        with self._translate_errors():
+            return sql_schema.header_of(self._db)
+
+    @cached_property
+    def _head(self) -> int:
+        """How many cells of a row precede its statistics."""
+        return self._header.index(rows.COUNTS[-1]) + 1
+
+    @cached_property
+    def _kinds(self) -> dict[str, Any]:
+        """The type of each column's cells."""
+        swept = dict.fromkeys(self._header[1 : self._head], _Value)
+        others = dict.fromkeys(self._header[self._head :], _Statistic)
+        return {"point": _Count, **swept, **_COUNTS, **others}
+
+    def _compare(self, name: str, stored: int, checksum: int) -> None:
+        """Raise InputError if the checksums of what has this name differ."""
+        if stored != checksum:
+            raise self._damaged(f"{name} does not match its checksum")
+
+    def blocks(self, points: Iterable[int] | None = None) -> Iterator[RowBlock]:
+        """Yield the rows of all finished points, or of some, in the spec's order.
+
+        Raises InputError for a row that does not match its checksum.
+        """
+        chosen = "" if points is None else f"WHERE point IN ({', '.join(map(str, points))})"
+        kinds = [self._kinds[name] for name in self._header[: self._head]]
+        for block in self._select_blocks(f"SELECT * FROM result {chosen} ORDER BY point", kinds):
+            heads = [row[: self._head] for row in block]
+            cells = [row[self._head : -1] for row in block]
+            if not _are(tuple[_Statistic, ...], cells):
+                wrong = next(row for row in block if not _are(_Statistic, row[self._head : -1]))
+                raise self._damaged(f"point {wrong[0]} has an impossible statistic")
+            statistics = sql_schema.as_stored(cells)
+            for row, head, numbers in zip(block, heads, statistics, strict=True):
+                self._compare(f"point {row[0]}", row[-1], sql_schema.row_checksum(head, numbers))
+            yield RowBlock(heads, cells, statistics)
+
+    def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
+        """Return the cells of some columns, in the spec's order and all as of the same moment.
+
+        Checksums are not checked, because they are of whole rows.
+        """
+        query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
+        with self._translate_errors():
+            columns: list[Sequence[Any]] = [*zip(*self._db.execute(query), strict=True)]
+        for name, cells in zip(names, columns, strict=False):
+            if not _are(self._kinds[name], cells):
+                raise self._damaged(f"its column {name} has a value of the wrong type")
+        return columns or [()] * len(names)
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Let all queries within the context see the file as it was at the first of them."""
+        with self._translate_errors():
+            self._db.execute("SAVEPOINT reading")
+            try:
+                yield
+            finally:
+                with suppress(sqlite3.Error):
+                    self._db.execute("RELEASE reading")
+
+    def revision(self) -> tuple[int, int]:
+        """Return numbers that change whenever any program commits a change to the file."""
+        with self._translate_errors():
+            return self._db.execute("PRAGMA data_version").fetchone()[0], self._db.total_changes
+
+    def trials_begun(self) -> dict[int, int]:
+        """Return the number of trials so far of each unfinished point."""
+        query = "SELECT point, sum(trials) FROM part GROUP BY point"
+        return dict(self._select(query, (_Count, _Count)))
+
+    def parts(self, point: int) -> list[Part]:
+        """Return the trials so far of an unfinished point, in order."""
+        query = "SELECT * FROM part WHERE point = ? ORDER BY first"
+        return [self._part(row) for row in self._select(query, _PART, point)]
+
+    def whole(self, point: int) -> Part | None:
+        """Return all trials of a finished point; None if it is not finished."""
+        return next(self._wholes("WHERE d.point = ?", point), None)
+
+    def _wholes(self, chosen: str = "", *points: int) -> Iterator[Part]:
+        query = (
+            "SELECT d.point, 0, r.trials, d.record, d.blocks, d.elapsed_s, d.events, d.checksum"
+            f" FROM distribution d JOIN result r ON r.point = d.point {chosen}"
+        )
+        for row in self._select(query, _PART, *points):
+            if not row[2]:
+                raise self._damaged(f"point {row[0]} is finished without a trial")
+            yield self._part(row)
+
+    def _part(self, row: Sequence[Any]) -> Part:
+        *facts, checksum = row
+        part = Part(*facts)
+        self._compare(
+            f"the distribution of point {part.point}", checksum, sql_schema.part_checksum(part)
+        )
+        return part
+
+    def failures(self) -> dict[int, str]:
+        """Return the errors of the failed points."""
+        query = "SELECT point, error FROM failure ORDER BY point"
+        return dict(self._select(query, (_Count, str)))
+
+    def samples(self, point: int) -> list[tuple[int, int, bytes]]:
+        """Return (first, count, packed columns) of the samples of a point, in order."""
+        query = "SELECT first, count, columns FROM sample WHERE point = ? ORDER BY first"
+        return list(self._select(query, (_Count, _Count, bytes), point))
+
+    def has_samples(self) -> bool:
+        """Return whether any point has samples."""
+        return any(self._select("SELECT point FROM sample LIMIT 1", (_Count,)))
+
+    def sessions(self) -> list[dict[str, Any]]:
+        """Return the sessions in which the sweep ran, in order."""
+        query = f"SELECT {', '.join(sql_schema.SESSION)} FROM session ORDER BY id"
+        found = list(islice(self._select(query, _SESSION), _SESSIONS_MAX + 1))
+        if len(found) > _SESSIONS_MAX:
+            raise self._damaged(f"more than {_SESSIONS_MAX:,} sessions")
+        return [dict(zip(sql_schema.SESSION, row, strict=True)) for row in found]
+
+    # Writing, always within `writing`.
+
+    @contextmanager
+    def writing(self, timeout_s: float = database.BUSY_S) -> Iterator[None]:
+        """Commit all that is written within the context, or nothing after an error.
+
+        Raises BusyError if another program writes to the file for longer than the timeout.
+        """
+        with self._translate_errors():
+            self._db.execute(f"PRAGMA busy_timeout = {round(1000 * timeout_s)}")
+            if self._db.in_transaction:  # An interrupt came before the last rollback.
+                self._db.execute("ROLLBACK")
+            try:
+                self._db.execute("BEGIN IMMEDIATE")
+                yield
+                self._db.execute("COMMIT")
+            except BaseException:
+                with suppress(sqlite3.Error):
+                    self._db.execute("ROLLBACK")
+                raise
+
+    def finish(self, points: Sequence[Finished]) -> None:
+        """Store finished points, and delete their parts and errors."""
+        for start in range(0, len(points), _BLOCK):
+            self._finish_block(points[start : start + _BLOCK])
+
+    def _finish_block(self, points: Sequence[Finished]) -> None:
+        statistics = sql_schema.as_stored([point.statistics for point in points])
+        insert, needed = sql_schema.insert_rows(self._head, statistics)
+        cells = zip(points, statistics[:, needed].tolist(), statistics, strict=True)
+        self._db.executemany(
+            insert,
+            [
+                (*head, *bound, sql_schema.row_checksum(head, row))
+                for (head, _, _), bound, row in cells
+            ],
+        )
+        self._db.executemany(
+            "INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)",
+            (
+                (p.point, p.record, p.blocks, p.elapsed_s, p.events, sql_schema.part_checksum(p))
+                for _, _, p in points
+            ),
+        )
+        for table in ("part", "failure"):
+            if self._db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone():
+                numbers = ((point.whole.point,) for point in points)
+                self._db.executemany(f"DELETE FROM {table} WHERE point = ?", numbers)
+
+    def keep_parts(self, parts: Iterable[Part]) -> None:
+        """Store parts of unfinished points; each replaces the parts that it contains."""
+        for part in parts:
+            within = (part.point, part.first, part.first + part.trials - 1)
+            self._db.execute("DELETE FROM part WHERE point = ? AND first BETWEEN ? AND ?", within)
+            row = (*part, sql_schema.part_checksum(part))
+            self._db.execute("INSERT OR REPLACE INTO part VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
+
+    def drop_parts(self, point: int) -> None:
+        """Delete the parts of an unfinished point."""
+        self._db.execute("DELETE FROM part WHERE point = ?", (point,))
+
+    def keep_samples(self, samples: Iterable[tuple[int, int, int, bytes]]) -> None:
+        """Store samples: (point, first, count, packed columns)."""
+        self._db.executemany("INSERT OR REPLACE INTO sample VALUES (?, ?, ?, ?)", samples)
+
+    def fail(self, failures: Iterable[tuple[int, str]]) -> None:
+        """Store the errors of failed points."""
+        self._db.executemany("INSERT OR REPLACE INTO failure VALUES (?, ?)", failures)
+
+    def clear_failures(self, points: Iterable[int]) -> None:
+        """Delete the errors of points that need no more trials."""
+        self._db.executemany("DELETE FROM failure WHERE point = ?", [(p,) for p in points])
+
+    def set_spec(self, spec: str) -> None:
+        """Store the spec, which may ask for another number of trials than before."""
+        if self.meta()["spec"] != spec:
+            with self.writing():
+                self._set_meta("spec", spec)
+
+    def _set_meta(self, key: str, value: str) -> None:
+        row = (key, value, sql_schema.text_checksum(key, value))
+        self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?, ?)", row)
+
+    def record_session(
+        self, elapsed_s: float, points: int, trials: int, facts: Sequence[Any]
+    ) -> None:
+        """Store the progress of this session; `facts` are workers, version, backend, machine."""
+        if self._session is None:
+            (last,) = self._db.execute("SELECT coalesce(max(id), 0) FROM session").fetchone()
+            self._session = (last + 1, time.time() - elapsed_s)
+        values = (*self._session, elapsed_s, points, trials, *facts)
+        marks = ", ".join("?" * len(values))
+        self._db.execute(f"INSERT OR REPLACE INTO session VALUES ({marks})", values)
+
+    def checkpoint(self) -> None:
+        """Copy the write-ahead log into the file, as far as no reader prevents it, so that a copy
+        of the file alone has the results."""
+        with self._translate_errors():
+            self._db.execute("PRAGMA wal_checkpoint(PASSIVE)")
+
+    def lost(self) -> str | None:
+        """Return "deleted" or "replaced" if that happened to the file since it was opened.
+
+        SQLite does not notice, and goes on writing to a file that nobody else can open.
+        """
+        now = database.identity(self._place)
+        if now == self._file:
+            return None
+        return "replaced" if now else "deleted"
+
+    def rescue(self) -> str | None:
+        """Copy a lost file to `path`.saved and return that path; None if the copy fails."""
+        copy = f"{self._place}.saved"
+        self._db.set_progress_handler(None, 0)  # It asks for the size of the lost file.
+        try:
+            self._db.execute("VACUUM INTO ?", (copy,))
+        except sqlite3.Error:
+            return None
+        return copy
+
+    def close(self) -> None:
+        """Close the file. The write-ahead log is merged into it: a file with a log can only be read
+        in a folder that can be written to."""
+        if self._logs:
+            with suppress(sqlite3.Error):
+                self._db.execute("PRAGMA busy_timeout = 0")
+                # An open reader prevents the change of the journal mode, but not this.
+                self._db.execute("PRAGMA wal_checkpoint(PASSIVE)")
+                # This deletes the log by name. If the file was replaced, the log may belong to the
+                # new file.
+                if database.identity(f"{self._place}-wal") in (self._log, None):
+                    self._db.execute("PRAGMA journal_mode = DELETE")
+        with suppress(sqlite3.Error):
+            self._db.close()
+
+    @contextmanager
+    def closed_on_error(self) -> Iterator[None]:
+        """Close the file if an error or an interrupt leaves the context."""
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
+    @contextmanager
+    def _translate_errors(self) -> Iterator[None]:
+        """Turn SQLite's errors into errors of raftfast, in one line that names the file."""
+        self._steps = 0
+        try:
+            yield
+        except sqlite3.DatabaseError as error:
+            raise database.to_raftfast_error(error, self.path) from None
+        except UnicodeDecodeError as error:
+            raise self._damaged(str(error)) from None
+
+
+def as_cell(value: Any) -> Any:
+    """Return a swept value as a cell of a row: numbers and strings unchanged, others as JSON."""
+    if isinstance(value, int) and abs(value) > INT64_MAX:
+        return str(value)
+    if isinstance(value, str | int | float) and not isinstance(value, bool):
+        return value
+    return None if value is None else json.dumps(value)

@@ -1,0 +1,1 @@
+"""Replays a single trial, and explains what happened in it."""

@@ -1,0 +1,122 @@
+"""Recommends an election timeout for a cluster."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from .._util.error_messages import Origin
+from .._util.files import whole_file
+from ..errors import InputError
+from ..scenarios.scenario import Scenario
+from . import places
+from .clusters.cluster_files import SINCE_DAYS
+from .inputs import of_steady, read
+from .recommendation import Objective, Progress, Recommendation, recommend
+from .stall_rates import Stalls
+
+_SAMPLE = Path(__file__).parent / "clusters" / "sample"
+_Path = str | os.PathLike[str]
+
+
+def tune(
+    files: _Path | Iterable[_Path] | Scenario | dict[str, Any] = (),
+    *,
+    goal: str = "failover",
+    needless_per_month: float = 1.0,
+    crashes_per_month: float = 1.0,
+    lost_leases_per_month: float | None = None,
+    clients: str | None = None,
+    preset: str | None = None,
+    overrides: Sequence[str] = (),
+    stalls_per_day: float | None = None,
+    stall_ms: float | tuple[float, float] | None = None,
+    place: str | None = None,
+    prometheus: str | None = None,
+    since_days: float = SINCE_DAYS,
+    demo: bool = False,
+    save: _Path | None = None,
+    progress: Progress | None = None,
+) -> Recommendation:
+    """Recommend an election timeout, as `raftfast tune` does.
+
+    Args:
+        files: One or several logs, /metrics pages, and outputs of ping or fio (see `read_cluster`).
+            Or a scenario whose leader stalls repeatedly: a `Scenario`, its tables, or its file.
+        goal: "failover" for the fastest failover with at most `needless_per_month` changes of
+            leader without a crash, or "availability" for the least time without a working leader.
+        needless_per_month: The accepted rate of needless elections.
+        crashes_per_month: How often the leader crashes.
+        lost_leases_per_month: The accepted rate at which clients lose their lease.
+        clients: Whose lease to simulate: "kubernetes", "patroni", "pd" or "cockroachdb".
+        preset: The system, instead of the one that the files show.
+        overrides: "KEY=VALUE" as for -p, such as the current "election-timeout=2500".
+        stalls_per_day: How often the leader stalls, instead of what the files show.
+        stall_ms: The length of these stalls, or their shortest and longest length.
+        place: Where the settings of etcd are pasted, as for --for, such as "k3s".
+        prometheus: The address of a Prometheus that scrapes the members.
+        since_days: How much of its history to read.
+        demo: Whether to use the included sample data instead of files.
+        save: A file to which the cluster is written as a scenario.
+        progress: Is called with the number of finished simulations and their estimated total.
+
+    Returns:
+        The recommended settings, the current ones, some alternatives, and the findings.
+
+    Raises:
+        InputError: An argument is invalid, or the files cannot be read or tell too little.
+
+    Example:
+        >>> tune(preset="consul", stalls_per_day=1, stall_ms=(200, 2000)).best.settings
+        {'raft_multiplier': 5}
+    """
+    limit = math.inf if lost_leases_per_month is None else lost_leases_per_month
+    objective = Objective(goal, needless_per_month, crashes_per_month, limit)
+    stalls = _stalls(stalls_per_day, stall_ms)
+    if place not in (None, *places.PLACES):
+        raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
+    if isinstance(overrides, str):
+        raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
+    overrides = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    if isinstance(files, Scenario | dict):
+        if preset or prometheus or demo:
+            raise InputError("a scenario cannot be combined with preset, prometheus or demo")
+        cluster = of_steady(Scenario.of(files).overridden(overrides), stalls, place)
+    else:
+        paths = [files] if isinstance(files, str | os.PathLike) else [*files]
+        if demo and paths:
+            raise InputError("cannot be combined with files", key="demo")
+        if not (paths or demo or prometheus or (stalls and (preset or place))):
+            problem = "no files; must be logs and metrics of a cluster, a scenario, or a preset"
+            raise InputError(f"{problem} with stalls_per_day and stall_ms")
+        paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
+        cluster = read(
+            paths, preset, overrides, stalls, place=place, prometheus=prometheus,
+            since_days=since_days,
+        )  # fmt: skip
+    if lost_leases_per_month is not None and cluster.scenario.clients.lease == "none":
+        scenario = cluster.scenario.overridden(["clients.lease=kubernetes"])
+        cluster = replace(cluster, scenario=scenario)
+    if save is not None:
+        with whole_file(os.fspath(save), "save") as file:
+            file.write(cluster.scenario.to_short_toml().encode())
+    return recommend(cluster, objective, progress)
+
+
+def _stalls(per_day: float | None, length_ms: float | tuple[float, float] | None) -> Stalls | None:
+    if per_day is None and length_ms is None:
+        return None
+    if per_day == 0:
+        return 0.0, (0.0, 0.0)
+    if per_day is None or length_ms is None:
+        raise InputError("stalls_per_day and stall_ms need each other")
+    if not 0 < per_day < math.inf:
+        raise Origin("stalls_per_day").wrong(per_day, "must be 0 or more")
+    low_ms, high_ms = (length_ms, length_ms) if isinstance(length_ms, int | float) else length_ms
+    if not 0 <= low_ms <= high_ms < math.inf:
+        raise Origin("stall_ms").wrong(length_ms, "must be a time, or two that ascend")
+    return per_day, (low_ms, high_ms)

@@ -1,0 +1,377 @@
+"""What `raftfast tune` starts from: a cluster, how often its leaders stall, and what is known of
+its needless elections. Every kind of input becomes the same `Cluster`."""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+import tomllib
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Literal
+
+from .._util.error_messages import Origin
+from .._util.units import DAY_MS, MONTH_DAYS
+from ..errors import InputError
+from ..readers import fio, pings
+from ..readers.text_files import beginning, load, locate
+from ..runs.distribution_table import share_above
+from ..scenarios import settings
+from ..scenarios.distributions import Distribution
+from ..scenarios.layers import from_overrides, split_override
+from ..scenarios.scenario import Scenario
+from . import places
+from .choices import ELECTION, HEARTBEATS
+from .clusters.cluster_data import ClusterData, Histogram, needless
+from .clusters.cluster_files import SINCE_DAYS, Files, read_files
+from .clusters.scenario_file import to_scenario
+from .decision import Evidence, Reason
+from .expectation import TRIAL_MS, steady
+from .findings import Finding, findings
+from .stall_rates import SHORTEST, StallRate, Stalls, is_stall, of_cluster, of_scenario
+
+_ETCD = "etcd-3.5"
+_EVENTS = "scenario.event"
+_STALL_GROUPS = 100
+_STALL_MAX_MS = 60_000.0
+"""Longer stalls of the logs are simulated with this length."""
+_TRIALS_MIN, _TRIALS_MAX = 100, 10_000
+_CHECKED_STALLS = 100_000
+"""About this many stalls are simulated when a user checks an answer."""
+_INCIDENT_S = 3600
+"""Logs of less than a day cover a single incident if their long stalls are within this time."""
+_OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
+"""Lines of metrics or logs, which a file may have beside those of ping."""
+_FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
+"""For the presets that begin with these words: the system whose logs describe them."""
+
+Source = Literal["user", "logs", "default"]
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """A cluster to tune.
+
+    scenario: what `raftfast run` simulates: its settings, network and disks, and the stalls.
+    stalls: how often a leader stalls, for each kind of stall; empty if that is unknown.
+    evidence: what the logs tell of needless elections.
+    source: where the current election timeout is from: an option or a scenario file of the user,
+        the logs, or the defaults of `distribution`.
+    known: the settings that are not assumed.
+    place: where the settings of etcd are pasted, one of `places.PLACES`; None if that is unknown.
+    is_kubernetes: whether the cluster is known to hold the leases of Kubernetes.
+    data: what the logs and metrics say; None if there are none.
+    disk: the syncs that fio has measured, if there are no `data`.
+    """
+
+    scenario: Scenario
+    stalls: Sequence[StallRate]
+    evidence: Evidence = field(default_factory=Evidence)
+    source: Source = "user"
+    known: Collection[str] = ()
+    place: str | None = None
+    is_kubernetes: bool = False
+    data: ClusterData | None = None
+    disk: Histogram | None = None
+
+    def __post_init__(self) -> None:
+        voters = set(self.scenario.cluster.voters) & set(self.scenario.cluster.running)
+        if len(voters) <= self.scenario.cluster.votes_needed:
+            problem = f"{len(voters)} servers can vote, too few to replace a crashed leader"
+            raise InputError(problem, key="cluster")
+
+    @property
+    def logs(self) -> ClusterData | None:
+        """The data, if they tell how often a leader stalls."""
+        return self.data if 0 < self.evidence.days < math.inf else None
+
+    @property
+    def distribution(self) -> str:
+        """The name of the system or distribution whose defaults apply."""
+        has_defaults = self.place in (*places.WITH_PRESET, "openshift")
+        return self.place if self.place and has_defaults else self.scenario.system
+
+    @property
+    def findings(self) -> tuple[Finding, ...]:
+        """The causes of needless elections that the data show."""
+        return findings(self.data, self.disk)
+
+    @property
+    def round_trip_ms(self) -> float:
+        """The median round trip of the slowest link."""
+        network = self.scenario.network
+        links = (link.latency_ms for link in network.link)
+        one_way_ms = [_slowest_ms(x) for x in (network.latency_ms, *links) if x is not None]
+        matrix = network.matrix or ()
+        trips_ms = [row[j] + matrix[j][i] for i, row in enumerate(matrix) for j in range(i)]
+        # A scenario that is made from data has rounded latencies.
+        trips_ms += [ms or 0.0 for row in (self.data.rtt_ms if self.data else ()) for ms in row]
+        return max((*trips_ms, *(2 * ms for ms in one_way_ms)), default=0.0)
+
+
+def _slowest_ms(latency: Distribution) -> float:
+    """Return the median of a latency. If it is mixed from pings, that of the slowest host."""
+    if latency.components and all(part.answered is not None for part in latency.components):
+        return max(map(_slowest_ms, latency.components))
+    low_ms, high_ms = 0.0, 1e9
+    for _ in range(50):
+        middle_ms = (low_ms + high_ms) / 2
+        is_above = share_above(latency, middle_ms) > 0.5
+        low_ms, high_ms = (middle_ms, high_ms) if is_above else (low_ms, middle_ms)
+    return round(high_ms, 4)
+
+
+def read(
+    files: Sequence[str | os.PathLike[str]],
+    preset: str | None = None,
+    overrides: Sequence[str] = (),
+    stalls: Stalls | None = None,
+    *,
+    place: str | None = None,
+    prometheus: str | None = None,
+    since_days: float = SINCE_DAYS,
+) -> Cluster:
+    """Read a cluster.
+
+    files: logs and metrics of a cluster (see `read_cluster`), or at most one scenario file. Output
+        of ping and fio can be added to both.
+    preset: replaces the system of the files.
+    overrides: "KEY=VALUE" as for -p.
+    stalls: replace those in the files.
+    place: one of `places.PLACES`, or None.
+    prometheus, since_days: see `read_cluster`.
+
+    Raises InputError for files that cannot be read or do not fit together.
+    """
+    paths = [os.fspath(path) for path in files]
+    scenarios = [path for path in paths if path.endswith(".toml")]
+    others = [path for path in paths if not path.endswith(".toml")]
+    if len(scenarios) > 1:
+        raise InputError("a scenario must be the only one", source=scenarios[1])
+    logs = [path for path in others if not _is_measurement(path)]
+    if logs or prometheus:
+        if scenarios:
+            other = logs[0] if logs else "a Prometheus"
+            problem = f"can only be combined with output of ping or fio, which {other} is not"
+            raise InputError(problem, source=scenarios[0])
+        contents = read_files(others, prometheus, since_days)
+        return _of_files(contents, preset, overrides, stalls, place)
+    if scenarios:
+        scenario = Scenario.load(scenarios[0], (), preset)
+    else:
+        scenario = Scenario.preset(preset or (place if place in places.WITH_PRESET else _ETCD))
+    scenario, disk = _with_measurements(scenario, others)
+    needs_stalls = bool(scenarios) and not others
+    cluster = of_steady(scenario.overridden(overrides), stalls, place, needs_stalls=needs_stalls)
+    return replace(cluster, disk=disk)
+
+
+def _is_measurement(path: str) -> bool:
+    """Return whether a file is nothing but output of ping or of fio."""
+    start = beginning(path)
+    is_ping = pings.is_ping(start) and not any(map(_OF_CLUSTER.search, start.splitlines()))
+    return is_ping or fio.is_fio(start)
+
+
+def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, Histogram | None]:
+    """Return a scenario with the latency of pings and the slowest disk of fio, and that disk."""
+    links, disks = [], []
+    for path in map(os.path.abspath, paths):
+        file = load(locate(path, Origin(None), Path()))
+        if fio.is_fio(beginning(path)):
+            disk = Histogram.of_percentiles(fio.sync_percentiles("\n".join(file.lines), path))
+            disks.append((disk.quantile_ms(0.99), path, disk))
+            continue
+        hosts, _ = pings.read_links(file)
+        named = [{"ping": path, "host": link.host} for link in hosts if link.replies]
+        links += [{"ping": path}] if len(hosts) == 1 else named
+    if links:
+        mixture = {"mixture": [[1 / len(links), link] for link in links]}
+        scenario = scenario.replace(**{"network.latency_ms": mixture if links[1:] else links[0]})
+    if not disks:
+        return scenario, None
+    _, path, disk = max(disks, key=lambda entry: entry[:2])
+    return scenario.replace(**{"node.persist_ms": {"samples": path}}), disk
+
+
+def _of_files(
+    files: Files, preset: str | None, overrides: Sequence[str], stalls: Stalls | None,
+    place: str | None,
+) -> Cluster:  # fmt: skip
+    """Return the cluster of logs and metrics. The other arguments are those of `read`."""
+    system = preset or (place if place in places.WITH_PRESET and not files.hashicorp_logs else None)
+    system = system or files.system
+    declared = Scenario.preset(system or _ETCD).declared_settings
+    needed = files.system if files.hashicorp_logs else None
+    is_etcd = {places.TIMEOUT, "election-interval"} & declared.keys()
+    if _FILES_OF.get((system or "").partition("-")[0]) != needed or not (needed or is_etcd):
+        problem = f"is another system than that of the files, {files.system or 'etcd'}; beside it, "
+        raise InputError(f"{problem}give only output of ping or fio", source=f"--preset {preset}")
+    heartbeat, timeout = settings.heartbeat_setting(declared), settings.election_setting(declared)
+    if is_etcd:  # PD has names of its own, but those of etcd stay valid beside its logs.
+        names = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
+        overrides = [f"{names.get(key, key)}={x}" for key, x in map(split_override, overrides)]
+    # Each value is read by itself, as only the logs may have the other one that makes it valid.
+    with settings.of_preset(system or _ETCD):
+        typed = {key: x for layer in from_overrides(overrides) for key, x in layer.values.items()}
+    own = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
+    present = {
+        key: (value or declared[name].zero) * declared[name].unit_ms
+        for key, name in own.items()
+        if name is not None and isinstance(value := typed.get(f"settings.{name}"), int)
+    }
+    data = files.data(system, present)
+    is_openshift = data.platform == "openshift" and system is None
+    place = place or (system if system in places.WITH_PRESET else None)
+    return of_data(data, overrides, stalls, place or ("openshift" if is_openshift else None))
+
+
+def of_steady(
+    scenario: Scenario,
+    stalls: Stalls | None = None,
+    place: str | None = None,
+    *,
+    needs_stalls: bool = True,
+) -> Cluster:
+    """Return the cluster of a scenario, with its repeated stalls of the leader or the given ones.
+
+    Raises InputError if it has none, unless `needs_stalls` is false or `stalls` has a rate of 0.
+    """
+    name = settings.election_setting(scenario.declared_settings)
+    is_given = name in scenario.given_settings or scenario.is_given(ELECTION)
+    source: Source = "user" if is_given else "default"
+    known = scenario.given_settings
+    place = place or (scenario.system if scenario.system in places.WITH_PRESET else None)
+    scenario, is_kubernetes = _placed(scenario, place)
+    cluster = Cluster(scenario, (), Evidence(days=0.0), source, known, place, is_kubernetes)
+    if stalls is not None and stalls[0]:
+        per_day, (low_ms, high_ms) = stalls
+        length = {"uniform": [low_ms, high_ms]}
+        event = {"do": "pause", "who": "leader", "every_ms": DAY_MS / per_day, "for_ms": length}
+        scenario = scenario.replace(**{_EVENTS: [event]})
+    elif stalls is not None or not (needs_stalls or any(map(is_stall, scenario.scenario.event))):
+        return cluster
+    rates = of_scenario(scenario)
+    # All other events are left out, also when the answer is checked.
+    written = zip(scenario.value(_EVENTS), scenario.scenario.event, strict=True)
+    events = [table for table, event in written if is_stall(event)]
+    scenario = for_long(scenario, events, sum(rate.per_day(0.0) for rate in rates))
+    return replace(cluster, scenario=scenario, stalls=rates, evidence=Evidence())
+
+
+def _placed(
+    scenario: Scenario, place: str | None, *, has_leases: bool = False
+) -> tuple[Scenario, bool]:
+    """Return a scenario with the defaults and leases of its place, and whether it is Kubernetes.
+
+    Raises InputError if the scenario lacks the settings of etcd that are pasted there.
+    """
+    if place not in (None, "flags") and places.TIMEOUT not in scenario.settings:
+        problem = f"needs a cluster of etcd, not {scenario.system or 'one without a preset'}"
+        raise InputError(f"--for {place} {problem}")
+    given = scenario.given_settings
+    defaults: dict[str, Any] = {}
+    if place in places.WITH_PRESET:
+        defaults = Scenario.preset(str(place)).settings
+    elif place == "openshift":
+        defaults = dict(places.PROFILES[places.profile_of(scenario.settings)])
+    both = {**defaults, **given}
+    # If etcd would refuse a default beside what is given, the user has changed that one, too.
+    if defaults and both[places.TIMEOUT] >= HEARTBEATS * both[places.HEARTBEAT]:
+        scenario = scenario.replace(**both) if both != scenario.settings else scenario
+    is_kubernetes = (
+        has_leases or place in places.KUBERNETES or scenario.system in places.WITH_PRESET
+    )
+    if is_kubernetes and not scenario.is_given("clients.lease"):
+        scenario = scenario.replace(**{"clients.lease": "kubernetes"})
+    if place == "openshift" and scenario.clients.lease == "kubernetes":
+        lease = places.OPENSHIFT_LEASE.items()
+        scenario = scenario.replace(**{key: x for key, x in lease if not scenario.is_given(key)})
+    return scenario, is_kubernetes and scenario.clients.lease == "kubernetes"
+
+
+def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -> Scenario:
+    """Return a scenario with only these events, and with enough trials for their rate."""
+    trials = round(_CHECKED_STALLS / per_day / MONTH_DAYS)
+    long = steady(scenario, events, TRIAL_MS)
+    return long.replace(trials=max(_TRIALS_MIN, min(_TRIALS_MAX, trials)))
+
+
+def of_data(
+    data: ClusterData,
+    overrides: Sequence[str] = (),
+    stalls: Stalls | None = None,
+    place: str | None = None,
+) -> Cluster:
+    """Return the cluster that logs, metrics and pings describe.
+
+    Raises InputError as `cluster_scenario` does, and for metrics that lack a series.
+    """
+    scenario = cluster_scenario(data, overrides)
+    typed = {settings.whole_key(split_override(text)[0]) for text in overrides}
+    name = settings.election_setting(scenario.declared_settings)
+    source: Source = "logs" if data.election_ms is not None else "default"
+    source = "user" if typed & {ELECTION, f"settings.{name}"} else source
+    known = scenario.given_settings
+    scenario, is_kubernetes = _placed(scenario, place, has_leases=data.platform is not None)
+    if stalls is None and (data.leader_days or data.lack):
+        rate = of_cluster(data)
+        shortest_ms = SHORTEST * data.interval_ms
+        event = rate.event(shortest_ms, _STALL_MAX_MS, _STALL_GROUPS)
+        timeout_ms = scenario.timeouts.election_ms[0]
+        scenario = for_long(scenario, [event], rate.per_day(0.0))
+        cluster = Cluster(scenario, [rate], evidence_of(data, timeout_ms))
+    else:
+        cluster = of_steady(scenario.replace(**{_EVENTS: []}), stalls, needs_stalls=False)
+    cluster = replace(
+        cluster, source=source, known=known, place=place, is_kubernetes=is_kubernetes, data=data
+    )
+    # The elections of these findings are not simulated, and a shorter timeout would add to them.
+    if {finding.kind for finding in cluster.findings} & {"member loses leader", "no pre-vote"}:
+        cluster = replace(cluster, evidence=replace(cluster.evidence, against_shorter="cause"))
+    return cluster
+
+
+def cluster_scenario(data: ClusterData, overrides: Sequence[str] = ()) -> Scenario:
+    """Return the scenario of a cluster as it is now, with some overrides.
+
+    Raises InputError for fewer than three members, which cannot replace a crashed leader.
+    """
+    has_size = any(split_override(text)[0] == "cluster.nodes" for text in overrides)
+    if len(data.members) < 3 and not has_size:
+        problem = "fewer than 3 members are known, too few to replace a crashed leader; if there "
+        raise InputError(f"{problem}are more, give their logs, or their number: -p cluster.nodes=3")
+    tables = tomllib.loads(to_scenario(data))
+    return Scenario.from_dict(tables, source="the cluster's data", overrides=overrides)
+
+
+def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
+    """Return what the logs tell of needless elections with a timeout, by default their own."""
+    timeout_ms = timeout_ms or data.election_ms or math.inf
+    # An election under a shorter timeout says nothing about this one; its stall's length does.
+    counted = [x for x in data.elections if x.timeout_ms >= timeout_ms or not data.timeout_changed]
+    explained, unexplained = needless(counted)
+    # As many as were explained may be stalls, too, that left no line.
+    by_stalls = explained + min(explained, unexplained)
+    long_s = [x.end_s for x in data.stalls if x.paused_ms(data.interval_ms) > timeout_ms]
+    troubles_s = long_s + [x.at_s for x in counted if x.cause == "stall" or x.is_unexplained]
+    days = data.leader_days or math.inf
+    against_shorter: Reason | None = None
+    if data.lease_ms is not None:
+        against_shorter = "unseen"
+    elif data.timeout_changed and data.stalls_from == "metrics":
+        against_shorter = "changed"  # The lengths of the earlier stalls rest on an assumption.
+    return Evidence(
+        days=days,
+        by_stalls=by_stalls,
+        others=explained + unexplained - by_stalls,
+        shows_trouble=bool(explained or long_s or data.unmeasured_stalls),
+        share=data.share_at_timeout,
+        is_changed=data.timeout_changed,
+        is_incident=days < 1
+        and bool(troubles_s)
+        and max(troubles_s) - min(troubles_s) < _INCIDENT_S,
+        against_shorter=against_shorter,
+    )

@@ -13,7 +13,7 @@ import numpy as np
 
 import raftfast
 
-PERCENTILES = Path(__file__).resolve().parents[1] / "tests" / "fig16" / "percentiles.csv"
+PERCENTILES = Path(__file__).resolve().parents[1] / "tests/data/fig16/percentiles.csv"
 
 
 def published_ms() -> dict[str, np.ndarray]:

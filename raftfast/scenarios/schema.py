@@ -1,7 +1,7 @@
 """The tables and keys of a scenario: the type, the limits, the default and the effect of each.
 
 All else that is said of a key comes from here: the messages about wrong values, the preset
-"default", and the tables of docs/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest tests/test_docs.py`
+"default", and the tables of docs/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest tests/project/test_docs.py`
 writes the last two, with the entries of the docstrings in their order.
 """
 

@@ -1,0 +1,154 @@
+"""`raftfast check --measured`: elections that the user measured, against a baseline."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from xml.etree import ElementTree
+
+import numpy as np
+import pytest
+
+from raftfast.checks.checklist import template
+from raftfast.cli import main
+
+from ..support.checks import LAN, Folder
+
+MEASURED = "measured elections"
+
+
+def _elections(factor: float, seed: int, size: int = 300) -> list[str]:
+    """Times of elections with three servers, in milliseconds."""
+    firsts = np.random.default_rng(seed).random((size, 2)).min(axis=1)
+    return [f"{1000 * factor * (1 + first):.1f}" for first in firsts]
+
+
+@pytest.fixture
+def here(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Folder:
+    """A folder with elections before and after a change, and a baseline of those before it."""
+    folder = Folder(tmp_path, monkeypatch, capsys)
+    _write(folder, "before.csv", _elections(1, 1))
+    _write(folder, "after.csv", _elections(1.08, 2))
+    assert folder.check("--measured", "before.csv", "--save", "b.json").code == 0
+    return folder
+
+
+def _write(folder: Folder, name: str, times: Sequence[str]) -> None:
+    folder.write("\n".join(["run,elected after (ms)", *(f"x,{x}" for x in times)]), name)
+
+
+def test_slower_elections_fail_without_a_file_of_scenarios(here: Folder) -> None:
+    done = here.check("--measured", "after.csv", "--against", "b.json", "--junit", "j.xml")
+    assert done.code == 3
+    assert done.err == f"raftfast: {MEASURED}: breached: election_ms.mean, election_ms.p50\n"
+    assert done.out.startswith("Measured elections against b.json")
+    assert f"\n{MEASURED}: 300; 300 in the baseline\n  ok         rate.censored" in done.out
+    assert "\n  breached   election_ms.mean <= +0%" in done.out
+    assert all(len(line) <= 80 for line in done.out.splitlines())
+    (suite,) = ElementTree.parse("j.xml").getroot()
+    assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "3", "2")
+
+
+def test_elections_that_are_no_slower_pass(here: Folder) -> None:
+    _write(here, "same.csv", _elections(1, 3))
+    done = here.check("--measured", "same.csv", "--against", "b.json", "--github")
+    assert done.code == 0
+    assert "::warning" not in done.out
+    _write(here, "faster.csv", _elections(0.9, 3))
+    done = here.check("--measured", "faster.csv", "--against", "b.json")
+    assert done.code == 0
+    assert done.out.count("  ok  ") == 3
+
+
+def test_undecided_says_how_many_elections_are_missing(here: Folder) -> None:
+    _write(here, "few.csv", _elections(1.05, 2, size=20))
+    done = here.check("--measured", "few.csv", "--against", "b.json")
+    assert done.code == 0
+    assert "more elections, in the baseline too, would settle it" in " ".join(done.out.split())
+
+
+def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
+    here.write(LAN)
+    both = ("--measured", "before.csv", "--measured", "after.csv")
+    assert here.check(*both, "--save", "both.json").code == 0
+    assert len(json.loads(Path("both.json").read_text())["measured_ms"]) == 600
+    done = here.check("--measured", "before.csv", "--against", "both.json")
+    assert done.code == 0
+    assert "1 scenario unchanged: equal digests; " in done.out
+    assert "\nlan: nothing changed" in done.out
+    assert f"{MEASURED}: 300; 600 in the baseline" in done.out
+    done = here.check("--against", "both.json")
+    assert (done.code, "Nothing changed" in done.out) == (0, True)
+
+
+def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
+    here.write('[measured.thresholds]\n"election_ms.p90" = "<= 1500"\n"rate.censored" = "<= +0"\n')
+    lost = [*_elections(1, 3)[:250], *["timeout"] * 50]
+    _write(here, "lost.csv", lost)
+    done = here.check("--measured", "lost.csv", "--against", "b.json", "--format", "csv")
+    rows = {row["metric"]: row for row in csv.DictReader(io.StringIO(done.out))}
+    assert done.code == 3
+    assert {metric: row["status"] for metric, row in rows.items()} == {
+        "election_ms.p90": "breached",
+        "rate.censored": "breached",
+    }
+    assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)
+    done = here.check("--measured", "lost.csv", "--against", "b.json")
+    assert f"{MEASURED}: 300, of which 50 elected nobody; 300 in the baseline" in done.out
+
+
+def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:
+    _write(here, "lost.csv", [*_elections(1, 3)[:200], *["timeout"] * 100])
+    assert here.check("--measured", "lost.csv", "--against", "b.json").code == 3
+    assert here.check("--measured", "lost.csv", "--save", "lost.json").code == 0
+    assert json.loads(Path("lost.json").read_text())["measured_ms"].count(None) == 100
+    assert here.check("--measured", "before.csv", "--against", "lost.json").code == 0
+
+
+def test_the_values_are_those_of_github_action_benchmark(here: Folder) -> None:
+    done = here.check("--measured", "after.csv", "--against", "b.json", "--format", "json")
+    rows = json.loads(done.out)
+    assert [row["name"] for row in rows] == [f"{MEASURED}: election_ms.{x}" for x in ("p50", "p99")]
+    assert all(row["unit"] == "ms" and row["value"] > 1080 for row in rows)
+
+
+def test_the_example_has_the_default_thresholds(here: Folder) -> None:
+    here.write(template().partition("\n[[scenario]]")[0])
+    done = here.check("--measured", "after.csv", "--against", "b.json")
+    assert done.code == 3
+    assert done.out.count("<= +0%") == 2
+
+
+@pytest.mark.parametrize(
+    ("text", "words", "code", "said"),
+    [
+        ("", ["--measured", "after.csv"], 2, "all thresholds are relative to a baseline"),
+        ("", ["--measured", "none.csv", "--against", "b.json"], 2, "none.csv: no such file"),
+        ("", ["--column", "x"], 2, "--column: needs --measured"),
+        ("", ["--measured", "after.csv", "--measured", "after.csv"], 2, "is given twice"),
+        (LAN, ["--measured", "after.csv", "--against", "lan.json"], 4, "has no measured elections"),
+        ("[measured]\np50 = 1\n", ["--measured", "after.csv"], 2, "go into [measured.thresholds]"),
+        (
+            '[measured.thresholds]\n"messages.mean" = "<= +0%"\n',
+            ["--measured", "after.csv"],
+            2,
+            "thresholds.messages.mean: is not measured; use election_ms.mean, election_ms.p10",
+        ),
+    ],
+)
+def test_bad_input_is_one_line(
+    here: Folder, text: str, words: list[str], code: int, said: str
+) -> None:
+    if text:
+        here.write(text)
+    if "lan.json" in words:
+        assert here.check("--save", "lan.json").code == 0
+    assert main(["check", *words]) == code
+    err = here.capsys.readouterr().err
+    assert said in err
+    assert err.count("\n") == 1

@@ -1,0 +1,135 @@
+"""`raftfast history`, and baselines that `check` takes from git."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from ..support.command import raftfast
+from ..support.known_elections import population_ms, steps_found
+
+CHECKS = """trials = 500
+[thresholds]
+"election_ms.p50" = "<= +5%"
+[[scenario]]
+name = "lan"
+preset = "paper"
+timeouts.election_ms = [{0:.1f}, {1:.1f}]
+"""
+
+
+def git(folder, *words):
+    identity = ["-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "commit.gpgsign=false"]
+    subprocess.run(["git", *identity, *words], cwd=folder, check=True, capture_output=True)
+
+
+def commit(folder, subject):
+    git(folder, "add", "-A")
+    git(folder, "commit", "-m", subject)
+
+
+def history(folder, *words):
+    done = raftfast("history", *words, "--format", "json", cwd=folder)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+@pytest.fixture(scope="module")
+def creeping(tmp_path_factory):
+    """Eight commits that each pass the check, and add 4 % to the timeout."""
+    folder = tmp_path_factory.mktemp("creeping")
+    git(folder, "init")
+    for i in range(8):
+        (folder / "raftfast.toml").write_text(CHECKS.format(150 * 1.04**i, 300 * 1.04**i))
+        against = ["--against", "baseline.json", "--allow-changed"] * (i > 0)
+        assert raftfast("check", *against, "--save", "baseline.json", cwd=folder).returncode == 0
+        commit(folder, f"Raise the timeout, {i}")
+    return folder
+
+
+def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
+    document = history(creeping)
+    (trend,) = document["trends"]
+    assert (len(document["versions"]), trend["metric"]) == (8, "election_ms.p50")
+    assert trend["last"] / trend["first"] == pytest.approx(1.04**7, rel=0.04)
+    assert 0 < trend["ci95"][0] < trend["change"] < trend["ci95"][1]
+    assert trend["is_drift"] and len(trend["steps"]) == 7
+    assert all(step["subject"].endswith(str(step["index"])) for step in trend["steps"])
+    pictures = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
+    for form in ("table", "md", "csv"):
+        done = raftfast("history", "--format", form, *pictures * (form == "md"), cwd=creeping)
+        assert trend["steps"][0]["version"] in done.stdout
+    assert "election_ms.p50 of lan rose by 3" in (tmp_path / "a.html").read_text()
+
+    words = ["check", "--allow-changed", "--against"]
+    assert raftfast(*words, "HEAD~1:baseline.json", cwd=creeping).returncode == 0
+    assert raftfast(*words, "HEAD~7:baseline.json", *pictures, cwd=creeping).returncode == 3
+    assert "1 threshold is breached" in (tmp_path / "a.html").read_text()
+    for missing in ("HEAD~9:baseline.json", "HEAD:other.json"):
+        done = raftfast(*words, missing, cwd=creeping)
+        assert (done.returncode, done.stderr.count("\n")) == (4, 1)
+
+
+def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
+    git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
+    folder = tmp_path / "clone"
+    content = (folder / "baseline.json").read_text()
+    git(folder, "mv", "baseline.json", "a b.json")
+    commit(folder, "Rename it")
+    for text in (content[:-99], content):
+        (folder / "a b.json").write_text(text)
+        commit(folder, "Edit it")
+    (folder / "a b.json").write_text(f"{content}\n")
+    document = history(folder, "a b.json")
+    assert [version["subject"] for version in document["versions"]][1:] == [
+        "Raise the timeout, 7", "Rename it", "Edit it", "not committed"
+    ]  # fmt: skip
+    for words in ("Left out: 1 version", "was called baseline.json", "git fetch --unshallow"):
+        assert words in " ".join(document["notes"])
+    assert "shallow" in raftfast("check", "--against", "v1:baseline.json", cwd=folder).stderr
+    for place in (folder, tmp_path):
+        (place / "new.json").write_text(content)
+        done = raftfast("history", "new.json", cwd=place)
+        assert done.returncode == 2 and "git does not track this file" in done.stderr
+
+
+def test_baselines_of_all_releases(tmp_path):
+    files = []
+    for packed in sorted((Path(__file__).parents[1] / "released").glob("*/baseline.json.gz")):
+        files.append(tmp_path / f"{packed.parent.name}.json")
+        files[-1].write_bytes(gzip.decompress(packed.read_bytes()))
+    assert {json.loads(path.read_text())["format"] for path in files} == {1, 2}
+    git(tmp_path, "init")
+    for path in files:
+        shutil.copy(path, tmp_path / "baseline.json")
+        commit(tmp_path, path.stem)
+    for document in (history(tmp_path), history(tmp_path, *map(str, files))):
+        assert (len(document["versions"]), document["notes"]) == (len(files), [])
+        assert document["trends"]
+
+
+def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
+    rng, names = np.random.default_rng(1), [f"{i:02}.csv" for i in range(20)]
+    for i, name in enumerate(names):
+        times_ms = rng.choice(population_ms("etcd-3.5"), 100) * (1.2 if i >= 7 else 1)
+        times_ms[: 10 * (i >= 13)] = np.inf
+        np.savetxt(tmp_path / name, times_ms)
+    steps = {
+        x["metric"]: [y["version"] for y in x["steps"]] for x in history(tmp_path, *names)["trends"]
+    }
+    assert steps == {
+        "election_ms.p50": ["07.csv"], "election_ms.mean": ["07.csv"], "rate.censored": ["13.csv"]
+    }  # fmt: skip
+    assert "is no baseline" in raftfast("history", names[0], cwd=tmp_path).stderr
+
+
+def test_steps_are_found_and_noise_is_none():
+    """validation/intervals.py has many more series."""
+    assert steps_found(1.08, 0, 30) >= 0.9
+    assert steps_found(1, 0.02, 60) <= 0.05

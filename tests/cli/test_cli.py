@@ -1,0 +1,403 @@
+"""The command line: help, errors, options, and the commands `trace`, `live` and `info`."""
+
+from __future__ import annotations
+
+import csv
+import dataclasses
+import io
+import json
+import resource
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import click
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+import raftfast as package
+from raftfast import InputError, RunError, Scenario
+from raftfast.cli import main, options
+from raftfast.cli.options import Source
+
+from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
+from ..support.time_limits import PATIENCE_S
+
+HEAVY = ("numpy", "scipy", "rich", "msgspec")
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["--help"],
+        ["--version"],
+        ["run", "--help"],
+        ["compare", "--help"],
+        ["live", "-h"],
+        ["export", "-h"],
+    ],
+)
+def test_help_imports_nothing_heavy(arguments: list[str]) -> None:
+    code = f"import sys; from raftfast.cli import main; main({arguments}); print(*sys.modules)"
+    out = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, check=True, cwd=ROOT
+    ).stdout
+    modules = {name.partition(".")[0] for name in out.splitlines()[-1].split()}
+    assert "click" in modules
+    assert modules.isdisjoint(HEAVY)
+
+
+def test_help_is_fast() -> None:
+    def cpu_s(*words: str) -> float:
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        subprocess.run(words, check=True, stdout=subprocess.DEVNULL, cwd=ROOT)
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+    def times_click() -> float:
+        return cpu_s(*COMMAND, "--help") / cpu_s(sys.executable, "-c", "import click")
+
+    # It takes twice as long as the import of click, however slow or busy the machine is.
+    assert any(times_click() < 3 for _ in range(20))
+
+
+def test_help_lists_every_command() -> None:
+    out = raftfast("--help").stdout
+    listed = out.partition("Commands:\n")[2].partition("\n\n")[0].splitlines()
+    assert [line.split()[0] for line in listed] == [
+        "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check",
+        "history", "init",
+        "trace", "live", "strategies", "presets", "info",
+    ]  # fmt: skip
+    assert all(len(line.split()) > 2 for line in listed)
+
+
+def test_help_says_how_similar_scenarios_differ() -> None:
+    words = " ".join(raftfast("run", "--help").stdout.split())
+    assert "rolling-upgrade Like rolling-restart, but the leader is last" in words
+    assert "slow-member No crash, unlike slow-disk" in words
+
+
+def test_version_is_the_packages() -> None:
+    assert raftfast("--version").stdout == f"raftfast {package.__version__}\n"
+
+
+BAD_INPUT = {
+    "no file": (["run", "nowhere.toml"], "nowhere.toml: no such file"),
+    "folder": (["run", "."], "directory"),
+    "preset": (["run", "--preset", "papre"], "did you mean paper"),
+    "key": (["run", "-p", "cluster.nods=7"], "did you mean cluster.nodes"),
+    "value": (["run", "-p", "network.loss=2"], "network.loss"),
+    "no value": (["run", "-p", "cluster.nodes"], "KEY=VALUE"),
+    "space": (["run", "-p", "cluster.nodes", "7"], "must be KEY=VALUE without spaces"),
+    "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
+    "preset as a file": (["run", "etcd-3.5"], "no such file; did you mean --preset etcd-3.5?"),
+    "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "spec; use raft"),
+    "checks": (["run", str(ROOT / "raftfast/checks/checklist.toml")], "raftfast check FILE"),
+    "trace": (["trace", "--trial", "0", "-p", "network.loss=x"], "network.loss"),
+    "live": (["live", "--for", "1", "-p", "timeouts.tick_ms=10"], "timeouts.tick_ms"),
+    "presets": (["presets", "papre"], "did you mean paper"),
+    "strategies": (["strategies", "timeouts.timr"], "did you mean timeouts.timer"),
+    "suffix": (["run", "-n", "1e15", "--samples", "x.txt"], ".parquet"),
+    "memory": (["run", "-n", "1e15"], "trials: value 1000000000000000: must be fewer"),
+    "no folder": (["run", "-n", "1e15", "--samples", "no/where/x.csv"], "no/where/x.csv"),
+}
+
+
+@pytest.mark.parametrize(("arguments", "says"), BAD_INPUT.values(), ids=BAD_INPUT)
+def test_bad_input_is_one_line_and_exit_2(arguments: list[str], says: str, tmp_path: Path) -> None:
+    done = raftfast(*arguments, cwd=tmp_path)
+    assert done.returncode == 2
+    assert done.stdout == ""
+    assert done.stderr.startswith("raftfast: ")
+    assert says in done.stderr
+    assert done.stderr.count("\n") == 1
+
+
+@pytest.mark.parametrize(
+    ("error", "code", "says"),
+    [
+        (RunError("trial 7: more than 4 terms"), 1, "raftfast: trial 7: more than 4 terms\n"),
+        (InputError("is odd", key="a.b", source="x"), 2, "raftfast: x: a.b: is odd\n"),
+        (KeyboardInterrupt(), 130, "raftfast: interrupted\n"),
+        (KeyboardInterrupt("3 are kept"), 130, "raftfast: interrupted; 3 are kept\n"),
+        (OSError(28, "No space left on device", "f"), 1, "raftfast: f: No space left on device\n"),
+        (MemoryError(), 1, "raftfast: out of memory; use fewer --trials\n"),
+    ],
+)
+def test_an_exception_ends_a_run_with_one_line(
+    error: BaseException,
+    code: int,
+    says: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    def fail(*_: Any) -> None:
+        raise error
+
+    monkeypatch.setattr("raftfast.cli._discard_stdout", lambda: None)
+    monkeypatch.setattr("raftfast.runs.result.run", fail)
+    assert main(["run"]) == code
+    out, err = capsys.readouterr()
+    assert (out, without_advice(err)) == ("", says)
+
+
+def test_a_defect_is_not_reported_as_invalid_input(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: Any) -> None:
+        raise AssertionError("a defect")
+
+    monkeypatch.setattr("raftfast.runs.result.run", fail)
+    with pytest.raises(AssertionError, match="a defect"):
+        main(["run"])
+
+
+@given(st.integers(0, 2**64 - 1))
+def test_whole_numbers_are_read_exactly(number: int) -> None:
+    read = options.whole(0, 2**64 - 1)
+    assert read(str(number)) == read(f"{number:_}") == read(f"{number}e0") == number
+
+
+@pytest.mark.parametrize("text", ["1e6", "1E6", "1_000_000", "1000000.0", "0.001e9"])
+def test_notations_of_whole_numbers(text: str) -> None:
+    assert options.whole(1, 10**9)(text) == 10**6
+
+
+@pytest.mark.parametrize("text", ["", "x", "nan", "inf", "-1", "1.5", "1e10", "0x10", "1e-3"])
+def test_invalid_whole_numbers(text: str) -> None:
+    with pytest.raises(click.BadParameter):
+        options.whole(0, 10**9)(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "wanted_s"),
+    [("500ms", 0.5), ("30s", 30), ("30", 30), ("1.5", 1.5), (".5m", 30), ("2 H", 7200)],
+)
+def test_notations_of_durations(text: str, wanted_s: float) -> None:
+    assert options.seconds(text) == pytest.approx(wanted_s)
+
+
+@pytest.mark.parametrize("text", ["", "0", "-1s", "ms", "1x", "nan", "inf", "1e400", "1s1s"])
+def test_invalid_durations(text: str) -> None:
+    with pytest.raises(click.BadParameter):
+        options.seconds(text)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        Source(None, None, ()),
+        Source("a b.toml", "paper", ("cluster.nodes=3", "-x=1")),
+        Source("-n.toml", None, ()),
+    ],
+)
+def test_the_words_of_a_source_give_the_same_source(source: Source) -> None:
+    seen = []
+
+    @click.command()
+    @options.scenario_options
+    def probe(source: Source) -> None:
+        seen.append(source)
+
+    probe.main(source.words(), standalone_mode=False)
+    path = "./-n.toml" if source.path == "-n.toml" else source.path
+    assert seen == [Source(path, source.preset, source.overrides)]
+
+
+@pytest.mark.parametrize(
+    ("words", "wanted"),
+    [
+        ("raftfast comp", {"compare"}),
+        ("raftfast compare paper etcd-3.5 pap", {"paper"}),
+        ("raftfast compare --file lan.toml cons", {"consul", "consul-1.19"}),
+        ("raftfast pre", {"presets"}),
+        ("raftfast run --preset pap", {"paper"}),
+        ("raftfast run -p cluster.n", {"cluster.nodes="}),
+        ("raftfast run -p raft_m", {"raft_multiplier="}),
+        ("raftfast presets def", {"default"}),
+        ("raftfast strategies pol", {"poll", "poll-own-draw"}),
+        ("raftfast strategies timeouts.tick", {"timeouts.tick_ms", "timeouts.tick_phase"}),
+        ("raftfast run --format js", {"json"}),
+    ],
+)
+def test_completion(words: str, wanted: set[str]) -> None:
+    count = str(len(words.split()) - 1)
+    changes = {"_RAFTFAST_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": count}
+    out = raftfast(env=changes).stdout
+    assert {line.partition(",")[2] for line in out.splitlines()} == wanted
+
+
+# info
+
+
+def test_info_as_json() -> None:
+    facts = json.loads(raftfast("info", "--format", "json").stdout)
+    assert facts["version"] == package.__version__
+    assert facts["backend"] == package.backend
+    assert facts["python"].endswith(".".join(map(str, sys.version_info[:3])))
+    assert 1 <= facts["cores_usable"] <= facts["cores"]
+    built = facts["extensions_built_with"]
+    assert "Cython" in built if facts["backend"] == "compiled" else built is None
+
+
+def test_info_says_why_the_backend_is_interpreted() -> None:
+    done = raftfast("info", env={"RAFTFAST_PURE": "1"})
+    facts = dict(line.split(maxsplit=1) for line in done.stdout.splitlines())
+    assert facts["backend"] == "python"
+    assert "RAFTFAST_PURE" in facts["why"]
+    assert facts["extensions_built_with"] == "unknown"
+
+
+@pytest.mark.parametrize("arguments", [["presets"], ["info"]])
+def test_lists_as_markdown(arguments: list[str]) -> None:
+    lines = raftfast(*arguments, "--format", "md").stdout.splitlines()
+    assert lines[1] == "| --- | --- |"
+    assert all(line.startswith("| ") and line.count(" | ") == 1 for line in lines)
+
+
+# trace
+
+
+@pytest.mark.parametrize("form", ["text", "table", None])
+def test_trace_writes_the_transcript(form: str | None) -> None:
+    from raftfast.traces.trace import trace
+
+    done = raftfast("trace", "--trial", "7", "-s", "3", *(["--format", form] if form else []))
+    assert done.returncode == 0
+    assert done.stdout.splitlines() == trace(Scenario.from_dict({}), 7, 3).lines()
+
+
+def test_trace_as_json_is_strict_and_the_trial_of_the_run() -> None:
+    done = raftfast("trace", "--preset", "paper", "--trial", "1e1", "--format", "json")
+    transcript = json.loads(done.stdout, parse_constant=pytest.fail)
+    assert (transcript["trial"], transcript["seed"]) == (10, 1)
+    samples = package.run(Scenario.preset("paper"), trials=11).samples
+    assert transcript["outcome"]["election_ms"] == samples["election_ms"][10]
+
+
+def test_trace_as_csv_and_markdown_has_a_row_per_event() -> None:
+    from raftfast.traces.trace import trace
+
+    events = trace(Scenario.from_dict({}), 7, 3).events
+    asked = ("trace", "--trial", "7", "-s", "3", "--format")
+    rows = list(csv.DictReader(io.StringIO(raftfast(*asked, "csv").stdout)))
+    assert list(rows[0]) == [field.name for field in dataclasses.fields(events[0])]
+    for row, event in zip(rows, events, strict=True):
+        fields = {name: value for name, value in vars(event).items() if value is not None}
+        assert {name: cell for name, cell in row.items() if cell} == {
+            name: str(int(value) if isinstance(value, bool) else value)
+            for name, value in fields.items()
+        }
+    text = raftfast(*asked, "md").stdout
+    _, _, *lines = (line for line in text.splitlines() if line.startswith("| "))
+    assert [line.split(" | ")[1] for line in lines] == [f"S{event.server}" for event in events]
+
+
+def test_trace_finds_the_worst_trial_and_summarises_it() -> None:
+    worst = package.run(trials=300, seed=3).worst_trial
+    asked = ("trace", "--trial", "worst", "-n", "300", "-s", "3", "--summary", "--format")
+    text = raftfast(*asked, "text")
+    assert text.stdout.startswith(f"trial {worst} of seed 3, the slowest of 300; times in ms\n")
+    document = json.loads(raftfast(*asked, "json").stdout, parse_constant=pytest.fail)
+    assert (document["trial"], document["slowest_of"]) == (worst, 300)
+    assert document["events"]
+    terms = document["summary"]
+    assert [term["term"] for term in terms] == list(range(1, terms[-1]["term"] + 1))
+    assert terms[-1]["leader"] == document["final_leader"]["server"]
+    rows = list(csv.DictReader(io.StringIO(raftfast(*asked, "csv").stdout)))
+    assert [row["text"] for row in rows] == [term["text"] for term in terms]
+    page = raftfast(*asked, "md").stdout
+    _, _, *lines = (line for line in page.splitlines() if line.startswith("| "))
+    assert [line.split()[1] for line in lines] == [str(term["term"]) for term in terms]
+
+
+def test_a_trace_that_shows_a_violation_exits_1() -> None:
+    unsafe = ["-p", "cluster.nodes=4", "-p", "cluster.quorum=2"]
+    done = raftfast("trace", "--trial", "0", *unsafe)
+    assert done.returncode == 1
+    assert len(done.stdout.splitlines()) > 5
+    assert done.stderr == "raftfast: safety violated in trial 0\n"
+
+
+# live
+
+
+def _live_call(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[Any, ...]:
+    calls = []
+
+    def fake(*values: Any) -> dict[str, int]:
+        calls.append(values)
+        return {"violations": 0}
+
+    monkeypatch.setattr("raftfast.runs.live.cluster.live", fake)
+    assert main(["live", *arguments]) == 0
+    return calls[0]
+
+
+def test_the_default_scenario_of_live(monkeypatch: pytest.MonkeyPatch) -> None:
+    scenario, duration_s, kill_s, _, seed = _live_call(monkeypatch)
+    assert scenario.cluster.nodes == 3
+    assert scenario.timeouts.election_ms == (150, 300)
+    assert scenario.timeouts.heartbeat_ms == 50
+    assert (duration_s, kill_s, seed) == (None, None, 1)
+
+
+def test_the_options_of_live(monkeypatch: pytest.MonkeyPatch) -> None:
+    arguments = ["--for", "2m", "--kill-leader-every", "500ms", "-s", "9", "--preset", "paper"]
+    scenario, duration_s, kill_s, _, seed = _live_call(monkeypatch, *arguments)
+    assert scenario == Scenario.preset("paper")
+    assert (duration_s, kill_s, seed) == (120, 0.5, 9)
+
+
+@pytest.mark.parametrize(
+    ("overrides", "wanted_ms"),
+    [
+        (["timeouts.election_ms=[150, 300]"], 50),
+        (["timeouts.election_ms=5000"], 5000 / 3),
+        (["timeouts.election_ms=[6000, 7000]"], 2000),
+        (["timeouts.heartbeat_ms=20"], 20),
+        (["timeouts.election_ms=[150, 300]", "timeouts.heartbeat_ms=20"], 20),
+        (["timeouts.election_ms=150", "scenario.kind=leader-crash"], 50),
+    ],
+)
+def test_live_scales_the_heartbeat_with_the_timeouts(
+    overrides: list[str], wanted_ms: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    arguments = [word for text in overrides for word in ("-p", text)]
+    assert _live_call(monkeypatch, *arguments)[0].timeouts.heartbeat_ms == wanted_ms
+
+
+def test_live_ends_after_the_given_time() -> None:
+    begun = time.monotonic()
+    done = raftfast("live", "--for", "700ms", "-p", "timeouts.election_ms=[100, 200]")
+    assert time.monotonic() - begun >= 0.7
+    assert done.returncode == 0
+    assert done.stderr == ""
+    assert "stopped after" in done.stdout
+
+
+def test_live_elects_a_leader_and_ends_cleanly_at_an_interrupt() -> None:
+    arguments = [*COMMAND, "live", "-p", "timeouts.election_ms=[100, 200]"]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(
+        arguments, stdout=pipe, stderr=pipe, text=True, env=environment()
+    ) as process:
+        assert process.stdout is not None
+        assert "3 of 3 servers run" in process.stdout.readline()
+        for news in ("elected with", "follows leader"):
+            assert any(news in line for line in iter(process.stdout.readline, ""))
+        process.send_signal(2)
+        out, err = process.communicate(timeout=PATIENCE_S)
+    assert process.returncode == 0
+    assert err == ""
+    assert "stopped after" in out.splitlines()[-1]
+
+
+def test_live_with_two_leaders_in_a_term_exits_1(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("raftfast.runs.live.cluster.live", lambda *_: {"violations": 2})
+    assert main(["live"]) == 1
+    assert capsys.readouterr().err == "raftfast: safety violated; violations: 2\n"

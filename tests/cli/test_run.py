@@ -1,0 +1,451 @@
+"""`raftfast run`: its formats, its exit codes, and how it behaves on pipes and terminals."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import math
+import os
+import pty
+import re
+import shlex
+import signal
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from statistics import NormalDist
+from typing import Any
+
+import pytest
+
+import raftfast as package
+from raftfast import Scenario
+
+from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
+from ..support.time_limits import PATIENCE_S
+
+UNSAFE = ("-p", "cluster.nodes=4", "-p", "cluster.quorum=2")
+LOSSY = ("--preset", "paper", "-p", "network.loss=0.3", "-p", "stop.limit_ms=400")
+PURE = {"RAFTFAST_PURE": "1"}
+LATIN = {"PYTHONIOENCODING": "latin-1", "PYTHONUTF8": "0"}
+HOPELESS = ("-p", "cluster.down=[0, 1, 2]")
+STEADY = ("-p", "scenario.kind=steady", "-p", "stop.duration_ms=2000")
+
+
+def _json(*arguments: str) -> dict[str, Any]:
+    """The JSON of a run, read strictly."""
+    done = raftfast("run", *arguments, "--format", "json")
+    assert done.stderr == ""
+    document: dict[str, Any] = json.loads(done.stdout, parse_constant=pytest.fail)
+    return document
+
+
+def _timeless(summary: dict[str, Any]) -> dict[str, Any]:
+    return {key: summary[key] for key in summary if key not in ("elapsed_s", "trials_per_s")}
+
+
+@pytest.mark.parametrize("arguments", [(), LOSSY, HOPELESS, ("-n", "1")])
+def test_json_is_the_summary_and_strict(arguments: tuple[str, ...]) -> None:
+    document = _json("-n", "300", "-s", "5", *arguments)
+    overrides = [text for text in arguments if "=" in text]
+    preset = Scenario.preset("paper" if "paper" in arguments else "default", overrides)
+    scenario = preset if "paper" in arguments else Scenario.from_dict({}, overrides=overrides)
+    trials = 1 if "1" in arguments else 300
+    assert _timeless(document) == _timeless(package.run(scenario, trials, 5).summary())
+
+
+def test_results_depend_on_the_seed_and_not_on_workers() -> None:
+    one, two, other = (_json("-n", "5e3", *more) for more in (["-j1"], ["-j", "2"], ["-s2"]))
+    assert one["digest"] == two["digest"] != other["digest"]
+    assert one["metrics"] == two["metrics"]
+    assert (one["trials"], one["seed"], other["seed"]) == (5000, 1, 2)
+
+
+@pytest.mark.parametrize("arguments", [(), LOSSY])
+def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
+    rows = list(csv.reader(io.StringIO(raftfast("run", "--format", "csv", *arguments).stdout)))
+    assert rows[0] == ["metric", "statistic", "value", "ci95_low", "ci95_high"]
+    document = _json(*arguments)
+    wanted = {("run", key) for key in ("seed", "trials", "censored", "violations")}
+    for name, entry in document["metrics"].items():
+        wanted |= {(name, key) for key in entry if key != "ci95"}
+    wanted |= {(name, "rate") for name in document["rates"]}
+    cells = {(row[0], row[1]): row[2:] for row in rows[1:]}
+    assert len(cells) == len(rows) - 1
+    assert set(cells) == wanted
+    p50 = document["metrics"]["election_ms"]
+    exact = ["" if value is None else repr(value) for value in (p50["p50"], *p50["ci95"]["p50"])]
+    assert cells["election_ms", "p50"] == exact
+    rate = document["rates"]["multi_term"]
+    assert cells["multi_term", "rate"] == [repr(rate["value"]), *map(repr, rate["ci95"])]
+
+
+def test_markdown() -> None:
+    name = "name='a|b*c d'"
+    lines = raftfast("run", "-n", "100", "-p", name, "--format", "md").stdout.splitlines()
+    assert lines[0].startswith("**A leader after ")
+    assert r"a\|b\*c d, 5 servers" in lines[0]
+    rows = [line for line in lines if line.startswith("|")]
+    assert {len(line.split(" | ")) for line in rows} == {8, 3}
+    assert [line.split()[1] for line in rows[2:4]] == ["`election_ms`", "`detect_ms`"]
+    assert all(line.startswith("| ") and line.endswith(" |") for line in rows)
+    assert lines[-1].startswith("    ")
+    assert shlex.split(lines[-1]) == shlex.split(f'raftfast run -p "{name}" -n 100 -s 1')
+
+
+TABLES = {
+    "defaults": (),
+    "followed": ("--preset", "paper", "-p", "stop.on=followed"),
+    "censored": LOSSY,
+    "all censored": HOPELESS,
+    "one server": ("-p", "cluster.nodes=1"),
+    "one trial": ("-n", "1"),
+    "steps": ("-p", "stop.on=duration", "-p", "stop.duration_ms=170"),
+    "slow": ("-p", "timeouts.election_ms=[1e8, 2e8]", "-p", "stop.limit_ms=1e9"),
+    "fast": ("-p", "timeouts.election_ms=[1e-3, 2e-3]", "-p", "network.latency_ms=0"),
+    "pre-vote": ("-p", "protocol.pre_vote=on", "-p", "network.loss=0.1"),
+    "many": ("-n", "2e5"),
+    "healthy": STEADY,
+    "losing": (*STEADY, "-p", "network.loss=0.3", "-p", "protocol.pre_vote=on"),
+    "long name": ("-p", f"name='{'many words ' * 20}'"),
+    "word": ("-p", f"name='{'x' * 200}'"),
+}
+
+
+@pytest.mark.parametrize("arguments", TABLES.values(), ids=TABLES)
+def test_the_table_fits_80_columns_without_escapes(arguments: tuple[str, ...]) -> None:
+    done = raftfast("run", "-n", "500", "-q", *arguments)
+    assert (done.returncode, done.stderr) == (0, "")
+    table, _, command = done.stdout.partition("To repeat:\n")
+    assert command
+    assert "\x1b" not in done.stdout
+    lines = table.splitlines()
+    assert max(map(len, lines)) <= 80
+    assert all(line == line.rstrip() for line in lines)
+    assert "nan" not in table
+    assert "None" not in table
+
+
+def test_the_table_has_the_values_of_the_json() -> None:
+    out = raftfast("run", "--preset", "paper", "-n", "20_000").stdout
+    document = _json("--preset", "paper", "-n", "20_000")
+    entry = document["metrics"]["election_ms"]
+    headline = re.search(r"A leader after ([\d.]+) ms \(median\), 99 % .* within ([\d.]+) ms", out)
+    assert headline is not None
+    assert float(headline[1]) == pytest.approx(entry["p50"], abs=0.051)
+    assert float(headline[2]) == pytest.approx(entry["p99"], abs=0.051)
+    row = next(line for line in out.splitlines() if line.startswith("election_ms "))
+    columns = ["mean", "p10", "p50", "p90", "p95", "p99", "p99.9"]
+    found = [float(cell) for cell in row.split()[1:]]
+    assert found == pytest.approx([entry[key] for key in columns], abs=0.051)
+    assert f"digest {document['digest'][:16]}" in out
+    split = 100 * document["rates"]["split_first_term"]["value"]
+    shown = re.search(r"first term without a leader +([\d.]+) %", out)
+    assert shown is not None
+    assert float(shown[1]) == pytest.approx(split, abs=0.005)
+
+
+def test_the_table_explains_censored_trials() -> None:
+    out = " ".join(raftfast("run", "-n", "1e4", *LOSSY).stdout.split())
+    censored = _json("-n", "1e4", *LOSSY)["censored"]
+    assert f"{censored:,} of 10,000 trials (" in out
+    assert "quantiles are Kaplan-Meier estimates, and election_ms has no mean" in out
+    assert f"none within 400 ms in {censored / 100:.2f} % of trials" in out
+    hopeless = raftfast("run", "-n", "100", *HOPELESS).stdout
+    assert "No leader within 60 s in any of 100 trials." in hopeless
+
+
+def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
+    out = raftfast("run", "-n", "1000", *STEADY).stdout
+    # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
+    assert "once in 8 min 41 s." in " ".join(out.split())
+    rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
+    assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
+    assert rows["changes of leader"] == rows["needless campaigns"]
+    assert rows["needless campaigns"].split() == ["0.000", "0.000", "to", "0.004"]
+    markdown = raftfast("run", "-n", "1000", *STEADY, "--format", "md").stdout
+    assert "| changes of leader | 0.000 | 0.000 to 0.004 |" in markdown
+    assert "p99.9" not in markdown  # no times, so no table of them
+
+
+def test_an_unstable_cluster_has_a_frequency() -> None:
+    arguments = ("-n", "1000", *STEADY, "-p", "network.loss=0.5")
+    every = 2000 / _json(*arguments)["metrics"]["leader_changes"]["mean"]
+    out = " ".join(raftfast("run", *arguments).stdout.split())
+    found = re.search(r"The leader changed once in ([\d.]+) (m?s) on average\.", out)
+    assert found is not None
+    assert float(found[1]) * (1000 if found[2] == "s" else 1) == pytest.approx(every, rel=0.05)
+
+
+def test_the_printed_command_repeats_the_run(tmp_path: Path) -> None:
+    path = tmp_path / "two words.toml"
+    path.write_text("name = 'from a file'\nseed = 77\ntrials = 321\n[cluster]\nnodes = 3\n")
+    latency = "network.latency_ms={ lognormal = [2, 0.5] }"
+    out = raftfast("run", path.name, "-p", latency, "-p", "network.loss=0.1", cwd=tmp_path).stdout
+    command = out.partition("To repeat:\n")[2].replace("\\\n", "")
+    words = shlex.split(command)
+    assert words[-4:] == ["-n", "321", "-s", "77"]
+    again = raftfast(*words[1:], cwd=tmp_path).stdout
+    digest = re.search(r"digest ([0-9a-f]{16})", out)
+    assert digest is not None
+    assert digest[0] in again
+    assert "from a file" in out.splitlines()[0]
+
+
+def test_percentiles_are_taken_wherever_a_distribution_is(tmp_path: Path) -> None:
+    """The scenario is the same as with the lognormal that has them."""
+    p99_9 = 4 * math.exp(0.5 * NormalDist().inv_cdf(0.999))
+    digests = []
+    for law in "lognormal = [4, 0.5]", f"p50 = 4, p99.9 = {p99_9!r}":
+        (tmp_path / "cluster.toml").write_text(
+            f"""
+            network.latency_ms = {{ mixture = [[0.5, 1], [0.5, {{ {law} }}]] }}
+            network.link = [{{ from = 0, to = 1, latency_ms = {{ {law}, plus = 1 }} }}]
+            node.persist_ms = {{ {law} }}
+            scenario.kind = "steady"
+            stop.duration_ms = 2000
+            [[scenario.event]]
+            at_ms = 100
+            do = "pause"
+            who = "leader"
+            for_ms = {{ {law}, plus = 200 }}
+            """
+        )
+        path = str(tmp_path / "cluster.toml")
+        digests.append(_json("-n", "50", path)["digest"])
+    assert digests[0] == digests[1]
+    overrides = ("-p", "node.persist_ms.p50=4", "-p", f"node.persist_ms.p99.9={p99_9!r}")
+    assert _json("-n", "50", path, *overrides)["digest"] == digests[0]
+
+
+def test_the_histogram_is_ascii_if_the_encoding_lacks_blocks() -> None:
+    plain = raftfast("run", "-n", "100", env=LATIN).stdout
+    assert "####" in plain
+    assert plain.isascii()
+    assert "████" in raftfast("run", "-n", "100").stdout
+
+
+def test_a_name_that_cannot_be_shown_is_escaped() -> None:
+    arguments = ["run", "-n", "9", "-p", "name='π'"]
+    done = raftfast(*arguments, env=LATIN)
+    assert done.returncode == 0
+    assert done.stdout.startswith("\\u03c0\n")
+
+
+# Violations.
+
+
+@pytest.mark.parametrize("form", ["table", "json", "csv", "md"])
+def test_a_violation_is_reported_and_exits_1(form: str) -> None:
+    done = raftfast("run", "-n", "50", "-s", "3", "--format", form, *UNSAFE)
+    assert done.returncode == 1
+    assert "a leader without a majority of votes; violations: " in done.stderr
+    assert len(done.stdout.splitlines()) > 10
+    if form == "json":
+        assert json.loads(done.stdout)["violations"] >= 50
+    replay = shlex.split(done.stderr.partition("\nTo replay it:\n")[2])
+    assert replay == ["raftfast", "trace", *UNSAFE, "--trial", "0", "--seed", "3"]
+    assert raftfast(*replay[1:]).returncode == 1
+
+
+# Samples.
+
+
+def test_samples_have_every_trial(tmp_path: Path) -> None:
+    path = tmp_path / "samples.csv"
+    done = raftfast("run", "-n", "40", "--samples", str(path), "-q")
+    assert done.returncode == 0
+    rows = list(csv.DictReader(path.open()))
+    samples = package.run(Scenario.from_dict({}), trials=40).samples
+    assert [float(row["election_ms"]) for row in rows] == samples["election_ms"].tolist()
+    assert [entry.name for entry in tmp_path.iterdir()] == ["samples.csv"]
+
+
+def test_samples_are_saved_when_stdout_is_closed(tmp_path: Path) -> None:
+    path = tmp_path / "samples.npz"
+    assert _run_into_closed_pipe("-n", "10", "--samples", str(path)) == (141, "")
+    assert path.stat().st_size > 0
+
+
+def test_the_result_is_shown_when_the_samples_cannot_be_written(tmp_path: Path) -> None:
+    (tmp_path / "taken.csv").mkdir()
+    done = raftfast("run", "-n", "10", "--samples", str(tmp_path / "taken.csv"))
+    assert done.returncode == 2
+    path = tmp_path / "full.csv"
+    path.symlink_to("/dev/full")
+    assert raftfast("run", "-n", "10", "--samples", str(path)).returncode in (0, 1, 2)
+
+
+# stderr.
+
+
+def test_stderr_is_empty_off_a_terminal_unless_asked() -> None:
+    assert raftfast("run", "-n", "100").stderr == ""
+    for mode in ("plain", "bar"):
+        line = raftfast("run", "-n", "1e3", "--progress", mode).stderr
+        assert re.fullmatch(r"raftfast: 1,000 trials in \S+ m?s, [\d,]+/s\n", line)
+    assert raftfast("run", "-n", "100", "--progress", "none").stderr == ""
+    assert raftfast("run", "-n", "100", "--progress", "plain", "-q").stderr == ""
+
+
+def test_advice_to_install_the_compiled_backend() -> None:
+    done = raftfast("run", "-n", "20", env=PURE)
+    assert re.fullmatch(r"raftfast: .*interpreted.*RAFTFAST_PURE is set; unset it.*\n", done.stderr)
+    assert "(python)" in done.stdout
+    assert raftfast("run", "-n", "20", "-q", env=PURE).stderr == ""
+
+
+def _run_into_closed_pipe(*arguments: str) -> tuple[int, str]:
+    """Exit code and stderr of a run whose stdout was closed before it wrote."""
+    with subprocess.Popen(
+        [*COMMAND, "run", *arguments],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        env=environment(),
+    ) as process:
+        assert process.stdout is not None
+        assert process.stderr is not None
+        process.stdout.close()
+        errors = process.stderr.read()
+    return process.returncode, without_advice(errors)
+
+
+def test_a_closed_pipe_is_not_an_error() -> None:
+    assert _run_into_closed_pipe("-n", "100", "--format", "json") == (141, "")
+
+
+def test_head_takes_one_line() -> None:
+    command = f"{shlex.join([*COMMAND, 'run', '-n', '100'])} | head -1"
+    done = subprocess.run(
+        command, shell=True, capture_output=True, text=True, check=True, env=environment()
+    )
+    facts = "5 servers, cold start, election timeout 150 to 300 ms; 100 trials, seed 1\n"
+    assert done.stdout == facts
+    assert without_advice(done.stderr) == ""
+
+
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
+def test_a_full_disk_is_one_line_and_exit_1() -> None:
+    with open("/dev/full", "w") as full:
+        done = subprocess.run(
+            [*COMMAND, "run", "-n", "10"],
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+            check=False,
+            env=environment(),
+        )
+    assert done.returncode == 1
+    assert without_advice(done.stderr) == "raftfast: No space left on device\n"
+
+
+# Terminals and interrupts.
+
+
+class _Terminal:
+    """A command with stdout or stderr on a pseudo-terminal, the other on a pipe."""
+
+    def __init__(self, stream: str, *arguments: str, **changes: str) -> None:
+        self.master, slave = pty.openpty()
+        streams: dict[str, int] = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        streams[stream] = slave
+        self.process = subprocess.Popen(
+            [*COMMAND, *arguments],
+            cwd=ROOT,
+            env=environment({"TERM": "xterm-256color", **changes}),
+            **streams,  # type: ignore[call-overload]
+        )
+        os.close(slave)
+        self.seen = ""
+
+    def read(self, until: Callable[[str], bool] = lambda _: False) -> str:
+        """The output on the terminal so far, once `until` accepts it or the process has ended."""
+        while not until(self.seen):
+            try:
+                piece = os.read(self.master, 65536)
+            except OSError:  # On Linux: the other side is closed.
+                break
+            if not piece:
+                break
+            self.seen += piece.decode(errors="replace")
+        return self.seen
+
+    def end(self) -> tuple[int, str]:
+        """The exit code and the output on the pipe."""
+        out, err = self.process.communicate(timeout=PATIENCE_S)
+        os.close(self.master)
+        return self.process.returncode, without_advice((out or err or b"").decode())
+
+
+def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
+    for changes, coloured in (({}, True), ({"NO_COLOR": "1"}, False), ({"NO_COLOR": ""}, True)):
+        terminal = _Terminal("stdout", "run", "-n", "100", **changes)
+        assert ("\x1b[" in terminal.read()) == coloured
+        assert terminal.end() == (0, "")
+
+
+@pytest.mark.parametrize(
+    ("number", "words", "total"),
+    [
+        (signal.SIGINT, ["run"], "20,000,000"),
+        (signal.SIGTERM, ["compare", "paper", "consul"], "40,000,000"),
+        (signal.SIGINT, ["trace", "--trial", "worst"], "20,000,000"),
+    ],
+)
+def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
+    number: int, words: list[str], total: str
+) -> None:
+    hours = ("-n", "2e7", "-p", "cluster.nodes=101", "-p", "node.process_ms=0.001")
+    terminal = _Terminal("stderr", *words, *hours, "--progress", "bar")
+    terminal.read(lambda seen: f"of {total} trials" in seen)
+    terminal.process.send_signal(number)
+    seen = terminal.read()
+    code, out = terminal.end()
+    assert code == 130
+    # What a run has done is not lost.
+    assert out.startswith("101 servers, cold start") if words == ["run"] else not out
+    assert (f"of {total} trials. A leader after" in out) == (words == ["run"])
+    assert seen.endswith("raftfast: interrupted\r\n")
+    assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")
+
+
+def test_advice_for_equal_timeouts() -> None:
+    same = ("run", "-n", "10", "-p", "timeouts.election_ms=1000")
+    advice = raftfast(*same, "--preset", "etcd-3.5").stderr
+    assert advice.startswith("raftfast: timeouts.election_ms = 1000 is the same for every server")
+    assert "is [1000, 2000]. How soon such a tie ends" in advice
+    for more in ("-q", "--preset=consul", "-ptimeouts.timer=fixed"):
+        assert raftfast(*same, more).stderr == ""
+
+
+def test_a_key_without_an_effect_is_a_warning() -> None:
+    key = ("run", "-n", "10", "-p", "timeouts.escape_ms=3")
+    done = raftfast(*key)
+    assert done.returncode == 0
+    assert done.stderr == (
+        "raftfast: -p: timeouts.escape_ms: value 3: has no effect with protocol.priority = "
+        '"none"; it needs "escape"\n'
+    )
+    assert raftfast(*key, "-q").stderr == ""
+
+
+def test_a_short_run_shows_no_bar() -> None:
+    terminal = _Terminal("stderr", "run", "-n", "100")
+    assert without_advice(terminal.read()) == ""
+    code, out = terminal.end()
+    assert code == 0
+    assert out.startswith("5 servers")
+
+
+def test_the_interpreted_backend_can_be_interrupted() -> None:
+    terminal = _Terminal(
+        "stderr", "run", "-n", "1e8", "--progress", "bar", "-j2", RAFTFAST_PURE="1"
+    )
+    terminal.read(lambda seen: "of 100,000,000 trials" in seen)
+    terminal.process.send_signal(signal.SIGINT)
+    terminal.read()
+    code, out = terminal.end()
+    assert code == 130
+    assert "Interrupted after " in out

@@ -1,0 +1,76 @@
+"""What the values of a key change on average over the points of a sweep."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from statistics import fmean
+
+import pytest
+
+from raftfast.comparisons.result import Compared
+from raftfast.comparisons.sweep_points import averages, compare_points
+from raftfast.output.formats import table
+from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.sweeps.runner import sweep
+
+from ..output.test_plots import assert_fits
+from ..support.command import raftfast
+from ..support.sweeps import SPEC
+
+KEY = "timeouts.election_ms"
+
+
+@pytest.fixture(scope="module")
+def compared(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Compared]:
+    path = tmp_path_factory.mktemp("averages") / "small.db"
+    with sweep(SPEC, path, jobs=1, executor="threads") as result:
+        return path, compare_points(result, KEY)
+
+
+def test_a_difference_is_the_mean_over_all_groups(compared: tuple[Path, Compared]) -> None:
+    _, found = compared
+    (mean,) = averages(found)
+    (row,) = (row for row in mean.rows if row.metric == "election_ms.mean")
+    groups = [row for pair in found.pairs for row in pair.rows if row.metric == "election_ms.mean"]
+    assert len(groups) == 6
+    assert row.difference == pytest.approx(fmean(one.difference or 0.0 for one in groups))
+    # No narrower than the groups, which share their random numbers.
+    assert row.ci95 == pytest.approx(
+        [fmean(one.ci95[end] or 0.0 for one in groups) for end in (0, 1)]
+    )
+    assert row.verdict == "lower"
+    assert row.p < 1e-3
+
+
+def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) -> None:
+    path, found = compared
+    lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
+    text = "All groups together, election_ms=[100, 130] against election_ms=[150, 300]:"
+    assert any(line.startswith(text[:70]) for line in lines)
+    assert max(map(len, lines)) <= 80
+    document = json.loads(raftfast("compare", str(path), "--by", KEY, "--format", "json").stdout)
+    means = document.pop("averages")
+    assert document == json.loads(json.dumps(found.to_dict()))
+    assert {row["name"] for row in means} == {"[100, 130]"}
+
+
+def test_many_groups_have_only_their_averages() -> None:
+    """Otherwise, the tables of the groups push them out of sight."""
+    keys = {**SPEC["sweep"], "network.loss": [0.0, 0.1, 0.2, 0.3, 0.4]}
+    with sweep({**SPEC, "trials": 20, "sweep": keys}, jobs=1, executor="threads") as result:
+        report = ComparisonReport(compare_points(result, KEY), "small")
+    lines = table.text(report).splitlines()
+    assert "Each of the 15 groups: --format csv or json" in lines
+    assert len(lines) < 50
+
+
+def test_the_picture_has_every_group(compared: tuple[Path, Compared]) -> None:
+    path, found = compared
+    figure = ComparisonReport(found, source="small").figure()
+    assert_fits(figure)
+    assert len(figure.axes[0].collections[0].get_offsets()) == 6
+    page = path.with_suffix(".html")
+    done = raftfast("compare", str(path), "--by", KEY, "-q", "--report", str(page))
+    assert done.returncode == 0, done.stderr
+    assert "95 % interval" in page.read_text(encoding="utf-8")

@@ -1,0 +1,118 @@
+"""What strategies cost while leaders stall (`raftfast compare --stalls`)."""
+
+from __future__ import annotations
+
+import ctypes
+
+import pytest
+
+import raftfast
+from raftfast import InputError
+from raftfast._util.units import MONTH_DAYS
+from raftfast.scenarios import strategy_catalog
+from raftfast.tuning import expectation
+
+from ..conftest import HAS_COMPILED
+from ..support.command import raftfast as run_command
+
+FAST = {"timeouts": {"election_ms": [150, 300]}}
+SLOW = {"timeouts": {"election_ms": [1500, 3000]}}
+STALL = {"do": "pause", "who": "leader", "every_ms": 43_200_000, "for_ms": 900}
+
+
+def prices(*sides, stalls, **options):
+    return {
+        price.name: price
+        for price in raftfast.compare(*sides, stalls=stalls, trials=50, **options).prices
+    }
+
+
+def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
+    found = prices(FAST, SLOW, stalls=(2, (900, 901)), names=["fast", "slow"])
+    # With a pause of 900 ms, every timeout of up to 300 ms expires, and none of 1500 ms.
+    assert found["fast"].expectation.needless_per_month == pytest.approx(2 * MONTH_DAYS, rel=0.1)
+    assert found["slow"].expectation.needless_per_month == 0
+    assert found["slow"].expectation.failover_ms > 5 * found["fast"].expectation.failover_ms
+    assert found["fast"].beaten_by is found["slow"].beaten_by is None
+
+
+def test_a_side_that_is_no_better_in_either_is_beaten():
+    late = {"timeouts": {"election_ms": [400, 600]}}
+    found = prices(FAST, late, SLOW, stalls=(2, (900, 901)), names=["fast", "late", "slow"])
+    assert [price.beaten_by for price in found.values()] == [None, "fast", None]
+
+
+def test_scenarios_have_stalls_of_their_own():
+    own = {"scenario": {"kind": "steady", "event": [STALL]}, "stop": {"duration_ms": 1000}}
+    found = prices({**FAST, **own}, {**SLOW, **own}, stalls="own", names=["fast", "slow"])
+    assert found["fast"].expectation.needless_per_month == pytest.approx(2 * MONTH_DAYS, rel=0.1)
+    with pytest.raises(InputError, match="no stalls of the leader"):
+        prices(FAST, SLOW, stalls="own")
+
+
+@pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
+def test_a_function_draws_the_timeouts_of_its_run_here_too(monkeypatch):
+    @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
+    def patient(server, campaigning, lost, now, low, high, u):
+        return 10 * low + int(u * 10 * (high - low))
+
+    # Python is called at every heartbeat, and no election ends the simulation early.
+    monkeypatch.setattr(expectation, "_STALLS_MAX", 200)
+    run = raftfast.run(FAST, trials=50, strategy=patient)
+    found = prices(
+        run, raftfast.run(FAST, trials=50), stalls=(2, (900, 901)), names=["own", "fast"]
+    )
+    assert found["own"].expectation.needless_per_month == 0
+    assert found["own"].expectation.failover_ms > 5 * found["fast"].expectation.failover_ms
+
+
+def test_the_json_has_them_only_if_asked_for():
+    compared = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"])
+    assert "prices" not in compared.to_dict()
+    priced = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"], stalls=(1, (1, 2)))
+    assert [price["name"] for price in priced.to_dict()["prices"]] == ["fast", "slow"]
+
+
+def test_every_price_is_of_a_strategy():
+    names = {"default", *(entry.name for entry in strategy_catalog.entries())}
+    for prices_there in strategy_catalog.costs().values():
+        assert prices_there.keys() <= names, "run this: python validation/strategy_prices.py"
+
+
+def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
+    monkeypatch.setattr(strategy_catalog, "costs", lambda: {"here": {"default": (1000, 1)}})
+    assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
+
+
+def test_the_stored_prices_are_those_of_today(capsys):
+    """A few of them: all take minutes."""
+    from validation import strategy_prices
+
+    found = strategy_prices.prices(
+        "one data centre", ("timeouts.timer=keep", "protocol.pre_vote=on")
+    )
+    stored = strategy_catalog.costs()["one data centre"]
+    assert len(found) == 2
+    for name, cost in found.items():
+        assert cost == pytest.approx(stored[name], rel=0.05)
+
+
+def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
+    picture = tmp_path / "frontier.svg"
+    done = run_command(
+        "compare", "etcd-3.5", "etcd-3.4", "raft-rs", "--stalls", "1/day",
+        "--stall-ms", "200..2000", "-n", "100", "--plot", str(picture),
+    )  # fmt: skip
+    assert done.returncode == 0
+    assert "Worth considering: etcd-3.5 and raft-rs" in done.stdout
+    (beaten,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
+    assert beaten.startswith("etcd-3.4")
+    assert picture.stat().st_size > 10_000
+    for options in (
+        ["--stalls", "1/day"],
+        ["--stall-ms", "1..2"],
+        ["--stalls", "own", "--stall-ms", "1..2"],
+    ):
+        refused = run_command("compare", "etcd-3.5", "etcd-3.4", *options)
+        assert refused.returncode == 2
+        assert "need each other" in refused.stderr

@@ -1,0 +1,228 @@
+"""What users ask of a sweep: the best point for each environment, frontiers, filters, replays."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+from pathlib import Path
+
+import pytest
+
+from raftfast import SweepResult, sweep
+from raftfast.comparisons.importance import importance
+from raftfast.comparisons.ranking import rank
+from raftfast.output.plots.sweep import draw_sweep
+from raftfast.output.reports.ranking import RankingReport
+
+from ..output.test_plots import written
+from ..support.command import raftfast
+
+P99, SPLIT = "election_ms.p99", "rate.split_first_term"
+LATENCY, LOW, RATIO = "network.latency_ms", "timeouts.election_ms.low", "timeouts.election_ms.ratio"
+SPEC = {"trials": 500, "sweep": {LATENCY: [30, 1, 10], LOW: [150, 300], RATIO: [1.5, 2, 4]}}
+
+
+@pytest.fixture(scope="module")
+def path(tmp_path_factory):
+    path = tmp_path_factory.mktemp("questions") / "wan.db"
+    sweep(SPEC, path, jobs=1, executor="threads").close()
+    return str(path)
+
+
+@pytest.fixture
+def result(path):
+    with SweepResult.open(path) as opened:
+        yield opened
+
+
+def json_of(*arguments):
+    done = raftfast(*arguments, "--format", "json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def test_the_best_point_for_each_latency(path, result):
+    options = ("top", path, "--per", LATENCY, "--where", f"{SPLIT}<0.5% and {P99}<450ms")
+    rows = [row for row in result.rows() if row[SPLIT] < 0.005 and row[P99] < 450]
+    best = [
+        min((row for row in rows if row[LATENCY] == ms), key=lambda row: row[P99], default={})
+        for ms in (1, 10, 30)
+    ]
+    assert [bool(row) for row in best] == [True, True, False]
+    shown = json_of(*options)
+    assert [row[LATENCY] for row in shown] == [1, 10, 30]
+    assert [row["point"] for row in shown] == [row.get("point") for row in best]
+    assert f"No point qualifies with {LATENCY} = 30." in raftfast(*options).stdout
+    assert len(json_of("top", path, "--per", f"{LATENCY},{LOW}", "-n2")) == 12
+
+
+@pytest.mark.parametrize("per", [(), (LATENCY,)])
+@pytest.mark.parametrize("largest", [False, True])
+def test_the_frontier_is_all_points_that_are_not_beaten(result, per, largest):
+    def costs(row):
+        return -row[P99] if largest else row[P99], row[SPLIT]
+
+    def beats(one, other):
+        is_as_good = all(x <= y for x, y in zip(costs(one), costs(other), strict=True))
+        return is_as_good and costs(one) != costs(other) and all(one[k] == other[k] for k in per)
+
+    rows = [*result.rows()]
+    unbeaten = {row["point"] for row in rows if not any(beats(other, row) for other in rows)}
+    ranking = rank(result, P99, largest=largest, per=per, frontier=SPLIT)
+    assert {row["point"] for row in ranking.rows} == unbeaten
+
+
+def test_plots_name_the_best_settings(result):
+    where = [f"{SPLIT}<0.5% and {P99}<450"]
+    per = RankingReport(result, rank(result, where=where, per=[LATENCY])).figure()
+    per.draw_without_rendering()
+    assert {"150\N{EN DASH}225", "no point qualifies"} <= {*written(per)}
+    ranking = rank(result, frontier=SPLIT, where=[f"{LATENCY}=10"])
+    (line,) = RankingReport(result, ranking).figure().axes[0].lines
+    assert line.get_xydata().tolist() == [[row[P99], 100 * row[SPLIT]] for row in ranking.rows]
+
+
+@pytest.mark.parametrize("more", [("--per", LATENCY), ("--frontier", SPLIT)])
+@pytest.mark.parametrize("where", ["trials>0", "trials=0", "point=3"])
+def test_pages_of_any_number_of_points(path, tmp_path, more, where):
+    page = tmp_path / "page.html"
+    assert raftfast("top", path, *more, "--where", where, "--report", str(page)).returncode == 0
+    assert ("No finished point has" in page.read_text("utf-8")) == (where == "trials=0")
+
+
+def test_filtered_values_are_not_in_heat_maps(result):
+    figure = draw_sweep(result, P99, "", "", where=[f"{LATENCY}!=30 and {RATIO}<4"])
+    texts = written(figure)
+    assert {"10", "election_ms.ratio = 2"} <= {*texts}
+    assert not {"30", "election_ms.ratio = 4"} & {*texts}
+    assert not any("hatched" in text for text in texts)
+
+
+@pytest.mark.parametrize(
+    ("where", "holds"),
+    [
+        (f"{LATENCY} <= 10ms AND {LOW} = 0.3s", lambda x: x[LATENCY] <= 10 and x[LOW] == 300),
+        (f"{LATENCY}=1,30 && {RATIO}!=2", lambda x: x[LATENCY] != 10 and x[RATIO] != 2),
+        (f"{P99}>0.4 s and {SPLIT}<=5 %", lambda x: x[P99] > 400 and x[SPLIT] <= 0.05),
+        ("timeouts.election_ms==[150,300]", lambda x: (x[LOW], x[RATIO]) == (150, 2)),
+    ],
+)
+def test_conditions_select_the_same_points_in_every_command(path, result, where, holds):
+    points = [row["point"] for row in result.rows() if holds(row)]
+    assert 0 < len(points) < 18
+    assert sorted(x["point"] for x in json_of("top", path, "-n99", "--where", where)) == points
+    assert [row["point"] for row in json_of("export", path, "--where", where)] == points
+    text = raftfast("export", path, "--where", where).stdout
+    assert [int(row["point"]) for row in csv.DictReader(io.StringIO(text))] == points
+    compared = json_of("compare", path, "--by", LATENCY, "--where", where, "--metrics", "messages")
+    assert {side["point"] for side in compared["sides"]} <= {*points}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "says"),
+    [
+        (("top", "--per", "network.latency"), f"did you mean {LATENCY}?"),
+        (("top", "--frontier", P99), "another column than"),
+        (("top", "--frontier", "digest"), "a column with numbers"),
+        (("top", "--per", LATENCY, "--importance"), "cannot be combined with --per"),
+        (("export", "--where", f"{P99}<fast"), "must be compared with a time"),
+        (("compare", "--by", LOW, "--where", "trials<5"), "no finished point has trials<5"),
+        (("run",), "choose one of its points with --point"),
+        (("run", "--point", "18"), "must be from 0 to 17"),
+        (("sweep", "--scenario", "rejoin"), "whose keys cannot be changed"),
+    ],
+)
+def test_refusals(path, arguments, says):
+    done = raftfast(arguments[0], path, *arguments[1:])
+    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)
+    assert says in done.stderr
+
+
+def test_a_point_is_replayed_with_its_own_seed_and_trials(tmp_path):
+    adaptive = {"metric": "election_ms.mean", "precision": 0.02, "max_trials": 4000}
+    spec = {**SPEC, "trials": 10, "common_random_numbers": False, "adaptive": adaptive}
+    path = str(tmp_path / "own.db")
+    with sweep(spec, path, jobs=1, executor="threads") as result:
+        (row,) = result.rows_of([5])
+    assert row["trials"] > 10
+    assert json_of("run", path, "--point", "5")["digest"] == row["digest"]
+    assert json_of("run", path, "--point", "5", "-p", "cluster.nodes=3")["digest"] != row["digest"]
+    slowest = json_of("trace", path, "--point", "5", "--trial", "worst")
+    assert f"{row['election_ms.max']}" in json.dumps(slowest)
+
+
+def test_compare_takes_a_range():
+    by_range, by_list = (
+        json_of("compare", "paper", *option, "-n50")
+        for option in (("-P", f"{LOW}=0.1s..0.2s:0.1s"), ("-L", f"{LOW}=100,200"))
+    )
+    assert by_range == by_list
+
+
+def test_notes_before_a_sweep(tmp_path: Path):
+    varied = ("-L", "timeouts.election_ms=[150,300],200", "-p", "stop.limit_ms=900", "-n5")
+    notes = raftfast("sweep", *varied, "-o", "results.csv", cwd=tmp_path).stderr
+    assert "point 1: timeouts.election_ms = 200 is the same for every server" in notes
+    assert "did you mean -o results.db, and then `raftfast export results.db -o" in notes
+    assert not raftfast("sweep", "-L", f"{LOW}=100,200", "-n5", "-o", "x.db", cwd=tmp_path).stderr
+
+
+def test_a_sweep_over_environments_recommends_per(path):
+    assert f"raftfast top {path} --per {LATENCY}\n" in raftfast("sweep", path).stdout
+
+
+def test_points_without_an_election_are_never_best():
+    spec = {"trials": 5, "sweep": {"scenario.kind": ["steady", "cold-start"]}}
+    with sweep(spec, jobs=1, executor="threads") as result:
+        for column in ("election_ms", P99, "election_ms.min"):
+            assert result.ranked(column) == result.ranked(column, largest=True) == [1, 0]
+            ranking = rank(result, column)
+            assert ([row["point"] for row in ranking.rows], ranking.without_election) == ([1], 1)
+        assert [x["point"] for x in rank(result, "messages", frontier=P99).rows] == [1]
+        assert rank(result, "leader_changes").total == 2
+
+
+# Effects.
+
+
+def effects_of(spec, by, trials):
+    with sweep({"trials": trials, **spec}, jobs=1, executor="threads") as result:
+        return {effect.keys[0]: effect for effect in importance(result, by).effects}
+
+
+def test_ratios_are_those_of_the_formula():
+    """The first of n timeouts in [a, 2a) expires after a * (1 + 1 / (n + 1))."""
+    keys = {LOW: [100, 1000], "cluster.nodes": [3, 9], "network.loss": [0, 0.01]}
+    effects = effects_of({"sweep": keys}, "detect_ms.mean", 4000)
+    for key, truth in ((LOW, 10), ("cluster.nodes", 1.25 / 1.1), ("network.loss", 1)):
+        low, high = effects[key].relative.ci95
+        assert low <= truth <= high < 1.03 * low
+        assert effects[key].relative.most is None
+    # By its difference, the effect of cluster.nodes is less than a tenth of the largest effect.
+    assert effects["cluster.nodes"].ci95[1] < 0.1 * effects[LOW].difference
+    assert [key for key, effect in effects.items() if effect.negligible] == ["network.loss"]
+
+
+@pytest.mark.parametrize("by", [P99, "election_ms.mean", "messages.mean", "campaigns.mean"])
+def test_hopeless_points_do_not_make_a_key_negligible(by):
+    base = {"scenario": {"kind": "leader-crash"}, LATENCY: 50, "stop": {"limit_ms": 20_000}}
+    keys = {"timeouts.election_ms": [[100, 110], [1000, 2000]], "cluster.nodes": [3, 5]}
+    assert not effects_of({"base": base, "sweep": keys}, by, 300)["cluster.nodes"].negligible
+
+
+def test_a_key_that_matters_only_among_the_best_points_is_not_negligible():
+    """A latency of 25 ms adds a fifth to timeouts of 150 ms, and little to long ones."""
+    keys = {LOW: [150, *range(5000, 14_000, 1000)], LATENCY: [1, 25]}
+    effect = effects_of({"sweep": keys}, "election_ms.p50", 2000)[LATENCY]
+    assert effect.relative.ci95[1] < 1.1
+    assert effect.relative.most > 1.2
+    assert not effect.negligible
+
+
+@pytest.mark.parametrize(("values", "is_at_edge"), [("400,600,800", True), ("15,150,900", False)])
+def test_a_best_point_at_the_edge_of_a_sweep_is_pointed_out(values, is_at_edge):
+    axis = f"timeouts.election_ms.low={values}"
+    done = raftfast("sweep", "-p", "network.latency_ms=20", "-L", axis, "-n", "100")
+    note = "has the smallest timeouts.election_ms.low of the sweep"
+    assert (note in " ".join(done.stdout.split())) == is_at_edge

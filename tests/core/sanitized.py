@@ -1,0 +1,69 @@
+"""Scenarios that `.ci/run` runs on an engine compiled with RAFTFAST_SANITIZE=1.
+
+The tests check no results: the sanitizer ends the process at an out-of-bounds access or an
+overflow. pytest does not collect this file by itself because of its name.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from itertools import islice
+
+import numpy as np
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from raftfast import InputError, Scenario
+from raftfast import engine as engines
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios import builtin, preset
+from raftfast.statistics.histograms.histograms import Histograms, count_block, new_builder
+
+from ..support import lane_scenarios
+from ..support.scenarios import scenarios
+
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "400"))
+SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
+
+
+def run(scenario: Scenario, trials: int, seed: int = 1) -> None:
+    Worker(engine_config(scenario), "compiled").run(seed, 0, trials)
+
+
+@settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))
+@given(scenarios(), st.integers(0, 2**64 - 1))
+def test_random_scenarios(scenario: Scenario, seed: int) -> None:
+    run(scenario, 2, seed)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    for scenario, first in islice(lane_scenarios.scenarios(seed), EXAMPLES // 20):
+        for path in engines.vector_paths("compiled"):
+            monkeypatch.setenv("RAFTFAST_VECTORS", path)
+            values, _ = Worker(engine_config(scenario), "compiled").run(seed, first, 77)
+            builder = new_builder("compiled")
+            count_block(builder, values, np.empty(77, dtype=np.uint64))
+            Histograms.from_builder(builder)
+            builder.clear()
+
+
+@pytest.mark.parametrize("number", range(len(preset.names())), ids=preset.names())
+def test_presets_under_built_in_scenarios(number: int) -> None:
+    """Each preset takes every third scenario, which keeps this within a minute."""
+    for turn, scenario_name in enumerate(builtin.names()[number % 3 :: 3]):
+        nodes = SERVERS[(number + turn) % len(SERVERS)]
+        # Lists of servers in a preset do not fit another cluster size.
+        sized = [f"cluster.nodes={nodes}", "cluster.down=[]", "cluster.log=equal"]
+        # Some presets cannot start with a leader: their shortest timeout is below heartbeat_ms.
+        with suppress(InputError):
+            run(Scenario.preset(preset.names()[number], sized).under(scenario_name), 1)
+
+
+@pytest.mark.parametrize("nodes", [33, 65, 301])
+@pytest.mark.parametrize("scenario_name", builtin.names())
+def test_many_servers(scenario_name: str, nodes: int) -> None:
+    run(Scenario.preset("paper", [f"cluster.nodes={nodes}"]).under(scenario_name), 1)

@@ -1,0 +1,139 @@
+"""The engine's histogram equals plain counting, on both backends."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import pairwise
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from raftfast.core.constants import HISTOGRAM_BINS
+from raftfast.statistics.columns import COLUMNS, weighted_sums
+from raftfast.statistics.histograms import bins
+from raftfast.statistics.histograms.histograms import Histograms, new_builder
+
+from ..support.columns import CENSORED, TOP, UNAVAILABLE, columns, draw
+
+
+def counted(builder, values):
+    """Add an array of columns x trials to the builder, and check its digest."""
+    count = values.shape[1]
+    sums = np.full(count, 1, dtype=np.uint64)
+    builder.add(np.ascontiguousarray(values).reshape(-1).data, count, 0, count, sums.data)
+    assert np.array_equal(sums, weighted_sums(values))
+    return builder
+
+
+def expected_bin(value: int) -> int:
+    """The bin of a value, from its binary digits: exact below 2048, else octave and ten bits."""
+    if value < 2048:
+        return 1 + max(value, -1)
+    digits = f"{value:b}"
+    return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
+
+
+@settings(max_examples=40)
+@given(columns())
+def test_bins_and_sums_equal_plain_counting(both, values):
+    keys = Counter()
+    large = {}
+    for column, row in enumerate(values.tolist()):
+        for value, censored in zip(row, values[CENSORED].tolist(), strict=True):
+            side = 2 * column + censored
+            keys[side * HISTOGRAM_BINS + expected_bin(value)] += 1
+            if value >= 2048:
+                large.setdefault(side, []).append(value)
+    exact = {
+        side: (min(row), max(row), sum(row), sum(x * x for x in row)) for side, row in large.items()
+    }
+    for engine in both:
+        found = Histograms.from_builder(counted(new_builder(engine), values))
+        assert dict(zip(found.keys.tolist(), found.counts.tolist(), strict=True)) == keys
+        assert found.keys.tolist() == sorted(keys)
+        assert found.large == exact
+        assert (found.trials, found.censored) == (values.shape[1], values[CENSORED].sum())
+
+
+@given(st.integers(2048, TOP))
+def test_the_center_of_a_bin_is_within_one_2048th_of_its_values(value):
+    number = bins.bin_of(value)
+    assert number == expected_bin(value)
+    center = bins.bin_centers()[number]
+    assert abs(center - value) <= value / 2048
+
+
+def test_every_value_has_a_bin_and_every_bin_a_value():
+    centers = bins.bin_centers()
+    assert centers.size == HISTOGRAM_BINS == expected_bin(TOP) + 1
+    assert np.array_equal(centers[:2049], np.arange(-1.0, 2048.0))
+    assert [expected_bin(int(center)) for center in centers] == list(range(HISTOGRAM_BINS))
+
+
+@settings(max_examples=15)
+@given(columns(), st.lists(st.integers(0, 400), max_size=4), st.integers(0, 5))
+def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
+    count = values.shape[1]
+    whole = Histograms.from_builder(counted(new_builder(engine), values))
+    builder = new_builder(engine)
+    wide = np.full((len(COLUMNS), count + before), 77, dtype=np.int64)
+    wide[:, before:] = values
+    ends = sorted({min(cut, count) for cut in cuts} | {0, count})
+    for start, end in pairwise(ends):
+        sums = np.empty(before + end, dtype=np.uint64)
+        builder.add(wide.reshape(-1).data, count + before, before + start, before + end, sums.data)
+    assert Histograms.from_builder(builder) == whole
+
+
+@pytest.mark.parametrize(("share", "again"), [(0.0, 1.0), (0.5, 0.7), (0.5, 0.0), (1.0, 1.0)])
+def test_the_histogram_does_not_depend_on_blocks(both, share, again):
+    kinds = ["top", "tail", "times", "counts", "some", "anything", *["top"] * (len(COLUMNS) - 6)]
+    values = draw(kinds, 5, 4099, share, again)
+    # Only the largest value, more often than its squares can be added without an overflow.
+    values[6] = TOP
+    first, second = (Histograms.from_builder(counted(new_builder(e), values)) for e in both)
+    assert first == second
+    assert first.total(COLUMNS[6]) == TOP * values.shape[1]
+    for column in (0, 6, UNAVAILABLE):
+        kept = values[column][values[CENSORED] == 0].tolist()
+        if kept:
+            assert first.large[2 * column][2:] == (
+                sum(kept),
+                sum(x * x for x in kept),
+            )
+
+
+@settings(max_examples=15)
+@given(columns(), columns())
+def test_a_cleared_builder_is_as_new(engine, values, others):
+    builder = counted(new_builder(engine), values)
+    builder.clear()
+    assert builder.trials == 0
+    assert Histograms.from_builder(builder).keys.size == 0
+    counted(builder, others)
+    assert Histograms.from_builder(builder) == Histograms.from_builder(
+        counted(new_builder(engine), others)
+    )
+
+
+@pytest.mark.parametrize("row", [[1, 2**60], [2**60, 2**60], [2**60, 7], [7, 2**63 - 1]])
+def test_a_value_beyond_the_last_bin_is_refused(engine, row):
+    values = np.zeros((len(COLUMNS), 2), dtype=np.int64)
+    values[4] = row
+    builder = counted(new_builder(engine), values)
+    with pytest.raises(ValueError, match=r"values below 2\*\*60"):
+        Histograms.from_builder(builder)
+    builder.clear()
+    assert Histograms.from_builder(builder).trials == 0
+
+
+def test_more_trials_than_a_count_can_hold_are_refused(engine):
+    values = np.zeros((len(COLUMNS), 2), dtype=np.int64)
+    builder = counted(new_builder(engine), values)
+    # The number is checked before the values are read.
+    builder.add(values.reshape(-1).data, 2, 0, 2**31 - 2, np.empty(2, dtype=np.uint64).data)
+    assert builder.trials == 2
+    with pytest.raises(ValueError, match=r"2\*\*31 - 1 trials"):
+        Histograms.from_builder(builder)

@@ -1,0 +1,219 @@
+"""Lanes give the results of the event loop, apply only where they can, and are spot-checked."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import math
+import os
+import platform
+import sys
+
+import msgspec
+import numpy as np
+import pytest
+from scipy.special import ndtri
+
+import raftfast
+from raftfast import InputError, RunError, Scenario
+from raftfast import engine as engines
+from raftfast.cli import main
+from raftfast.core import constants
+from raftfast.core.config import EngineConfig, TimersConfig
+from raftfast.core.shortcuts import lane_config
+from raftfast.core.shortcuts.lane_distributions import LaneDistributions
+from raftfast.core.shortcuts.lane_election import LaneElection
+from raftfast.core.shortcuts.lane_rng import LaneRng
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.statistics.columns import COLUMNS
+
+from ..support import lane_scenarios
+
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "200"))
+DISK = {"preset": "etcd-3.5", "node": {"persist_ms": {"lognormal": [4, 0.5]}}}
+LOSSY = {"preset": "etcd-3.5", "network": {"latency_ms": {"lognormal": [2, 0.5]}, "loss": 0.01}}
+PLACES = [0, 0, 1, 1, 2]
+ONE_WAY_MS = [[0.5, 32, 34], [32, 0.5, 62], [34, 62, 0.5]]
+LINKS = [
+    {"from": i, "to": j, "latency_ms": ONE_WAY_MS[PLACES[i]][PLACES[j]]}
+    for i, j in itertools.combinations(range(5), 2)
+]
+REGIONS = {"preset": "etcd-3.5", "network": {"latency_ms": 0.5, "link": LINKS}}
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_random_scenarios_agree_on_every_path(seed, both):
+    cases = itertools.islice(lane_scenarios.scenarios(seed), EXAMPLES // 4)
+    settled = sum(lane_scenarios.compare(*case) for case in cases)
+    assert settled > EXAMPLES // 4 * lane_scenarios.TRIALS / 5
+
+
+@pytest.mark.parametrize(
+    "tables",
+    [{}, {"preset": "paper"}, {"preset": "etcd-3.5"}, {"preset": "consul"}, DISK, LOSSY, REGIONS],
+)
+def test_lanes_settle_nearly_all_realistic_trials(tables, both):
+    assert lane_scenarios.compare(Scenario.from_dict(tables), trials=30_001) > 28_000
+
+
+# Where lanes apply.
+
+
+def test_lanes_know_every_setting_and_column_of_today():
+    """After a new one, teach it to lanes or list it in core/shortcuts/lane_config.py."""
+    assert lane_config.obstacle(engine_config(Scenario.from_dict({}))) is None
+
+
+def with_new_field(config: msgspec.Struct, kind: type) -> msgspec.Struct:
+    later = msgspec.defstruct("Later", [("novelty", int, 0)], bases=(kind,), frozen=True)
+    return later(**msgspec.structs.asdict(config))
+
+
+def test_a_new_setting_switches_lanes_off(engine):
+    config = engine_config(Scenario.from_dict(DISK))
+    timers = with_new_field(config.timers, TimersConfig)
+    assert Worker(config, engine).lanes is not None
+    for later, name in (
+        (with_new_field(config, EngineConfig), "novelty"),
+        (msgspec.structs.replace(config, timers=timers), "timers.novelty"),
+    ):
+        assert lane_config.obstacle(later) == name
+        assert Worker(later, engine).lanes is None
+
+
+@pytest.mark.parametrize(
+    ("table", "field"),
+    [("voting", "pre_vote"), ("voting", "sticky"), ("timers", "free_running"), ("writes", "blocks"),
+     ("backoff", "kind")],
+)  # fmt: skip
+def test_a_new_choice_switches_lanes_off(table, field):
+    config = engine_config(Scenario.from_dict({}))
+    changed = msgspec.structs.replace(getattr(config, table), **{field: 99})
+    assert lane_config.obstacle(msgspec.structs.replace(config, **{table: changed}))
+
+
+def test_a_new_column_switches_lanes_off(monkeypatch):
+    monkeypatch.setattr(constants, "COLUMN_NOVELTY", len(COLUMNS), raising=False)
+    monkeypatch.setattr(lane_config, "_unknown_names", lane_config._unknown_names.__wrapped__)
+    assert lane_config.obstacle(engine_config(Scenario.from_dict({}))) == "COLUMN_NOVELTY"
+
+
+def test_a_reconfigured_worker_asks_again(engine):
+    worker = Worker(engine_config(Scenario.from_dict(DISK)), engine)
+    duplicates = Scenario.from_dict({**DISK, "network": {"duplicate": 0.5}})
+    worker.reconfigure(engine_config(duplicates))
+    assert worker.lanes is None
+
+
+# The replay of a sample.
+
+
+def test_a_mistake_in_the_rules_of_lanes_is_an_error(monkeypatch):
+    monkeypatch.setattr(LaneElection, "reply_time", lambda self, slot, asked_at, *masks: asked_at)
+    with pytest.raises(RunError, match=r"^trial \d+: the lanes .*(messages is|number of events)"):
+        raftfast.run(DISK, 100, jobs=1, engine="python")
+
+
+class Spoiled:
+    """Lanes that get one value of one trial wrong. Column `len(COLUMNS)` is the events."""
+
+    def __init__(self, lanes, trial, column):
+        self.lanes, self.trial, self.column = lanes, trial, column
+
+    def settle(self, seed, first, count, columns, events):
+        self.lanes.settle(seed, first, count, columns, events)
+        row = self.trial - first
+        assert events[row] > 0
+        if self.column == len(COLUMNS):
+            events[row] += 1
+        else:
+            columns[self.column * count + row] += 1
+
+
+def is_caught(engine, trial, column, first):
+    worker = Worker(engine_config(Scenario.from_dict(DISK)), engine)
+    worker.lanes = Spoiled(worker.lanes, trial, column)
+    try:
+        worker.run(1, first, trial - first + 3)
+    except RunError as error:
+        assert str(error).startswith(f"trial {trial}: ")
+        assert [*COLUMNS, "the number of events"][column] in str(error)
+        return True
+    return False
+
+
+def test_the_replay_compares_every_column_and_the_events(engine):
+    assert all(is_caught(engine, 4, column, 0) for column in range(len(COLUMNS) + 1))
+
+
+def test_the_sample_is_as_documented(engine):
+    sample = [0, 1, 2, 8, 512, 1000, 2000, 10**12]
+    for trial in [*sample, 3, 511, 999, 1001, 1024, 10**12 + 1]:
+        for first in (trial, max(0, trial - 2)):
+            assert is_caught(engine, trial, 0, first) == (trial in sample), (trial, first)
+
+
+def test_the_safety_checker_sees_every_event_of_a_replay():
+    worker = Worker(engine_config(Scenario.from_dict(DISK)), "python")
+    worker.ensemble.raft.quorum = 2
+    with pytest.raises(RunError, match=r"trial 0: .*violations is 0 instead of 1"):
+        worker.run(1, 0, 1)
+
+
+# Approximations.
+
+
+def test_approximations_keep_well_within_the_error_that_lanes_allow():
+    config = lane_config.lane_config(engine_config(Scenario.from_dict({})))
+    lanes = LaneDistributions(LaneRng(), config)
+    allowed = constants.APPROXIMATION_ERROR
+    for x in (
+        np.geomspace(2.0**-53, 1.0, 3001)[:-1].tolist()
+        + (1 - np.geomspace(1e-15, 0.5, 3001)).tolist()
+    ):
+        assert lanes.log(x) == pytest.approx(math.log(x), rel=0.6 * allowed, abs=0)
+    for x in np.linspace(-300, 300, 20_001).tolist():
+        assert lanes.exp(x) == pytest.approx(math.exp(x), rel=0.1 * allowed, abs=0)
+    for u in np.geomspace(constants.APPROXIMATED_TAIL, 0.5, 10_001).tolist():
+        z = lanes.normal_quantile(u, -lanes.log(4 * u * (1 - u)))
+        assert z == pytest.approx(ndtri(u), abs=0.6 * allowed)
+
+
+@pytest.mark.parametrize(
+    "latency_ms",
+    [{"lognormal": [1e-6, 0.5]}, {"lognormal": [300, 0]}, {"lognormal": [900, 1.5]},
+     {"lognormal": [1, 8]}, {"exponential": 900}],
+)  # fmt: skip
+def test_approximated_times_are_exact_to_the_nanosecond(latency_ms, both):
+    timeouts = {"election_ms": [1e6, 2e6]}
+    tables = {"network": {"latency_ms": latency_ms}, "timeouts": timeouts}
+    scenario = Scenario.from_dict({**tables, "stop": {"limit_ms": 2.1e6}})
+    assert lane_scenarios.compare(scenario, trials=20_000) > 0
+
+
+# Vector paths.
+
+
+@pytest.mark.skipif(sys.platform != "linux" or platform.machine() != "x86_64", reason="no cpuinfo")
+def test_every_path_is_built_that_the_processor_can_run(both):
+    """A build goes on without a path that does not compile. The debug build has only one path."""
+    with open("/proc/cpuinfo", encoding="utf-8") as file:
+        flags = set(file.read().split())
+    needs = {"avx512": {"avx512f", "avx512dq"}, "avx2": {"avx2"}, "portable": set()}
+    is_debug = "-O0" in engines.load("compiled").BUILD
+    expected = [path for path in needs if needs[path] <= flags and not (is_debug and needs[path])]
+    assert engines.vector_paths("compiled") == expected
+
+
+def test_info_names_the_path_in_use(monkeypatch, capsys):
+    for path in engines.vector_paths():
+        monkeypatch.setenv("RAFTFAST_VECTORS", path)
+        assert main(["info", "--format", "json"]) == 0
+        assert json.loads(capsys.readouterr().out)["vector_path"] == path
+
+
+def test_an_unknown_path_is_refused(monkeypatch):
+    monkeypatch.setenv("RAFTFAST_VECTORS", "neon")
+    with pytest.raises(InputError, match="RAFTFAST_VECTORS: 'neon': must be one of avx512, avx2, "):
+        raftfast.run(DISK, 10)

@@ -1,0 +1,42 @@
+"""Names that users chose become no markup, no shell syntax and no command of a workflow."""
+
+from __future__ import annotations
+
+import json
+import shlex
+
+import pytest
+
+from ..support.command import raftfast as command
+
+
+@pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
+@pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
+def test_a_name_is_no_workflow_command(tmp_path, name, form):
+    (tmp_path / "c.toml").write_text(f"trials = 10\n[[scenario]]\nname = {json.dumps(name)}\n")
+    for option in ("--save", "--against"):
+        done = command("check", "c.toml", "--github", option, "b", "--format", form, cwd=tmp_path)
+        assert done.returncode == 0
+        for line in (done.stdout + done.stderr).splitlines():
+            assert not line.lstrip().startswith("::") and "##[" not in line
+    assert form != "json" or json.loads(done.stdout)[0]["name"].startswith(name)
+
+
+def test_markdown_has_no_strikethrough_and_no_formulas():
+    done = command("run", "-p", 'name="~~a~~ $b$"', "-n", "9", "--format", "md")
+    assert r"\~\~a\~\~ \$b\$" in done.stdout
+
+
+def test_commands_in_errors_can_be_pasted(tmp_path):
+    name = "prod (eu); one"
+    (tmp_path / f"{name}.toml").write_text(
+        'name = "other"\nscenario.kind = "steady"\n'
+        'scenario.event = [{ do = "pause", who = "leader", every_ms = "1 day", for_ms = 2000 }]'
+    )
+    pasted = command("tune", f"{name}.toml", cwd=tmp_path).stderr.partition("timeouts: ")[2]
+    assert shlex.split(pasted)[:3] == ["raftfast", "compare", f"{name}.toml"]
+    (tmp_path / "c.toml").write_text('[[scenario]]\nname = "a"\n')
+    pasted = command("check", "c.toml", "--against", name, cwd=tmp_path).stderr.partition("with ")[
+        2
+    ]
+    assert shlex.split(pasted) == ["--save", name]

@@ -1,0 +1,232 @@
+"""README.md and docs/ show what the commands in them print. A document is run from top to bottom:
+
+- A ```console block holds commands, on lines that begin with "$ ", and their output; a ```pycon
+  block holds Python input after ">>> ". A paragraph "..." stands for those left out of an output.
+- A ```python block is executed. All Python of a document shares its variables.
+- A block after a line such as "Save this as `lan.toml`:" is written to that file and not run.
+- All other blocks, such as ```sh for what needs a network, are not run.
+- A picture docs/images/NAME.svg is what the document's command with `--plot NAME.svg` draws. Only
+  its texts are compared, as other versions of matplotlib place things differently. bench/speed.py
+  draws speed.svg.
+- The tables of docs/scenarios.md and raftfast/scenarios/presets/default.toml have what
+  raftfast/scenarios/schema.py and builtin.py say.
+- docs/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
+
+    RAFTFAST_UPDATE_DOCS=1 pytest tests/project/test_docs.py
+
+writes the present outputs into the documents, and the pictures. Times, rates and versions may
+differ.
+"""
+
+from __future__ import annotations
+
+import ast
+import base64
+import code
+import contextlib
+import io
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import matplotlib
+import pytest
+from matplotlib import pyplot
+from PIL import Image
+
+import raftfast
+from raftfast.scenarios import builtin, schema
+
+from ..support.checks import shorten_turns
+from ..support.command import ROOT, environment
+from ..support.command import raftfast as run
+from ..support.key_reference import default_file, entries
+
+DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
+INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
+VARIES = re.compile(
+    r"(?:(?<=\bin )|(?<=^about ))[\d.,]+ (?:us|ms|s|min)\b|[\d.,]+(?=/s\b)|(?<=raftfast )\d[\w.]+"
+)
+PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs/)?images/((?!speed)[\w-]+\.svg))\)")
+SVG_TEXT = re.compile(r"<!-- (.*) -->")
+PNG = re.compile(r'"image/png": ".*"')
+LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")
+
+
+class Session:
+    """Runs the blocks of one document in the current directory."""
+
+    def __init__(self) -> None:
+        self.python = code.InteractiveConsole({"__name__": "docs"})
+
+    def renew(self, block: re.Match[str]) -> str:
+        """The block with the output that its commands have now."""
+        name, language, body = block.groups()
+        if name:
+            Path(name).write_text(body, encoding="utf-8")
+        elif language == "python":
+            exec(compile(body, "docs", "exec"), self.python.locals)
+        elif language in ("console", "pycon"):
+            _, *parts = INPUT.split(body)
+            renewed = "".join(
+                typed + shown(self.output_of(typed), output)
+                for typed, output in zip(parts[::2], parts[1::2], strict=True)
+            )
+            return block[0].replace(body, renewed)
+        return block[0]
+
+    def output_of(self, typed: str) -> str:
+        if typed.startswith("$ "):
+            return _output_of_command(typed[2:].replace("\\\n", ""))
+        out = io.StringIO()
+        with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out):
+            is_open = [self.python.push(line[4:]) for line in typed.splitlines()][-1]
+            if is_open:  # A blank line ends a loop or a `with`.
+                self.python.push("")
+        assert "Traceback" not in out.getvalue(), out.getvalue()
+        return out.getvalue()
+
+
+def _output_of_command(line: str) -> str:
+    output, (command, _, filters) = "", line.partition(" | ")
+    if command.startswith("raftfast ") and " > " not in command:
+        # In this process, which saves 0.3 s of imports.
+        done = run(*shlex.split(command)[1:], cwd=Path())
+        output, line = done.stdout or done.stderr, filters
+    if line:
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        shell = subprocess.run(
+            line, shell=True, check=False, env=environment({"PATH": path}), input=output,
+            capture_output=True, encoding="utf-8",
+        )  # fmt: skip
+        # Progress, which a slow machine prints on stderr, is not shown; errors are.
+        output = shell.stdout or shell.stderr
+    return output
+
+
+def shown(output: str, before: str) -> str:
+    """The output, shortened where it was, and with the old times if nothing else changed."""
+    parts, old = output.rstrip().split("\n\n"), before.rstrip().split("\n\n")
+    if "..." in old:
+        head, tail = old.index("..."), len(old) - old.index("...") - 1
+        parts = [*parts[:head], "...", *parts[len(parts) - tail :]]
+    same = {VARIES.sub("#", line): line for line in before.splitlines()}
+    lines = "\n\n".join(parts).splitlines()
+    return "".join(f"{same.get(VARIES.sub('#', line), line.rstrip())}\n" for line in lines)
+
+
+@pytest.mark.skipif(raftfast.backend != "compiled", reason="the documents show the compiled one")
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def test_commands_print_what_is_shown(document, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    shorten_turns(monkeypatch)
+    text = document.read_text(encoding="utf-8")
+    session = Session()
+    renewed = BLOCK.sub(session.renew, text)
+    if is_update := bool(os.environ.get("RAFTFAST_UPDATE_DOCS")):
+        document.write_text(renewed, encoding="utf-8")
+    assert renewed == text or is_update
+    for link, name in PICTURE.findall(text):
+        if not Path(name).exists():
+            command = re.search(rf"^raftfast .*--plot {name}$", text, re.M)
+            assert command, f"no command of the document draws {name}"
+            session.output_of(f"$ {command[0]}")
+        picture, drawn = document.parent / link, Path(name).read_text(encoding="utf-8")
+        if is_update:
+            picture.write_text(drawn, encoding="utf-8")
+        assert SVG_TEXT.findall(picture.read_text(encoding="utf-8")) == SVG_TEXT.findall(drawn)
+
+
+def outputs_of(source: str, variables: dict[str, object]) -> list[dict[str, object]]:
+    """What Jupyter shows below a cell: the value of its last line, unless it ends in ";", and the
+    pictures."""
+    values: list[object] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sys, "displayhook", values.append)
+        exec(compile(ast.Interactive(ast.parse(source).body), "cell", "single"), variables)
+    data = []
+    if values and not source.endswith(";"):
+        html = values[-1]._repr_html_().splitlines(True)
+        data.append({"text/html": html, "text/plain": repr(values[-1]).splitlines(True)})
+    for number in pyplot.get_fignums():
+        file = io.BytesIO()
+        pyplot.figure(number).savefig(file, dpi=100)
+        small = io.BytesIO()
+        Image.open(file).convert("RGB").quantize().save(small, "png", optimize=True)
+        data.append({"image/png": base64.b64encode(small.getvalue()).decode()})
+    pyplot.close("all")
+    return [{"data": one, "metadata": {}, "output_type": "display_data"} for one in data]
+
+
+@pytest.mark.skipif(raftfast.backend != "compiled", reason="the notebook shows the compiled one")
+def test_the_notebook_has_the_outputs_of_its_cells():
+    matplotlib.use("agg")
+    path = ROOT / "docs" / "notebook.ipynb"
+    text = path.read_text(encoding="utf-8")
+    notebook = json.loads(text)
+    variables: dict[str, object] = {}
+    for cell in notebook["cells"]:
+        if cell["cell_type"] == "code":
+            cell["outputs"] = outputs_of("".join(cell["source"]), variables)
+    renewed = shown(json.dumps(notebook, indent=1, ensure_ascii=False), text)
+    if os.environ.get("RAFTFAST_UPDATE_DOCS"):
+        path.write_text(renewed, encoding="utf-8")
+    else:
+        assert PNG.sub("", renewed) == PNG.sub("", text)
+
+
+def test_a_file_has_the_same_contents_in_all_documents():
+    texts: dict[str, set[str]] = {}
+    for document in DOCUMENTS:
+        for name, _, body in BLOCK.findall(document.read_text(encoding="utf-8")):
+            texts.setdefault(name, set()).add(body)
+    del texts[""]
+    assert [name for name, different in texts.items() if len(different) > 1] == []
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def test_links_lead_somewhere(document):
+    for name, heading in LINK.findall(document.read_text(encoding="utf-8")):
+        target = document.parent / name if name else document
+        assert target.exists(), name
+        titles = re.findall(r"^#+ (.*)$", target.read_text(encoding="utf-8"), re.M)
+        slugs = {re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in titles}
+        assert not heading or heading in slugs, heading
+
+
+KEYS = re.compile(r"(?<=^\| key \| default \| meaning \|\n\|---\|---\|---\|\n)(?:\| .*\n)+", re.M)
+READY = re.compile(r"(?<=^\| name \| what happens \|\n\|---\|---\|\n)(?:\| .*\n)+", re.M)
+
+
+def table_of(rows: str) -> str:
+    """The table of a scenario whose keys are in these rows."""
+    return re.match(r"\| `([\w.]+)`", rows)[1].rpartition(".")[0]
+
+
+def renewed_rows(rows: re.Match[str]) -> str:
+    table = table_of(rows[0])
+    return "".join(
+        f"| `{schema.dotted(table, name)}` | {f'`{entry.default}` ' * bool(entry.default)}"
+        f"| {entry.effect} |\n"
+        for name, entry in entries(table).items()
+    )
+
+
+def test_keys_and_ready_scenarios_are_described_as_in_the_source():
+    path = ROOT / "docs" / "scenarios.md"
+    text = path.read_text(encoding="utf-8")
+    assert sorted(map(table_of, KEYS.findall(text))) == sorted([*schema.TABLES, *schema.RECORDS])
+    defaults = ROOT / "raftfast/scenarios/presets/default.toml"
+    ready = "".join(f"| `{name}` | {builtin.describe(name)} |\n" for name in builtin.names())
+    text, found = READY.subn(ready, text)
+    assert found == 1
+    for file, renewed in ((path, KEYS.sub(renewed_rows, text)), (defaults, default_file())):
+        if os.environ.get("RAFTFAST_UPDATE_DOCS"):
+            file.write_text(renewed, encoding="utf-8")
+        else:
+            assert renewed == file.read_text(encoding="utf-8")

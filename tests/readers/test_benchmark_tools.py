@@ -1,0 +1,215 @@
+"""The output of each benchmark tool, and comparisons of several benchmarks or settings."""
+
+from __future__ import annotations
+
+import json
+import math
+
+import pytest
+
+from raftfast import InputError
+from raftfast.comparisons.measured import read_files
+
+from ..support.command import raftfast
+
+TIMES_MS = [182, 247, 163, 291, 205, 228, 174, 266, 213, 239]
+FAILED = (
+    "{0}-8 \t--- FAIL: {0}\n    a_test.go:3: nobody\n--- FAIL: {0}-8\n    a_test.go:3: nobody\n"
+)
+
+
+def go(name="BenchmarkA-8", factor=1, iterations=1, more=""):
+    lines = (
+        f"{name} \t{iterations}\t{x * factor * 1e6:.0f} ns/op{more.format(x)}\n" for x in TIMES_MS
+    )
+    return "".join(lines)
+
+
+def pytest_benchmark(iterations):
+    stats = {"iterations": iterations, "data": [x / 1e3 for x in TIMES_MS]}
+    return {"benchmarks": [{"name": "t", "fullname": f"{x}.py::t", "stats": stats} for x in "ab"]}
+
+
+def google(iterations=1):
+    run = {"name": "A", "run_type": "iteration", "iterations": iterations, "time_unit": "us"}
+    runs = [{**run, "real_time": x * 1e3, "cpu_time": 1} for x in TIMES_MS]
+    mean = {**runs[0], "name": "A_mean", "run_type": "aggregate"}
+    return {"benchmarks": [*runs, {**runs[0], "error_occurred": True}, mean]}
+
+
+def jmh(mode, unit, batch=1, **data):
+    metric = {"scoreUnit": unit, **data}
+    record = {"benchmark": "A", "params": {"n": "3"}, "mode": mode, "primaryMetric": metric}
+    return [{**record, "measurementBatchSize": batch}]
+
+
+HYPERFINE = {
+    "command": "A",
+    "times": [*(x / 1e3 for x in TIMES_MS), 9],
+    "exit_codes": [0] * 10 + [1],
+}
+CRITERION = "group,function,value,sample_measured_value,unit,iteration_count\n"
+CASES = {
+    "go": (go(), None, ["BenchmarkA"], 0, False),
+    "go, means": (go(iterations=10), None, ["BenchmarkA"], 0, True),
+    "go, a metric": (go(factor=9, more=" {} elect-ms/op"), "elect-ms/op", ["BenchmarkA"], 0, False),
+    "go, failures": (go() + 2 * FAILED.format("BenchmarkA"), None, ["BenchmarkA"], 2, False),
+    "go, a parent": (
+        go("BenchmarkA/b-8") + FAILED.format("BenchmarkA/b") + "--- FAIL: BenchmarkA\n",
+        None, ["BenchmarkA/b"], 1, False,
+    ),
+    "go, a panic": (go() + "BenchmarkA-8 \tpanic: no leader\n", None, ["BenchmarkA"], 1, False),
+    "go, one processor": (
+        go("BenchmarkA/n-3") + go("BenchmarkA/n-5"), None, ["BenchmarkA/n-3", "BenchmarkA/n-5"], 0,
+        False,
+    ),
+    "go, packages": (
+        f"pkg: a\n{go()}pkg: b\n{go()}", None, ["a.BenchmarkA", "b.BenchmarkA"], 0, False
+    ),
+    "go -json": (
+        "\n".join(json.dumps({"Action": "output", "Output": x}) for x in go().splitlines(True)),
+        None, ["BenchmarkA"], 0, False,
+    ),
+    "pytest": (pytest_benchmark(1), None, ["a.py::t", "b.py::t"], 0, False),
+    "pytest, means": (pytest_benchmark(5), "b.py", ["b.py::t"], 0, True),
+    "hyperfine": ({"results": [HYPERFINE]}, "times", ["A"], 1, False),
+    "Google": (google(), "A.real_time", ["A"], 1, False),
+    "Google, means": (google(3), None, ["A"], 1, True),
+    "Google, CSV": (
+        "name,iterations,real_time,cpu_time,time_unit\n"
+        + "".join(f'"A",1,{x},1,ms\n' for x in TIMES_MS) + '"A_mean",10,220,1,ms\n',
+        None, ["A"], 0, False,
+    ),
+    "JMH": (jmh("ss", "ms/op", rawData=[TIMES_MS[:5], TIMES_MS[5:]]), None, ["A n=3"], 0, False),
+    "JMH, batches": (
+        jmh("ss", "ms/op", 4, rawData=[[4 * x for x in TIMES_MS]]), None, ["A n=3"], 0, True
+    ),
+    "JMH, throughput": (
+        jmh("thrpt", "ops/s", rawData=[[1e3 / x for x in TIMES_MS]]), None, ["A n=3"], 0, True
+    ),
+    "JMH, samples": (
+        jmh("sample", "ms/op", rawDataHistogram=[[[[x, 1] for x in TIMES_MS]]]), None, ["A n=3"],
+        0, False,
+    ),
+    "criterion": (
+        CRITERION + "".join(f"a,b,,{3e6 * x},ns,3\n" for x in TIMES_MS), None, ["a/b"], 0, True
+    ),
+    "criterion, JSON": (
+        {"iters": [2.0] * 10, "times": [2e6 * x for x in TIMES_MS]}, None, [""], 0, True
+    ),
+}  # fmt: skip
+
+
+def read(tmp_path, content, **options):
+    path = tmp_path / "out"
+    path.write_text(content if isinstance(content, str) else json.dumps(content))
+    return read_files([str(path)], "compare", **options)[str(path)]
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_each_tool_is_read_by_its_own_rules(tmp_path, case):
+    content, column, names, failures, are_means = CASES[case]
+    series = read(tmp_path, content, column=column)
+    assert [*series] == names
+    for one in series.values():
+        assert one.times_ms == pytest.approx(TIMES_MS + [math.inf] * failures)
+        assert one.are_means == are_means
+
+
+@pytest.mark.parametrize(
+    ("content", "column", "says"),
+    [
+        ('"Value","Percentile","TotalCount"\n180,0,1\n225,0.25,32\n', "Value", "HdrHistogram"),
+        ("  Value  Percentile TotalCount 1/(1-Percentile)\n\n 180 0 1 1\n", None, "HdrHistogram"),
+        ("a/b   time:   [1.1 ms 1.2 ms 1.3 ms]\n", None, "criterion"),
+        ({"mean": {"point_estimate": 1.0}}, None, "criterion"),
+        ("command,mean,stddev,median\na,1,1,1\n", "mean", "hyperfine"),
+        ({"benchmarks": google()["benchmarks"][-1:]}, None, "has only aggregates"),
+        (jmh("ss", "ms/op"), None, "a field is wrong"),
+        (go(), "other", "has no benchmark or metric other, only ns/op, BenchmarkA"),
+        (go(more=" 5 B/op"), "B/op", "names no unit of time"),
+    ],
+    ids=lambda value: str(value)[:20],
+)
+def test_what_has_no_single_times_is_refused_by_name(tmp_path, content, column, says):
+    with pytest.raises(InputError, match=says):
+        read(tmp_path, content, column=column)
+
+
+def table(factor):
+    rows = [f"short,{x * factor}\n" for x in TIMES_MS] + [f"long,{x * 7}\n" for x in TIMES_MS]
+    return "timeouts,election_ms\n" + "".join(rows)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "options", "names"),
+    [
+        (
+            go() + go("BenchmarkB-8") + go("BenchmarkOld-8"),
+            go("BenchmarkB-4") + go("BenchmarkA-4", 1.5) + go("BenchmarkNew-4"),
+            [], ["BenchmarkA", "BenchmarkB"],
+        ),
+        (table(1), table(1.5), ["--per", "timeouts"], ["timeouts=short", "timeouts=long"]),
+    ],
+    ids=["benchmarks", "settings"],
+)  # fmt: skip
+def test_everything_in_a_file_is_compared_by_name(tmp_path, before, after, options, names):
+    (tmp_path / "a.txt").write_text(before)
+    (tmp_path / "b.txt").write_text(after)
+
+    def run(*words):
+        return raftfast(*words, *options, cwd=tmp_path)
+
+    document = json.loads(run("compare", "a.txt", "b.txt", "--format", "json").stdout)
+    medians = {x["name"]: x["others"][0]["metrics"][1] for x in document["benchmarks"]}
+    assert [(x, row["verdict"]) for x, row in medians.items()] == [
+        (names[0], "higher"), (names[1], "undecided")
+    ]  # fmt: skip
+    assert medians[names[0]]["p_corrected"] == pytest.approx(2 * medians[names[0]]["p"])
+    shown = run("compare", "a.txt", "b.txt", "--plot", "a.svg").stdout
+    assert "b.txt is slower in 1 of 2 benchmarks" in shown
+    assert names[1] in run("compare", "a.txt", "b.txt", "--format", "csv").stdout
+
+    assert run("check", "--measured", "a.txt", "--save", "b.json").returncode == 0
+    done = run("check", "--measured", "b.txt", "--against", "b.json")
+    assert done.returncode == 3 and names[0] in done.stderr and names[1] not in done.stderr
+    for text in () if options else (shown, done.stdout):
+        assert "BenchmarkOld" in text and "BenchmarkNew" in text
+
+
+def test_settings_are_never_pooled_in_silence(tmp_path):
+    with pytest.raises(InputError, match="--per timeouts, or pool them with --per none"):
+        read(tmp_path, table(1))
+    assert len(read(tmp_path, table(1), per="none")[""].times_ms) == 20
+    for name in "ab":
+        (tmp_path / f"{name}.csv").write_text(table(7))
+    assert "timeouts are pooled" in raftfast("compare", "a.csv", "b.csv", cwd=tmp_path).stderr
+
+
+def test_a_baseline_knows_its_benchmark_and_its_means(tmp_path):
+    (tmp_path / "a.txt").write_text(go(iterations=9) + go("BenchmarkB-8"))
+
+    def check(column, *words):
+        return raftfast("check", "--measured", "a.txt", "--column", column, *words, cwd=tmp_path)
+
+    check("BenchmarkA", "--save", "b.json")
+    done = check("BenchmarkB", "--against", "b.json")
+    assert done.returncode == 4 and "has BenchmarkA, not BenchmarkB" in done.stderr
+    done = check("BenchmarkB", "--against", "b.json", "--allow-changed")
+    assert done.returncode == 0 and "unchecked  election_ms.p50" in done.stdout
+
+
+def test_short_times_have_enough_digits(tmp_path):
+    (tmp_path / "a.txt").write_text(go(factor=1e-4))
+    (tmp_path / "b.txt").write_text(go(factor=1.5e-4))
+    assert "0.0221  0.0331" in raftfast("compare", "a.txt", "b.txt", cwd=tmp_path).stdout
+
+
+def test_a_benchmark_whose_runs_all_failed_never_passes(tmp_path):
+    (tmp_path / "a.txt").write_text(go() + go("BenchmarkB-8"))
+    (tmp_path / "b.txt").write_text(go() + "--- FAIL: BenchmarkB\n")
+    shown = raftfast("compare", "a.txt", "b.txt", cwd=tmp_path).stdout
+    assert "BenchmarkB (every run failed) of b.txt" in shown
+    raftfast("check", "--measured", "a.txt", "--save", "b.json", cwd=tmp_path)
+    done = raftfast("check", "--measured", "b.txt", "--against", "b.json", cwd=tmp_path)
+    assert done.returncode == 2 and "every run of BenchmarkB failed" in done.stderr

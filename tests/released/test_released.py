@@ -1,0 +1,220 @@
+"""What worked with an earlier release works: its files open, its programs run, and digests stay.
+
+`released/record.py` describes the folders, one for each release, and writes that of the next one.
+"""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+import sqlite3
+from contextlib import nullcontext
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Scenario, SweepResult
+from raftfast.checks.baseline import identity
+from raftfast.comparisons.metrics import ON_REQUEST
+from raftfast.errors import Notice
+from raftfast.sweeps.storage import store
+
+from ..conftest import HAS_COMPILED
+from ..support.checks import shorten_turns
+from ..support.command import raftfast as run
+from . import record
+
+RELEASED = Path(record.__file__).parent
+RELEASES = sorted(folder.name for folder in RELEASED.iterdir() if (folder / "values.json").exists())
+RESULTS = ("complete.db", "samples.db", "adaptive.db", "shard.db", "faults.db", "interrupted.db")
+INTERVALS = {
+    "ci95", "ratio_ci95", "difference_ci95", "p", "p_corrected", "more_trials", "words",
+    "ci95_low", "ci95_high", "ratio_ci95_low", "ratio_ci95_high",
+}  # fmt: skip
+CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
+"""By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
+
+SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
+CORRECTED_PRESETS = {"ac3743c": {"rabbitmq-ra", "redpanda", *SINCE_0_2}, "9de3b53": SINCE_0_2}
+"""By release: the presets that have another digest today. CHANGELOG.md says why."""
+
+ENDED = (
+    "2e33496b65511c92c5bb631901fe56778fca0317d34a0a3db4b81cf5060f5ea9",
+    "86a0a12bc91da08c9097febbbbb7ef4ab2118f14ca95023d627372b06cfb306c",
+    "f39bd6b148028f14eff7adf4d0d091914d8f8011c4e3bfbe7935688f012dccbf",
+)
+"""The digests of long.toml, run without an interruption by 615c498."""
+
+each_release = pytest.mark.parametrize("release", RELEASES)
+compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
+
+
+def read(release: str, name: str) -> Any:
+    return json.loads(gzip.decompress((RELEASED / release / f"{name}.json.gz").read_bytes()))
+
+
+@pytest.fixture
+def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    shorten_turns(monkeypatch)
+    record.write_files(tmp_path)
+    return tmp_path
+
+
+def unpack(release: str, *names: str) -> None:
+    for name in names:
+        Path(name).write_bytes(gzip.decompress((RELEASED / release / f"{name}.gz").read_bytes()))
+
+
+@each_release
+def test_stored_values_are_read_without_a_change_of_the_file(here: Path, release: str) -> None:
+    unpack(release, *RESULTS)
+    before = [Path(name).read_bytes() for name in RESULTS]
+    expected = json.loads((RELEASED / release / "values.json").read_text(encoding="utf-8"))
+    assert record.stored_values(here) == expected
+    assert [Path(name).read_bytes() for name in RESULTS] == before
+
+
+@each_release
+def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
+    unpack(release, *RESULTS, "baseline.json")
+    for line in (
+        "status interrupted.db",
+        "top complete.db",
+        "export complete.db",
+        "export samples.db --point 1 --samples trials.csv",
+        "compare complete.db --by protocol.pre_vote",
+        "sweep sweep.toml --shard 2/2 -o rest.db -q",
+        "merge all.db shard.db rest.db",
+        "merge complete.db shard.db",
+        "sweep sweep.toml -o samples.db -n 100 --samples -q",
+        "sweep adaptive.toml -o adaptive.db -q",
+        "check --against baseline.json",
+    ):
+        done = run(*line.split(), cwd=here)
+        assert done.returncode == 0, (line, done)
+    assert "crash: nothing changed" in done.stdout
+    with SweepResult.open("all.db") as merged, SweepResult.open("complete.db") as whole:
+        assert known_rows(merged) == known_rows(whole)
+
+
+def known_rows(result: SweepResult) -> list[dict[str, Any]]:
+    """The rows without the metrics that are newer than the releases."""
+    return [*result.rows([name for name in result if name.partition(".")[0] not in ON_REQUEST])]
+
+
+@compiled
+@each_release
+def test_an_interrupted_sweep_ends_with_the_same_digests(here: Path, release: str) -> None:
+    unpack(release, "interrupted.db")
+    with raftfast.sweep("long.toml", "interrupted.db", executor="threads", jobs=1) as result:
+        assert tuple(row["digest"] for row in result.rows(["digest"])) == ENDED
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "UPDATE distribution SET record = x'00'",
+        "UPDATE result SET 'election_ms.p99' = 1",
+        "UPDATE sample SET columns = x'00'",
+        "UPDATE sample SET count = -1",
+        "CREATE TRIGGER t AFTER UPDATE ON result BEGIN DELETE FROM result; END",
+    ],
+)
+def test_a_damaged_file_of_an_earlier_format_is_refused(here: Path, change: str) -> None:
+    unpack("615c498", "samples.db")
+    with sqlite3.connect("samples.db") as db:
+        db.execute(change)
+    with pytest.raises(InputError, match=r"samples\.db: is damaged: "):
+        SweepResult.open("samples.db")
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+def test_a_migration_that_is_killed_leaves_the_old_file_whole(
+    here: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unpack("615c498", "complete.db")
+    with SweepResult.open("complete.db") as result:
+        before = list(result.rows())
+
+    def migrate(db: sqlite3.Connection, version: int) -> None:
+        db.execute("DELETE FROM result")
+        os._exit(9)
+
+    if not (child := os.fork()):
+        monkeypatch.setattr(store, "migrate", migrate)
+        raftfast.sweep("sweep.toml", "complete.db", executor="threads", jobs=1)
+        os._exit(0)
+    assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 9
+    with SweepResult.open("complete.db") as result:
+        assert list(result.rows()) == before
+
+
+@each_release
+def test_trials_that_this_version_would_not_repeat_are_run_again(here: Path, release: str) -> None:
+    """615c498 simulated this scenario in another way, which has been corrected."""
+    unpack(release, "faults.db")
+    options: Any = {"executor": "threads", "jobs": 1}
+    spec = raftfast.Spec.load("faults.toml").replace(trials=200)
+    with raftfast.sweep(spec, **options) as result:
+        expected = known_rows(result)
+    is_corrected = release in CORRECTED
+    with pytest.warns(Notice, match="starts again") if is_corrected else nullcontext():
+        resumed = raftfast.sweep(spec, "faults.db", **options)
+    with resumed:
+        assert known_rows(resumed) == expected
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_programs_work_as_before(here: Path) -> None:
+    """Each runs once, and is compared with what it gave in every release."""
+    earlier = {release: read(release, "programs") for release in RELEASES}
+    for text in dict.fromkeys(text for programs in earlier.values() for text in programs):
+        is_command = text in record.COMMANDS
+        now = record.command(text) if is_command else record.expression(text)
+        for release, programs in earlier.items():
+            if text not in programs:
+                continue
+            then, changed = programs[text], CORRECTED.get(release, frozenset())
+            if not is_command:
+                assert record.is_contained(then, now, changed), (release, text)
+            elif then["code"] == now["code"]:
+                is_same = record.is_contained(then["output"], now["output"], changed)
+                assert is_same or SINCE_0_2 & {*text.split()}, (release, text)
+            else:  # What was refused may work now.
+                assert (then["code"], now["code"]) == (2, 0), (release, text)
+
+
+def test_earlier_names_tell_the_new_ones(here: Path) -> None:
+    compared = raftfast.compare("before.toml", "after.toml", trials=20)
+    spec = raftfast.Spec.load("sweep.toml")
+    histograms = raftfast.run("stalls.toml", trials=20).histograms()
+    with pytest.warns(DeprecationWarning, match=r"Compared\.pairs"):
+        (pair,) = compared.duels
+    with pytest.warns(DeprecationWarning, match="shown_rows"):
+        assert compared.shown(pair) == compared.shown_rows(pair)
+    with pytest.warns(DeprecationWarning, match="effective_values"):
+        assert spec.in_force(1) == spec.effective_values(1)
+    with pytest.warns(DeprecationWarning, match="availability"):
+        rate = histograms.availability(60_000.0)
+    rates = raftfast.run("stalls.toml", trials=20).summary()["rates"]
+    assert rate["value"] == pytest.approx(rates["availability"]["value"])
+
+
+@each_release
+def test_earlier_presets_are_known(release: str) -> None:
+    for name, tables in read(release, "presets").items():
+        now = Scenario.preset(name)
+        versions = [identity(one) for one in (now, *now.with_earlier_presets())]
+        assert identity(Scenario.from_dict(tables)) in versions, name
+
+
+@compiled
+def test_digests_stay() -> None:
+    now = record.digests()
+    for release, corrected in CORRECTED_PRESETS.items():
+        then = read(release, "digests")
+        assert {name for name in then if now[name] != then[name]} == corrected

@@ -1,0 +1,108 @@
+"""The summary from histograms and two passes equals the plain one from whole, sorted columns."""
+
+from __future__ import annotations
+
+import pickle
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+import raftfast
+from raftfast._util import cores
+from raftfast.statistics import summary
+from raftfast.statistics.columns import BLOCK, COLUMNS, Columns
+from raftfast.statistics.histograms import exact
+from raftfast.statistics.histograms.exact import ExactSummary
+
+from ..support.columns import columns as blocks
+from ..support.plain_summary import plain_summary
+
+ROUNDED = ("mean", "sd", "restricted_mean")
+CRASH = {"scenario": {"kind": "leader-crash"}}
+STALLS = [{"do": "pause", "who": "leader", "every_ms": 3000, "for_ms": {"lognormal": [200, 1]}}]
+SCENARIOS = {
+    "cold start": {},
+    "few distinct times": {"preset": "etcd-3.5", "timeouts": {"tick_phase": "aligned"}},
+    "all times in one bin": {"cluster": {"nodes": 1}, "timeouts": {"election_ms": [150, 150.01]}},
+    "a few censored": {"stop": {"limit_ms": 260}},
+    "most censored": {**CRASH, "stop": {"limit_ms": 140}},
+    "all censored": {"stop": {"limit_ms": 10}},
+    "censored between the others": {"stop": {"on": "stable", "limit_ms": 800}},
+    "censored while followed": {"stop": {"on": "followed", "limit_ms": 200}},
+    "a fixed duration": {
+        "scenario": {"kind": "steady", "event": STALLS},
+        "stop": {"on": "duration", "duration_ms": 1000},
+    },
+    "a fixed duration, censored": {"stop": {"on": "duration", "duration_ms": 180}},
+}
+
+
+def assert_same(columns, jobs=1, **limits):
+    fast = ExactSummary(columns, jobs)
+    metrics, rates = fast.summary(**limits)
+    expected, expected_rates = plain_summary(columns, **limits)
+    expected |= {name: summary.summarise(columns[name]) for name in summary.FLAGS}
+    assert rates == expected_rates
+    assert {k: [*v] for k, v in metrics.items()} == {k: [*v] for k, v in expected.items()}
+    for name, entry in expected.items():
+        # The plain summary rounds each value to ms first, which a tiny deviation would show.
+        slack = 1e-14 * (entry["max"] or 0)
+        pairs = [(metrics[name].pop(key), entry.pop(key)) for key in entry.keys() & ROUNDED]
+        pairs.append((metrics[name]["ci95"].pop("mean"), entry["ci95"].pop("mean")))
+        for value, plain in pairs:
+            close = None if plain is None else pytest.approx(plain, rel=1e-12, abs=slack)
+            assert value == close, name
+        assert metrics[name] == entry, name
+    assert fast.digest == columns.digest()
+    times = columns["election_ms"][columns["censored"] == 0]
+    edges, counts = fast.election_histogram(10)
+    expected_edges, expected_counts = summary.histogram(times, 10)
+    assert (edges.tolist(), counts.tolist()) == (expected_edges.tolist(), expected_counts.tolist())
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_runs(name, monkeypatch, both):
+    monkeypatch.setattr(exact, "_TASK_TRIALS", 2 * BLOCK)
+    for trials in (1, 2, 37, 5 * BLOCK + 123):
+        result = raftfast.run(SCENARIOS[name], trials, jobs=2)
+        limits = {"limit_ms": result.scenario.stop.horizon_ms}
+        assert_same(result.samples, 3, **limits, outage_ms=result.scenario.outage_ms)
+
+
+@settings(max_examples=40)
+@given(blocks(), st.sampled_from([1e-3, 300.0, 1e12]), st.sampled_from([None, 100.0]))
+def test_any_columns(values, limit_ms, outage_ms):
+    values[COLUMNS.index("split_first_term")] &= 1  # A flag is never missing.
+    columns = Columns()
+    columns.add(0, values)
+    assert_same(columns, limit_ms=limit_ms, outage_ms=outage_ms)
+
+
+def test_equal_columns_are_stored_once_and_survive_pickling():
+    values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
+    for name, times in {
+        "election_ms": [1, 2, 3], "unavailable_ms": [1, 2, 3], "longest_outage_ms": [3, 2, 1]
+    }.items():  # fmt: skip
+        values[COLUMNS.index(name)] = times
+    columns = Columns()
+    columns.add(0, values)
+    for stored in (columns, pickle.loads(pickle.dumps(columns))):
+        assert stored.first_equal("unavailable_ms") == "election_ms"
+        assert stored.first_equal("longest_outage_ms") == "longest_outage_ms"
+        assert (stored.cut(0, 3) == values).all()
+
+
+def test_the_reported_time_includes_the_summary():
+    result = raftfast.run(trials=100)
+    reported = result.summary()
+    assert reported["elapsed_s"] > result.elapsed_s
+    assert reported["trials_per_s"] == 100 / reported["elapsed_s"]
+    assert result.summary() == reported
+
+
+def test_work_on_several_cores_keeps_its_order_and_passes_on_errors():
+    assert cores.map_on_cores(abs, range(0, -50, -1), 3) == [*range(50)]
+    with pytest.raises(ZeroDivisionError):
+        cores.map_on_cores(lambda x: 1 // x, range(-20, 20), 3)

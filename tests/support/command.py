@@ -1,0 +1,70 @@
+"""The command line, in this process or in one of its own."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Mapping
+from contextlib import redirect_stderr, redirect_stdout
+from pathlib import Path
+from types import MappingProxyType
+
+from raftfast.cli import main
+
+from .time_limits import PATIENCE_S
+
+ROOT = Path(__file__).resolve().parents[2]
+COMMAND = [sys.executable, "-m", "raftfast"]
+
+_NOTHING: Mapping[str, str] = MappingProxyType({})
+_UNSET = ("NO_COLOR", "FORCE_COLOR", "PYTHONIOENCODING", "COLUMNS")
+_ADVICE = re.compile(r"raftfast: this is the interpreted backend.*\r?\n")
+
+
+def environment(changes: Mapping[str, str] = _NOTHING) -> dict[str, str]:
+    """The environment of this process without variables that change the output, then `changes`."""
+    env = {key: value for key, value in os.environ.items() if key not in _UNSET}
+    path = os.pathsep.join(filter(None, [str(ROOT), env.get("PYTHONPATH")]))
+    return {**env, "PYTHONPATH": path, "PYTHONUTF8": "1", **changes}
+
+
+def without_advice(stderr: str) -> str:
+    """The stderr of a command without the advice to install the compiled backend."""
+    return _ADVICE.sub("", stderr)
+
+
+def raftfast(
+    *arguments: str, cwd: Path = ROOT, env: Mapping[str, str] | None = None
+) -> subprocess.CompletedProcess[str]:
+    """The exit code and the output of `raftfast ARGUMENTS`.
+
+    It runs in this process, which saves 0.5 s of imports, unless `env` changes the environment. On
+    stderr, the advice to install the compiled backend is left out unless `env` asks for the other.
+    """
+    if env is None:
+        out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8") for _ in range(2))
+        with contextlib.chdir(cwd), redirect_stdout(out), redirect_stderr(err):
+            code = main(arguments)
+        texts = []
+        for stream in (out, err):
+            stream.flush()
+            texts.append(stream.buffer.getvalue().decode())  # type: ignore[attr-defined]
+        return subprocess.CompletedProcess(arguments, code, texts[0], without_advice(texts[1]))
+    done = subprocess.run(
+        [*COMMAND, *arguments],
+        capture_output=True,
+        text=True,
+        encoding="utf-8",
+        errors="surrogateescape",
+        timeout=PATIENCE_S,
+        check=False,
+        cwd=cwd,
+        env=environment(env),
+    )
+    if "RAFTFAST_PURE" not in env:
+        done.stderr = without_advice(done.stderr)
+    return done

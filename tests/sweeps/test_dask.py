@@ -1,0 +1,167 @@
+"""Sweeps on a Dask cluster: a scheduler and two workers in processes of their own, over TCP."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import time
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from raftfast import InputError, RunError
+from raftfast.errors import Notice
+from raftfast.sweeps.results import SweepResult
+from raftfast.sweeps.runner import sweep
+
+from ..support.command import without_advice
+from ..support.sweeps import SPEC, TOML, contents, sweep_command
+from ..support.time_limits import PATIENCE_S
+
+BIG = {**SPEC, "trials": 20_000}
+
+
+def free_port() -> int:
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return int(listener.getsockname()[1])
+
+
+@pytest.fixture
+def cluster():
+    """The address of a scheduler, the processes of its two workers, and its own."""
+    address = f"tcp://127.0.0.1:{free_port()}"
+    quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+    scheduler = [
+        sys.executable, "-m", "distributed.cli.dask_scheduler", "--host", "127.0.0.1",
+        "--port", address.rpartition(":")[2], "--no-dashboard", "--no-show",
+    ]  # fmt: skip
+    worker = [
+        sys.executable, "-m", "distributed.cli.dask_worker", address, "--nthreads", "1",
+        "--nworkers", "1", "--no-dashboard", "--no-nanny",
+    ]  # fmt: skip
+    with ExitStack() as stack:
+        processes = []
+        for command in (scheduler, worker, worker):
+            process = subprocess.Popen(command, **quiet)
+            stack.callback(process.wait)
+            stack.callback(process.kill)
+            processes.append(process)
+        _await_workers(address, 2)
+        yield address, [*processes[1:], processes[0]]
+
+
+def _await_workers(address: str, count: int) -> None:
+    from distributed import Client
+
+    until = time.monotonic() + PATIENCE_S
+    while True:
+        try:
+            with Client(address, timeout=5) as client:
+                client.wait_for_workers(count, timeout=PATIENCE_S)
+            return
+        except OSError:
+            assert time.monotonic() < until
+            time.sleep(0.2)
+
+
+def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path):
+    from distributed import Client
+
+    def become_old():
+        from raftfast.sweeps import executors
+
+        executors.VERSION = "0.0.1"
+
+    def come_later(progress):
+        with Client(address) as client:
+            client.run(become_old, workers=[next(iter(client.scheduler_info()["workers"]))])
+
+    says = "Dask workers run raftfast 0.0.1, and this is"
+    path = tmp_path / "late.db"
+    # So many trials that the sweep is not over before.
+    late = {**SPEC, "trials": 10**9}
+    with pytest.raises(RunError, match=says):
+        sweep(late, path, executor="dask", scheduler=address, progress=come_later)
+    with pytest.raises(RunError, match=says):
+        sweep(late, path, executor="dask", scheduler=address)
+
+
+def test_dask_gives_the_same_results_over_tcp_also_when_a_worker_is_killed(cluster, tmp_path):
+    address, workers = cluster
+    here, there, killed = (tmp_path / f"{name}.db" for name in ("here", "there", "killed"))
+    sweep(BIG, here, jobs=2).close()
+    sweep(BIG, there, executor="dask", scheduler=address).close()
+    assert contents(there) == contents(here)
+
+    def kill(progress):
+        if progress.done >= 2 and workers[0].poll() is None:
+            os.kill(workers[0].pid, signal.SIGKILL)
+
+    sweep(BIG, killed, executor="dask", scheduler=address, progress=kill).close()
+    assert workers[0].wait(PATIENCE_S) == -signal.SIGKILL
+    assert contents(killed) == contents(here)
+    # The other worker will do: starting a cluster takes seconds.
+    refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
+
+
+def test_lost_workers_and_a_lost_scheduler_are_reported(cluster, tmp_path):
+    address, processes = cluster
+    calls = []
+
+    def kill(progress):
+        calls.append(progress.done)
+        if progress.done and processes[0].poll() is None:
+            for process in processes[:2]:
+                process.kill()
+                process.wait()
+            calls.clear()
+        elif processes[0].poll() is not None and len(calls) > 12:  # Each takes half a second.
+            processes[2].kill()
+
+    spec = {"trials": 200_000, "sweep": {"timeouts.heartbeat_ms": [*range(10, 50)]}}
+    with (
+        pytest.warns(Notice, match="has no workers; waiting") as seen,
+        pytest.raises(RunError, match=r"is gone; \d+ of 40 points are stored in .*kept\.db"),
+    ):
+        sweep(spec, tmp_path / "kept.db", executor="dask", scheduler=address, progress=kill)
+    assert len(seen) == 1
+
+
+def test_a_cluster_of_this_machine_is_interrupted_quietly(tmp_path):
+    """As a terminal does it, which sends Ctrl-C to the workers, too."""
+    spec, out = tmp_path / "small.toml", tmp_path / "out.db"
+    spec.write_text(TOML)
+    command = sweep_command(spec, out, "-n", "1e9", "-j", "2", "--executor", "dask")
+    process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
+    try:
+        until = time.monotonic() + PATIENCE_S
+        while not (out.exists() and out.stat().st_size and _trials(out)):
+            assert time.monotonic() < until
+            time.sleep(0.1)
+        os.killpg(process.pid, signal.SIGINT)
+        _, errors = process.communicate(timeout=PATIENCE_S)
+    finally:
+        # Whatever went wrong, a billion trials a point must not go on.
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+    assert process.returncode == 130
+    kept = f"0 of 12 points are stored in {out}; run the same command again to resume"
+    assert without_advice(errors) == f"raftfast: interrupted; {kept}\n"
+
+
+def _trials(path):
+    with SweepResult.open(path) as result:
+        return result.status()["trials"]
+
+
+def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
+    monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.5)
+    address = f"tcp://127.0.0.1:{free_port()}"
+    with pytest.raises(InputError, match=r"--scheduler: .*no Dask scheduler answers"):
+        sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)
+    with pytest.raises(InputError, match="needs --executor dask"):
+        sweep(SPEC, tmp_path / "y.db", scheduler=address)

@@ -1,0 +1,238 @@
+"""A sweep that was interrupted in any way can be continued, with exactly the same results."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import random
+import shutil
+import signal
+import sqlite3
+import subprocess
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+
+from raftfast.errors import RunError
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.specs.spec import Spec
+
+from ..support.command import environment
+from ..support.sweeps import COMMAND, TOML, contents, sweep_command
+from ..support.time_limits import PATIENCE_S
+
+TRIALS = "12000"
+KILLS = 10
+RESUME = "run the same command again to resume"
+ENDLESS = """
+trials = 10
+[base]
+cluster.nodes = 101
+node.process_ms = 0.001
+scenario.kind = "steady"
+stop.on = "duration"
+[sweep]
+"stop.duration_ms" = [10, 20, 9e8, 1e9]
+"""
+"""Two points that are finished at once, and two whose first trial takes minutes."""
+
+
+@pytest.fixture(scope="module")
+def spec(tmp_path_factory):
+    path = tmp_path_factory.mktemp("spec") / "small.toml"
+    # Four times as many points: some seconds of work.
+    path.write_text(TOML + '"network.duplicate" = [0.0, 0.01, 0.02, 0.03]\n')
+    return path
+
+
+@pytest.fixture(scope="module")
+def undisturbed(spec, tmp_path_factory):
+    out = tmp_path_factory.mktemp("undisturbed") / "out.db"
+    finish(spec, out)
+    return contents(out)
+
+
+@pytest.fixture
+def endless(tmp_path):
+    path = tmp_path / "endless.toml"
+    path.write_text(ENDLESS)
+    return path
+
+
+def finish(spec: Path, out: Path) -> None:
+    sweep(Spec.load(spec).replace(trials=int(TRIALS)), out, jobs=2).close()
+
+
+def workers_of(process: subprocess.Popen, after_s: float = 0.2) -> list[int]:
+    """Its worker processes, some moments into their work."""
+    until = time.monotonic() + PATIENCE_S
+    while time.monotonic() < until:
+        listed = subprocess.run(
+            ["pgrep", "-P", str(process.pid)], capture_output=True, text=True, check=False
+        )
+        children = list(map(int, listed.stdout.split()))
+        if len(children) >= 2:
+            time.sleep(after_s)
+            return children
+        time.sleep(0.02)
+    raise AssertionError("no workers")
+
+
+def is_running(process: int) -> bool:
+    """Whether a process is running; a zombie is not."""
+    try:
+        return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def test_killed_at_random_moments(spec, tmp_path, monkeypatch):
+    """The sweep is a forked process that commits after every task, so it takes little time."""
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)
+    loaded = Spec.load(spec).replace(trials=2000)
+    out, undisturbed = tmp_path / "killed.db", tmp_path / "undisturbed.db"
+    fork = multiprocessing.get_context("fork")
+
+    def run(path: Path, timeout: float | None) -> float:
+        began = time.monotonic()
+        process = fork.Process(target=lambda: sweep(loaded, path, jobs=2).close())
+        process.start()
+        process.join(timeout)
+        process.kill()
+        process.join()
+        return time.monotonic() - began
+
+    seconds = run(undisturbed, None)
+    expected = contents(undisturbed)
+    assert len(expected) == loaded.size
+    rng = random.Random(4)
+    found = []
+    for _ in range(KILLS):
+        run(out, rng.uniform(0.1, 0.7) * seconds)
+        found.append(len(contents(out)) if out.exists() and out.stat().st_size else 0)
+        if found[-1] == len(expected):
+            for path in tmp_path.glob("killed.db*"):
+                path.unlink()
+    run(out, None)
+    assert contents(out) == expected
+    assert any(0 < n < len(expected) for n in found), found
+
+
+def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):
+    out = tmp_path / "interrupted.db"
+
+    command = [*sweep_command(spec, out, "-n", "1e6", "-j", "2")]
+    process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
+    workers_of(process, 0.4)
+    process.send_signal(signal.SIGINT)
+    _, errors = process.communicate(timeout=PATIENCE_S)
+    assert process.returncode == 130
+    kept = f"{len(contents(out))} of 48 points are stored in {out}"
+    assert errors.strip().splitlines()[-1] == f"raftfast: interrupted; {kept}; {RESUME}"
+    # A file that was closed properly has no log.
+    assert [path.name for path in tmp_path.iterdir()] == [out.name]
+
+
+def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
+    command = sweep_command(endless, tmp_path / "endless.db", "-j", "2")
+    process = subprocess.Popen(command, start_new_session=True)
+    try:
+        workers = workers_of(process)
+        process.terminate()
+        assert process.wait(PATIENCE_S) == 130
+        assert not any(map(is_running, workers))
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
+def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, how):
+    expected = undisturbed
+    out = tmp_path / "worker.db"
+    process = subprocess.Popen(sweep_command(spec, out, "-n", TRIALS, "-j", "2"))
+    os.kill(workers_of(process, 0.02)[0], how)
+    assert process.wait(PATIENCE_S) == 0
+    assert contents(out) == expected
+
+
+@pytest.mark.parametrize("command", ["sweep", "run"])
+def test_workers_do_not_outlive_a_killed_parent(endless, tmp_path, command):
+    words = sweep_command(endless, tmp_path / "orphans.db", "-j", "2")
+    if command == "run":  # It has worker processes with the interpreted backend alone.
+        words = [*COMMAND, "run", "-q", "-n", "1e8", "-j", "2"]
+    env = environment({"RAFTFAST_PURE": "1"} if command == "run" else {})
+    process = subprocess.Popen(words, env=env, start_new_session=True)
+    try:
+        children = workers_of(process)
+        process.kill()
+        process.wait()
+        until = time.monotonic() + PATIENCE_S
+        while any(map(is_running, children)):
+            assert time.monotonic() < until
+            time.sleep(0.1)
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("how", ["deleted", "replaced", "deleted with its folder"])
+def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch, how):
+    monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 1)  # Every point is saved by itself.
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)
+    folder = tmp_path / "results"
+    folder.mkdir()
+    path, other = folder / "out.db", tmp_path / "other.db"
+    with closing(sqlite3.connect(other)) as db:
+        db.execute("CREATE TABLE theirs (a)")
+    until = time.monotonic() + PATIENCE_S
+
+    def lose(progress):
+        assert time.monotonic() < until, "nobody noticed"
+        if progress.done < 2 or not other.exists():
+            return
+        if how == "replaced":
+            shutil.copy(other, folder)
+            (folder / "other.db").rename(path)
+        elif how == "deleted":
+            path.unlink()
+        else:
+            shutil.rmtree(folder)
+        other.unlink()
+
+    with pytest.raises(RunError) as raised:
+        sweep(endless, path, jobs=2, executor="threads", progress=lose)
+    says = f"{path}: was {how.split()[0]} while the sweep ran; "
+    if not folder.exists():
+        assert str(raised.value) == f"{says}its results are lost"
+        return
+    assert str(raised.value) == f"{says}finished points are in {path}.saved"
+    assert contents(f"{path}.saved").keys() == {0, 1}
+    if how == "replaced":  # A log left from the old file would damage the new one.
+        with closing(sqlite3.connect(path)) as db:
+            assert db.execute("SELECT name FROM sqlite_master").fetchall() == [("theirs",)]
+
+
+@pytest.mark.skipif(not shutil.which("unshare"), reason="a small disk needs a mount of one's own")
+def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
+    expected = undisturbed
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    kept = tmp_path / "kept.db"
+    sweep_line = " ".join(sweep_command(spec, disk / "full.db", "-n", TRIALS, "-j", "2"))
+    script = (
+        f"mount -t tmpfs -o size=350k tmpfs {disk} && {sweep_line};"
+        f" code=$?; {' '.join(COMMAND)} status {disk}/full.db;"
+        f" cp {disk}/full.db {kept}; cp {disk}/full.db-wal {kept}-wal 2>/dev/null; exit $code"
+    )
+    done = subprocess.run(
+        ["unshare", "-rm", "sh", "-c", script], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 1, done.stderr
+    assert "the disk is full; stored points are kept" in done.stderr
+    assert 0 < len(contents(kept)) < len(expected)
+    finish(spec, kept)
+    assert contents(kept) == expected

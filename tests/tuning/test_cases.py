@@ -1,0 +1,220 @@
+"""`raftfast tune` in the situations that operators have reported."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Scenario
+from raftfast.tuning.clusters.cluster_files import read_cluster
+from validation.cluster_files import DAY_S, History, write_ping
+
+from ..support.command import raftfast as command
+
+FIO = """\
+fio-3.41
+  fsync/fdatasync/sync_file_range:
+    sync percentiles (usec):
+     |  1.00th=[ 4000], 50.00th=[35000], 90.00th=[142000],
+     | 99.00th=[430000], 99.99th=[900000]
+"""
+
+
+def tune(*arguments):
+    done = command("tune", *map(str, arguments), "-q", "--format", "json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def stalls(rate, lengths):
+    return ["--stalls", rate, "--stall-ms", lengths]
+
+
+def stalling(lengths_ms, history=None, **options):
+    """A history with a stall every other day."""
+    history = history or History()
+    for number, length_ms in enumerate(lengths_ms):
+        history.stall((2 * number + 1) * DAY_S + 977 * number**2, length_ms, **options)
+    return history
+
+
+def started(heartbeat_ms=100, timeout_ms=1000, **options):
+    history = History(heartbeat_ms, timeout_ms)
+    history.start(0, **options)
+    return history
+
+
+@pytest.mark.parametrize("rate", [[], ["--stalls", "0/day"], stalls("1/week", "100..300")])
+def test_a_long_round_trip_decides_with_and_without_stalls(tmp_path, rate):
+    advice = tune(write_ping(tmp_path, 470), "--preset", "etcd-3.5", *rate)
+    expected = {"heartbeat-interval": 470, "election-timeout": 4700}
+    assert (advice["recommended"]["settings"], advice["reason"]) == (expected, "round trips")
+    assert (advice["recommended"]["needless_per_month"] is None) == (len(rate) < 4)
+
+
+def test_output_of_fio_is_a_disk(tmp_path):
+    (path := tmp_path / "fio.txt").write_text(FIO)
+    advice = tune(path, "--preset", "etcd-3.5")
+    (finding,) = advice["findings"]
+    assert (finding["kind"], advice["reason"]) == ("slow disk", "no rate")
+    assert finding["values"] == pytest.approx({"p50_ms": 35, "p99_ms": 430}, rel=0.01)
+    slow = Scenario.preset("etcd-3.5").replace(**{"node.persist_ms": {"samples": str(path)}})
+    assert raftfast.run(slow, 200).samples["election_ms"].mean() > 1200
+
+
+@pytest.mark.parametrize("form", ["k3s", "rke2"])
+def test_a_journal_of_k3s_has_its_defaults_and_its_leases(tmp_path, form):
+    history = stalling([1400, 2100, 3300, 7000, 7400, 4100, 7900, 8300, 6900], History(500, 5000))
+    advice = tune(*history.write_logs(tmp_path, 21, form))
+    assert advice["present"] is None
+    assert advice["current"]["settings"] == {"heartbeat-interval": 500, "election-timeout": 5000}
+    assert advice["reason"] == "leases"
+    assert 5000 <= advice["recommended"]["settings"]["election-timeout"] <= 6500
+
+
+@pytest.mark.parametrize("place", ["k3s", "rke2"])
+def test_the_place_tells_the_settings_that_are_not_given(tmp_path, place):
+    pages = stalling([7000] * 5, History(500, 5000)).write_pages(tmp_path, 40)
+    advice = tune(*pages, "--for", place)
+    assert advice["recommended"]["settings"]["election-timeout"] >= 5000
+    given = ["--preset", "etcd-3.5", "-p", "election-timeout=5000", *stalls("1/day", "100..900")]
+    assert tune(*given, "--for", place)["recommended"]["settings"]["heartbeat-interval"] == 500
+
+
+def test_openshift_gets_one_of_its_profiles():
+    slower = {"heartbeat-interval": 500, "election-timeout": 2500}
+    advice = tune("--for", "openshift", *stalls("1/day", "200..1700"))
+    assert advice["recommended"]["settings"] == slower and "Slower" in advice["text"]["openshift"]
+    given = ["-p", "heartbeat-interval=500", "-p", "election-timeout=2500", "--for", "openshift"]
+    text = command("tune", *given, *stalls("1/day", "1000..6000")).stdout
+    assert text.startswith("You already have the profile Slower") and "oc patch" not in text
+
+
+@pytest.mark.parametrize("options", [[], ["--preset", "pd"]])
+def test_logs_of_pd_get_the_settings_of_pd(tmp_path, options):
+    history = stalling([4200, 1500, 5100, 4600], started(500, 3000, version="3.4.21"))
+    advice = tune(*history.write_logs(tmp_path, 21, "pd"), *options)
+    assert (advice["preset"], advice["observed"]["stalls"]) == ("pd", 4)
+    assert advice["present"]["settings"]["election-interval"] == 3000
+    assert "election-interval" in advice["text"]["configuration"]
+
+
+@pytest.mark.parametrize("form", ["text", "json"])
+def test_a_rotated_log_tells_that_there_is_no_pre_vote(tmp_path, form):
+    history = stalling([1700, 2000], has_pre_vote=False)
+    assert read_cluster(history.write_logs(tmp_path, 9, form)).preset == "etcd-3.4"
+    assert read_cluster(stalling([1700]).write_logs(tmp_path, 9)).preset == "etcd-3.5"
+
+
+def test_a_returning_follower_needs_pre_vote(tmp_path):
+    history = History()
+    history.transfer(1, 1)
+    for day in (3, 8, 15):
+        history.rejoin(day * DAY_S, 2)
+    text = command("tune", *history.write_logs(tmp_path, 21, "text")).stdout
+    assert text.startswith("All 3 needless elections came when c3c3")
+    assert "--pre-vote=true" in text and "Keep 1000 ms" in text
+
+
+@pytest.mark.parametrize(("syncs_ms", "members"), [((60, 60, 60), 0), ((2, 60, 2), 1)])
+def test_slow_disks_come_first(tmp_path, syncs_ms, members):
+    (finding,) = tune(*stalling([400] * 9).write_pages(tmp_path, 30, syncs_ms))["findings"]
+    assert (finding["kind"], len(finding["members"])) == ("slow disk", members)
+
+
+@pytest.mark.parametrize("write", [History.write_pages, History.write_logs])
+def test_a_member_that_alone_loses_its_leader_is_named(tmp_path, write):
+    history = started()
+    for hour in range(1, 700, 5):
+        history.lose_leader(3600 * hour, 1)
+    advice = tune(*write(history, tmp_path, 30), "-p", "election-timeout=1000")
+    (finding,) = advice["findings"]
+    assert finding["kind"] == "member loses leader" and "m1" in finding["members"][0]
+    assert advice["recommended"]["settings"]["election-timeout"] == 1000
+
+
+def test_journals_without_an_election_name_the_slow_member(tmp_path):
+    history = History()
+    history.slow_sync(4 * DAY_S, 2, 7300)
+    history.slow_sync(12 * DAY_S, 2, 2900)
+    advice = tune(*history.write_logs(tmp_path, 21, "k3s"))
+    assert (len(advice["observed"]["members"]), advice["reason"]) == (3, "no rate")
+    assert "2 syncs on m2 took 2.9 to 7.3 s" in advice["findings"][0]["evidence"]
+
+
+def test_one_incident_is_not_a_rate(tmp_path):
+    history = started()
+    for at_s, length_ms in ((120, 3100), (260, 2600), (400, 4200)):
+        history.stall(at_s, length_ms)
+    files = history.write_logs(tmp_path, 600 / DAY_S)
+    advice = tune(*files)
+    assert (advice["reason"], advice["reached"]) == ("incident", False)
+    assert advice["recommended"]["needless_per_month"] is None
+    assert "--election-timeout" not in command("tune", *files).stdout
+
+
+def test_elections_under_an_earlier_timeout_do_not_count_against_this_one():
+    advice = tune("--demo", "-p", "election-timeout=1700")
+    assert advice["finding"].startswith("Keep 1700 ms: it meets your limit")
+
+
+def test_a_bound_of_the_search_is_named():
+    given = ["--preset", "mongodb", "-p", "electionTimeoutMillis=10000"]
+    advice = tune(*given, *stalls("1/day", "100..500"))
+    assert (advice["reason"], advice["bounds"]["lowest"]["rule"]) == ("lower bound", "heartbeats")
+    assert "the search ends at 10 s" in advice["finding"]
+
+
+def test_a_cluster_without_a_system_gets_a_range_of_timeouts():
+    advice = tune("--preset", "paper", *stalls("1/day", "100..600"))
+    low_ms, high_ms = advice["recommended"]["settings"]["timeouts.election_ms"]
+    assert 450 < low_ms == high_ms / 2 < 700
+    assert advice["text"] == {"configuration": f"timeouts.election_ms = [{low_ms}, {high_ms}]"}
+
+
+@pytest.mark.parametrize(
+    ("system", "logger", "lengths_s"),
+    [
+        ("consul", "agent.server.raft", (3.2, 4.6)),
+        ("vault", "storage.raft", (3.3, 6.1)),
+        ("nomad", "nomad.raft", (0.82, 1.3)),
+    ],
+)
+@pytest.mark.parametrize("is_json", [False, True])
+def test_logs_of_hashicorp_raft_tell_the_lengths_of_stalls(
+    tmp_path, system, logger, lengths_s, is_json
+):
+    def line(day, message, **fields):
+        at = f"2026-03-{day:02}T07:31:44.102Z"
+        if is_json:
+            fields = {"@level": "warn", "@message": message, "@module": logger, **fields}
+            return json.dumps({"@timestamp": at, **fields}) + "\n"
+        rest = " ".join(f"{name}={value}" for name, value in fields.items())
+        return f"{at} [WARN]  {logger}: {message}: {rest}\n"
+
+    lines = []
+    for day, length_s in zip((5, 21, 25), (*lengths_s, None), strict=True):
+        for peer in "ab" if length_s else "":
+            time = round(length_s * 1e9) if is_json else f"{length_s}s"
+            lines.append(line(day, "failed to contact", **{"server-id": peer, "time": time}))
+        lines.append(line(day, "failed to contact quorum of nodes, stepping down"))
+    (tmp_path / "a.log").write_text("".join(lines))
+    advice = tune(tmp_path / "a.log")
+    assert advice["preset"] == system
+    assert advice["observed"]["stall_ms"] == pytest.approx([1000 * s for s in lengths_s])
+    assert advice["observed"]["stalls_of_unknown_length"] == 1
+    assert any("one to three leader leases" in note for note in advice["notes"])
+
+
+def test_python_takes_everything_that_the_command_takes(tmp_path):
+    advice = raftfast.tune(demo=True, needless_per_month=0, save=tmp_path / "cluster.toml")
+    assert advice.best.timeout_ms >= 1000
+    assert Scenario.load(tmp_path / "cluster.toml").settings == advice.current.settings
+    advice = raftfast.tune(preset="consul", stalls_per_day=1, stall_ms=(200, 5000))
+    same = tune("--preset", "consul", *stalls("1/day", "200..5000"))
+    assert advice.best.settings == same["recommended"]["settings"]
+    for wrong in ({"crashes_per_month": -5}, {"place": "here"}, {"stalls_per_day": 1}):
+        with pytest.raises(InputError):
+            raftfast.tune(demo=True, **wrong)

@@ -1,0 +1,90 @@
+"""Reading text files, and writing files completely or not at all."""
+
+from __future__ import annotations
+
+import os
+import stat
+import threading
+
+import pytest
+
+from raftfast import InputError
+from raftfast._util.files import read_text, whole_file
+
+from ..support.command import raftfast
+
+
+def test_a_file_is_replaced_when_the_new_one_is_complete(tmp_path):
+    path = tmp_path / "out.csv"
+    path.write_bytes(b"before")
+    with pytest.raises(ZeroDivisionError), whole_file(path) as file:
+        file.write(b"half")
+        raise ZeroDivisionError
+    assert path.read_bytes() == b"before"
+    with whole_file(path) as file:
+        file.write(b"after")
+    assert path.read_bytes() == b"after"
+    assert list(tmp_path.iterdir()) == [path]
+
+
+@pytest.mark.parametrize("there", [True, False])
+def test_the_target_of_a_link_is_replaced(tmp_path, there):
+    target, link = tmp_path / "data" / "out.csv", tmp_path / "latest.csv"
+    target.parent.mkdir()
+    if there:
+        target.write_bytes(b"before")
+    link.symlink_to("data/out.csv")
+    with whole_file(link) as file:
+        file.write(b"after")
+    assert link.is_symlink()
+    assert target.read_bytes() == b"after"
+
+
+def test_a_pipe_is_written_to_and_stays(tmp_path):
+    pipe = tmp_path / "pipe.csv"
+    os.mkfifo(pipe)
+    read = []
+    reader = threading.Thread(target=lambda: read.append(pipe.read_bytes()), daemon=True)
+    reader.start()
+    done = raftfast("run", "-n", "20", "-q", "--samples", str(pipe))
+    assert done.returncode == 0, done.stderr
+    reader.join(20)
+    assert read[0].count(b"\n") == 21
+    assert stat.S_ISFIFO(pipe.stat().st_mode)
+
+
+def test_errors_name_the_path_as_given(tmp_path):
+    (tmp_path / "folder").mkdir()
+    (tmp_path / "loop").symlink_to("loop")
+    for name, problem in (
+        ("folder", "Is a directory"),
+        ("loop", "Too many levels"),
+        ("no/x", "No"),
+    ):
+        path = tmp_path / name
+        message = f"^{path}: --out: cannot be written: {problem}"
+        with pytest.raises(InputError, match=message), whole_file(path, "--out"):
+            pass
+
+
+def test_a_device_is_not_read_for_ever():
+    done = raftfast("run", "/dev/zero")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "/dev/zero: is over " in done.stderr
+
+
+def test_a_pipe_that_a_scenario_names_is_not_opened(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    done = raftfast("run", "-p", "network.matrix_ms=pipe", cwd=tmp_path)
+    assert done.returncode == 2
+    assert "pipe: is not a regular file" in done.stderr
+
+
+def test_a_scenario_is_read_from_a_pipe(tmp_path):
+    pipe = tmp_path / "pipe.toml"
+    os.mkfifo(pipe)
+    text = "[cluster]\n" + "# long\n" * 50_000 + "nodes = 3\n"
+    writer = threading.Thread(target=pipe.write_text, args=(text,), daemon=True)
+    writer.start()
+    assert read_text(pipe, "a scenario", most_mib=1) == text
+    writer.join(20)

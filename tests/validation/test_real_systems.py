@@ -1,0 +1,139 @@
+"""The presets of real systems against the crashes and pauses that were measured with them.
+
+`validation/real_systems.py` measures more.
+"""
+
+from __future__ import annotations
+
+import csv
+import os
+import shutil
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from scipy.stats import binomtest, ks_2samp
+
+import raftfast
+from raftfast.comparisons.measured import compare_measured, read_measured
+from raftfast.statistics.corrections import holm
+from validation.simulated import LOOPBACK, after_crashes, after_pauses, preset_for
+
+from ..conftest import HAS_COMPILED
+from ..support.command import ROOT, environment
+
+MEASURED = Path(__file__).parents[1] / "data" / "measured"
+CRASHES: dict[str, dict[str, Any]] = {
+    "consul": {}, "etcd": {}, "mongodb": {}, "mongodb-writes": {"scenario.writes_per_s": 20},
+    "mongodb-2000": {"electionTimeoutMillis": 2000}, "nomad": {}, "rabbitmq": {}, "vault": {},
+}  # fmt: skip
+"""The files with crashes of leaders, and what was special about the cluster."""
+
+QUEUES = 12
+"""Each crash of RabbitMQ has up to so many values, one after the other, which are alike."""
+
+pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
+
+
+def preset(name: str) -> str:
+    """The preset for the system and version in the first line of a file."""
+    system, version = (MEASURED / f"{name}.csv").read_text().split()[1:3]
+    return preset_for(system, version.strip(";"))
+
+
+def test_versions_have_presets() -> None:
+    versions = {"consul 1.7.3": "consul-1.19", "consul 1.20.1": "consul", "vault v2.0.1": "vault",
+                "etcd 3.4.30": "etcd-3.4", "rabbitmq 4.2.5": "rabbitmq-ra"}  # fmt: skip
+    assert {text: preset_for(*text.split()) for text in versions} == versions
+
+
+def test_crashes() -> None:
+    """No distribution differs significantly from the measured one, at 5 % in all."""
+    found = {}
+    for name, changes in CRASHES.items():
+        times = read_measured(MEASURED / f"{name}.csv")
+        times = times[::QUEUES] if name == "rabbitmq" else times
+        found[name] = compare_measured(times, after_crashes(preset(name), **changes)).p
+    found["vault-soon-after-restart"] = compare_measured(
+        read_measured(MEASURED / "vault-soon-after-restart.csv"), after_restart()
+    ).p
+    assert min(holm([*found.values()])) > 0.05, found
+
+
+def after_restart() -> np.ndarray:
+    """Times until the next leader of Vault if another member was restarted 2 to 5 s before."""
+    events = [
+        {"do": "transfer", "to": 1, "at_ms": 1000},
+        {"do": "crash", "who": 0, "at_ms": 2000, "for_ms": 100},
+        {"do": "crash", "who": "leader", "at_ms": [4100, 7100]},
+    ]
+    lasting = {"scenario.kind": "steady", "scenario.event": events, "stop.duration_ms": 90_000}
+    scenario = raftfast.Scenario.preset("vault").replace(**{**LOOPBACK, **lasting})
+    return raftfast.run(scenario).samples["unavailable_ms"]
+
+
+def pauses(system: str) -> dict[float, list[tuple[float, float | None]]]:
+    """By length, rounded to 0.1 s: the length in s, and the ms until a new leader, or None."""
+    by_length = defaultdict(list)
+    with (MEASURED / "pauses.csv").open() as file:
+        for row in csv.DictReader(line for line in file if not line.startswith("#")):
+            if row["system"] == system:
+                length_s, after_ms = float(row["pause_s"]), row["new_leader_after_ms"]
+                by_length[round(length_s, 1)].append((length_s, float(after_ms or 0) or None))
+    return by_length
+
+
+def check_pauses(name: str, measured: list[tuple[float, float | None]]) -> None:
+    """How many pauses cost the leadership, and when the next leader came, at 1 % each."""
+    share, simulated = after_pauses(name, [length_s for length_s, _ in measured])
+    lost = [after_ms for _, after_ms in measured if after_ms is not None]
+    assert binomtest(len(lost), len(measured), share).pvalue > 0.01, (name, len(lost), share)
+    if lost:
+        medians = np.median(lost), np.median(simulated)
+        assert ks_2samp(lost, simulated).pvalue > 0.01, (name, *medians)
+
+
+def test_pauses_of_nomad() -> None:
+    groups = [group for group in pauses("nomad").values() if len(group) >= 10]
+    assert len(groups) == 7
+    for group in groups:
+        check_pauses("nomad", group)
+
+
+def test_pauses_of_vault() -> None:
+    check_pauses("vault", [one for group in pauses("vault").values() for one in group])
+
+
+def test_pauses_of_mongodb() -> None:
+    check_pauses("mongodb", [one for group in pauses("mongodb").values() for one in group])
+
+
+@pytest.mark.skipif(
+    not all(shutil.which(tool) for tool in ("etcd", "unshare", "ip")) or os.getuid() != 0,
+    reason="needs root, etcd, unshare and ip",
+)
+def test_the_command_measures_an_installed_system() -> None:
+    command = [sys.executable, "validation/real_systems.py", "etcd", "--minutes=0.2"]
+    done = subprocess.run(
+        command, cwd=ROOT, env=environment(), capture_output=True, text=True, check=True
+    )
+    assert "crashes" in done.stdout
+    assert "distance" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("arguments", "problem"),
+    [(["etdc"], "etdc: must be one of consul, etcd"), (["nomad"], "not installed: nomad")],
+)
+def test_the_command_refuses(arguments: list[str], problem: str) -> None:
+    command = [sys.executable, "validation/real_systems.py", *arguments]
+    done = subprocess.run(
+        command, cwd=ROOT, env={**environment(), "PATH": ""}, capture_output=True, text=True,
+        check=False,
+    )  # fmt: skip
+    assert done.returncode == 2
+    assert problem in done.stderr

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 Argument = TypeVar("Argument")
 Task = TypeVar("Task")
-Outcome = TypeVar("Outcome")
+Returned = TypeVar("Returned")
 
 _WINDOWS_WORKERS_MAX = 61
 """`ProcessPoolExecutor` refuses more workers on Windows."""
@@ -56,8 +56,8 @@ def start_method() -> str:
 
 
 def map_on_cores(
-    work: Callable[[Task], Outcome], tasks: Sequence[Task], jobs: int | None = None
-) -> list[Outcome]:
+    work: Callable[[Task], Returned], tasks: Sequence[Task], jobs: int | None = None
+) -> list[Returned]:
     """Return `work(task)` for each task, computed by as many threads as there are `workers`.
 
     `work` should release the interpreter's lock. After an exception or Ctrl-C, no further task
@@ -67,7 +67,7 @@ def map_on_cores(
     if count <= 1:
         return [*map(work, tasks)]
     waiting = deque(enumerate(tasks))
-    outcomes: dict[int, Outcome] = {}
+    outcomes: dict[int, Returned] = {}
 
     def take_tasks() -> None:
         while taken := _take(waiting):
@@ -78,8 +78,8 @@ def map_on_cores(
 
 
 def map_in_processes(
-    work: Callable[[Task], Outcome], tasks: Iterable[Task], jobs: int
-) -> Generator[Outcome, None, None]:
+    work: Callable[[Task], Returned], tasks: Iterable[Task], jobs: int
+) -> Generator[Returned, None, None]:
     """Yield `work(task)` for each task in order. For more than one job, processes compute them.
 
     Tasks are taken as they are needed. The processes end when the generator is closed. Raises
@@ -89,7 +89,7 @@ def map_in_processes(
         yield from map(work, tasks)
         return
     with process_pool(jobs, end_with_parent, _do_nothing) as pool:
-        pending: deque[Future[Outcome]] = deque()
+        pending: deque[Future[Returned]] = deque()
         for task in tasks:
             pending.append(pool.submit(work, task))
             if len(pending) > 2 * jobs:

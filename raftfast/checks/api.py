@@ -20,7 +20,7 @@ _Path = str | os.PathLike[str]
 class Verdict:
     """The outcome of a check. It is true if the check has passed, and its text says why."""
 
-    def __init__(self, report: runner.Report) -> None:
+    def __init__(self, report: runner.CheckRun) -> None:
         self._report = report
 
     @property

@@ -164,7 +164,7 @@ class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
     are_means: bool = False
 
 
-class _File(msgspec.Struct, frozen=True, omit_defaults=True):
+class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
     format: int
     raftfast: _Origin
     machine: Machine
@@ -192,7 +192,7 @@ def save(
         if name or one.are_means or name != main
     }
     measured_ms = [] if main is None else times[main]
-    file = _File(
+    file = _BaselineFile(
         FORMAT, _Origin(VERSION, backend), Machine.here(), records, measured_ms, benchmarks
     )
     text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
@@ -202,7 +202,7 @@ def save(
         out.write(f"{text}\n".encode())
 
 
-class Baseline(_File, frozen=True, kw_only=True):
+class Baseline(_BaselineFile, frozen=True, kw_only=True):
     """Records by the names of the scenarios, measured elections, and what has made them.
 
     source: the path, or REVISION:PATH, as the user wrote it.
@@ -352,7 +352,7 @@ def _differences(scenario: Scenario, record: Record) -> list[str]:
     return sorted(differences(then, now, places)) + differences(before, after, places)
 
 
-def _read(data: str, source: str, whole: bool) -> _File:
+def _read(data: str, source: str, whole: bool) -> _BaselineFile:
     try:
         version = msgspec.json.decode(data, type=_Format).format
         if version > FORMAT:
@@ -360,7 +360,7 @@ def _read(data: str, source: str, whole: bool) -> _File:
                 f"was saved by a newer raftfast (format {version}); upgrade raftfast to read it"
             )
             raise InputError(problem, source=source)
-        document = msgspec.json.decode(data, type=_File)
+        document = msgspec.json.decode(data, type=_BaselineFile)
         if version not in (1, FORMAT):
             raise ValueError(f"format {version}")
         if not whole:

@@ -27,7 +27,7 @@ _NUMBERS = ("trials", "seed")
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class ChecklistEntry:
     """A scenario of the file and its thresholds; `off` are the metrics that are to have none."""
 
     name: str
@@ -44,7 +44,7 @@ class Checklist:
     """
 
     source: str
-    entries: tuple[Entry, ...]
+    entries: tuple[ChecklistEntry, ...]
     measured: tuple[Threshold, ...] = DEFAULTS_MEASURED
 
     @classmethod
@@ -67,7 +67,7 @@ class Checklist:
         source = os.fspath(path)
         given = {"trials": trials, "seed": seed}
         fixed = {key: value for key, value in given.items() if value is not None}
-        reader = _Reader(tables, source, fixed)
+        reader = _ChecklistReader(tables, source, fixed)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
 
@@ -84,7 +84,7 @@ class Checklist:
         return replace(self, entries=tuple(entries))
 
 
-class _Reader:
+class _ChecklistReader:
     """Reads the tables of a checklist. Its methods raise InputError."""
 
     def __init__(self, tables: Mapping[str, Any], source: str, fixed: Mapping[str, int]) -> None:
@@ -108,14 +108,14 @@ class _Reader:
                 raise at.part(key).error("unknown key; thresholds go into [measured.thresholds]")
         return thresholds.read_measured(table.get("thresholds", {}), f"{self.source}: measured")
 
-    def entries(self) -> tuple[Entry, ...]:
+    def entries(self) -> tuple[ChecklistEntry, ...]:
         """All scenarios."""
         tables, at = self.tables.get("scenario", []), Origin("scenario", self.source)
         if not isinstance(tables, list):
             raise at.mismatch(tables, "a list of tables, each starting with [[scenario]]")
         if not tables:
             raise at.error("missing; add at least one [[scenario]] with a name")
-        entries: list[Entry] = []
+        entries: list[ChecklistEntry] = []
         for i, table in enumerate(tables):
             name = _name(at.item(i).table(table), at.item(i).part("name"), entries)
             entries.append(self._entry(name, table))
@@ -125,7 +125,7 @@ class _Reader:
                 raise InputError(problem, key=f"thresholds.{metric}", source=self.source)
         return tuple(entries)
 
-    def _entry(self, name: str, table: Mapping[str, Any]) -> Entry:
+    def _entry(self, name: str, table: Mapping[str, Any]) -> ChecklistEntry:
         at = f"{self.source}: scenario {show(name)}"
         own = thresholds.read(table.get("thresholds", {}), at)
         scenario = self._scenario(name, table, at)
@@ -135,7 +135,7 @@ class _Reader:
         # A threshold of a metric that the scenario does not have must not replace the defaults.
         common = {key: threshold for key, threshold in self.common.items() if _has(scenario, key)}
         off = frozenset(metric for metric, found in {**common, **own}.items() if not found)
-        return Entry(name, scenario, thresholds.chosen(common, own), off)
+        return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:
         """The scenario of a table: its keys on top of its file and preset."""
@@ -148,7 +148,7 @@ class _Reader:
         return Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
 
 
-def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[Entry]) -> str:
+def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry]) -> str:
     """The name of a scenario, which no earlier one may have."""
     if not table.get("name"):
         raise at.error("missing; the baseline identifies scenarios by name")

@@ -20,7 +20,7 @@ import numpy as np
 from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
 from ..comparisons.metric_rows import compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
-from ..comparisons.sides import Column, Trials, TwoSides
+from ..comparisons.sides import SideColumn, Trials, TwoSides
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Ends
 from ..statistics.intervals import PERCENTILES, trials_for
@@ -28,7 +28,7 @@ from ..statistics.means import restricted_mean_difference
 from ..statistics.quantiles import Sample
 from ..statistics.summary import summarise
 from .baseline import Record
-from .checklist import Entry
+from .checklist import ChecklistEntry
 from .thresholds import (
     ALL,
     ALONE,
@@ -38,8 +38,8 @@ from .thresholds import (
     THROUGHPUT,
     UNCHECKED,
     UNDECIDED,
-    Evidence,
     Threshold,
+    ThresholdEvidence,
     more_trials,
     status_of,
 )
@@ -57,7 +57,7 @@ CHANGED = "changed"
 ADVICE = "advice"
 """The status of a throughput without a threshold."""
 
-NO_EVIDENCE = Evidence(None, UNKNOWN, None, None, exact=True)
+NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
 
 _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
@@ -89,7 +89,7 @@ class CheckResult:
     ends: Ends = UNKNOWN
     words: str = ""
     more_trials: int | None = None
-    evidence: Evidence = NO_EVIDENCE
+    evidence: ThresholdEvidence = NO_EVIDENCE
     trials: int = 0
     counted: str = "trials"
 
@@ -219,7 +219,7 @@ class _Evaluation(ABC):
         """The difference from the baseline; None if neither has a value."""
 
     @abstractmethod
-    def _estimate(self, metric: str) -> Estimate:
+    def _estimate(self, metric: str) -> MetricEstimate:
         """The value and its interval."""
 
     def _digest(self, threshold: Threshold) -> CheckResult:
@@ -259,7 +259,7 @@ class _Evaluation(ABC):
             yield from self._others()
 
     def _pending(
-        self, threshold: Threshold | None, evidence: Evidence = NO_EVIDENCE, **known: Any
+        self, threshold: Threshold | None, evidence: ThresholdEvidence = NO_EVIDENCE, **known: Any
     ) -> CheckResult:
         """A result with the fields that are known; without a status, the evidence decides."""
         known = {"metric": "" if threshold is None else threshold.metric, **known}
@@ -269,7 +269,9 @@ class _Evaluation(ABC):
     def _value(self, threshold: Threshold) -> CheckResult:
         """A threshold of a value, which needs no baseline."""
         found = self._estimate(threshold.metric)
-        evidence = Evidence(found.value, found.ends, threshold.low, threshold.high, found.exact)
+        evidence = ThresholdEvidence(
+            found.value, found.ends, threshold.low, threshold.high, found.exact
+        )
         reason = _why_undecided(threshold, found, self.trials, self.counted)
         return self._pending(threshold, evidence, value=found.value, ends=found.ends, words=reason)
 
@@ -278,7 +280,7 @@ class _Evaluation(ABC):
         metric = threshold.metric
         value = AGAINST.get(metric, self._estimate(metric).value)
         at = value if threshold.of == "value" else 0.0
-        evidence = Evidence(at, (at, at), threshold.low, threshold.high, exact=True)
+        evidence = ThresholdEvidence(at, (at, at), threshold.low, threshold.high, exact=True)
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
 
     def _change(
@@ -290,7 +292,7 @@ class _Evaluation(ABC):
             offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = found.p == 1 and found.difference == 0
-        evidence = Evidence(found.difference, found.ci95, low, high, exact=unmoved)
+        evidence = ThresholdEvidence(found.difference, found.ci95, low, high, exact=unmoved)
         allows_no_change = threshold.of != "value" and (
             (threshold.low is None or threshold.low <= 0)
             and (threshold.high is None or threshold.high >= 0)
@@ -307,7 +309,7 @@ class Evaluation(_Evaluation):
     """The results of one scenario; `record` is of this run, `reference` the baseline's."""
 
     def __init__(
-        self, entry: Entry, result: Result, record: Record, reference: Record | None
+        self, entry: ChecklistEntry, result: Result, record: Record, reference: Record | None
     ) -> None:
         self.entry = entry
         self.result = result
@@ -359,7 +361,7 @@ class Evaluation(_Evaluation):
             _exact(self.record, metric, found.value),
         )
 
-    def _estimate(self, metric: str) -> Estimate:
+    def _estimate(self, metric: str) -> MetricEstimate:
         if metric in AGAINST:
             return NOTHING
         summary = {"metrics": self.record.metrics, "rates": self.record.rates}
@@ -397,11 +399,11 @@ class MeasuredEvaluation(_Evaluation):
     def _find(self, metric: str) -> Difference | None:
         return election_difference(metric, *(side.sample for side in self._sides))
 
-    def _estimate(self, metric: str) -> Estimate:
-        return Estimate(*election_estimate(metric, self._sides[-1].sample))
+    def _estimate(self, metric: str) -> MetricEstimate:
+        return MetricEstimate(*election_estimate(metric, self._sides[-1].sample))
 
 
-def _why_undecided(threshold: Threshold, found: Estimate, trials: int, counted: str) -> str:
+def _why_undecided(threshold: Threshold, found: MetricEstimate, trials: int, counted: str) -> str:
     """Why a threshold of a value may stay undecided, if not for want of precision; else ""."""
     column, _, statistic = threshold.metric.partition(".")
     if found.value is None and found.ends == UNKNOWN:
@@ -423,7 +425,7 @@ def _exact(record: Record, metric: str, value: float | None) -> float | None:
     return float(exact)
 
 
-class Estimate(NamedTuple):
+class MetricEstimate(NamedTuple):
     """A value and its 95 % interval; None for what is not known.
 
     exact: the value describes these trials only and has no interval.
@@ -434,10 +436,10 @@ class Estimate(NamedTuple):
     exact: bool = False
 
 
-NOTHING = Estimate(None, UNKNOWN)
+NOTHING = MetricEstimate(None, UNKNOWN)
 
 
-def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> Estimate:
+def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricEstimate:
     """The estimate of a metric of trials; `summary` is their `Result.summary`.
 
     Censored trials count as in `comparison.find`: if a time is missing, it is beyond the limit, so
@@ -446,31 +448,33 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> Estimat
     column, _, statistic = metric.partition(".")
     if column == "rate":
         rate = summary["rates"].get(statistic)
-        return NOTHING if rate is None else Estimate(rate["value"], tuple(rate["ci95"]))
+        return NOTHING if rate is None else MetricEstimate(rate["value"], tuple(rate["ci95"]))
     if statistic in ALONE:
         value = summary["metrics"][column][statistic]
-        return Estimate(value, (value, value), exact=True)
+        return MetricEstimate(value, (value, value), exact=True)
     if column in TIMES:
         time = TwoSides(trials, trials, paired=False).column(0, column)
     else:
-        time = Column(trials.samples[column], limited=bool(np.isnan(trials.samples[column]).any()))
+        time = SideColumn(
+            trials.samples[column], limited=bool(np.isnan(trials.samples[column]).any())
+        )
     horizon_ms = trials.stop.horizon_ms
     if statistic in PERCENTILES:
         limit = horizon_ms if time.limited and time.watched else math.inf
         sample, share = Sample.of(time.values, limit), PERCENTILES[statistic]
-        return Estimate(sample.quantile(share), sample.interval(share))
+        return MetricEstimate(sample.quantile(share), sample.interval(share))
     if not time.limited:
         entry = summary["metrics"][column]
         if entry["mean"] is None:
             entry = summarise(time.values)
         low, high = entry["ci95"]["mean"] or UNKNOWN
-        return Estimate(entry["mean"], (low, high))
+        return MetricEstimate(entry["mean"], (low, high))
     if not time.watched or time.values.size < 2:
         return NOTHING
     # The interval is that of the difference from a sample in which every value is 0.
     zeros = np.zeros(time.values.size)
     found = restricted_mean_difference(zeros, time.values, horizon_ms, paired=False)
-    return Estimate(found.value, found.ci95)
+    return MetricEstimate(found.value, found.ci95)
 
 
 def throughput_result(
@@ -491,7 +495,7 @@ def throughput_result(
     result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, ends)
     if threshold is None:
         return result
-    evidence = Evidence(estimated, ends, *threshold.bounds(reference))
+    evidence = ThresholdEvidence(estimated, ends, *threshold.bounds(reference))
     return replace(result, status="", evidence=evidence, words="another run may settle it")
 
 

@@ -9,7 +9,7 @@ from ..comparisons.measured import election_estimate
 from ..readers.reading import readings
 from ..statistics.summary import RATES
 from .evaluate import number_text, unit_of
-from .runner import CheckedElections, CheckedScenario, Report
+from .runner import CheckedElections, CheckedScenario, CheckRun
 
 _STATISTICS = ("mean", "p50", "p99", "p99.9")
 
@@ -17,7 +17,7 @@ _Values = Iterator[tuple[str, str, float | None, Any]]
 """Metrics, each with its unit, value and interval."""
 
 
-def benchmarks(report: Report) -> list[dict[str, Any]]:
+def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
     """Values for github-action-benchmark, in its format customSmallerIsBetter: {name, unit, value,
     range, extra}. They are election_ms, messages, the rates, every metric with a threshold of its
     own and the time of a trial in yardsticks, as far as they have a value; then those of measured

@@ -52,7 +52,7 @@ class Version:
     whole: Callable[[], Baseline] | None = None
 
 
-class Point(NamedTuple):
+class HistoryPoint(NamedTuple):
     """The value of a metric in the version with an index, and its 95 % interval."""
 
     version: int
@@ -60,7 +60,7 @@ class Point(NamedTuple):
     ends: Ends
 
 
-class Step(NamedTuple):
+class HistoryStep(NamedTuple):
     """A change at the version with an index.
 
     before, after: for a scenario, the values of the previous version and of this one. For measured
@@ -82,9 +82,9 @@ class Trend:
 
     name: str
     metric: str
-    points: Sequence[Point]
+    points: Sequence[HistoryPoint]
     total: Difference | None
-    steps: Sequence[Step]
+    steps: Sequence[HistoryStep]
     is_drift: bool
 
     @property
@@ -201,7 +201,7 @@ def _of_scenario(
         new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
         values = np.array([point.value for point in new])
         places = find_steps(values, _variances(new), _ALPHA / len(metrics))
-        jumps = [Step(b.version, a.value, b.value) for a, b in pairwise(new)]
+        jumps = [HistoryStep(b.version, a.value, b.value) for a, b in pairwise(new)]
         own = [jumps[i - 1] for i in places]
         # In a drift, the versions that differ little from the one before add up, too.
         rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
@@ -209,7 +209,7 @@ def _of_scenario(
         yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
 
 
-def _point(version: int, record: Record, metric: str) -> Point | None:
+def _point(version: int, record: Record, metric: str) -> HistoryPoint | None:
     column, _, statistic = metric.partition(".")
     if column == "rate":
         entry = record.rates.get(statistic) or {}
@@ -223,10 +223,10 @@ def _point(version: int, record: Record, metric: str) -> Point | None:
         return None
     pair = ends if isinstance(ends, list) and len(ends) == 2 else UNKNOWN
     low, high = (end if isinstance(end, int | float) else None for end in pair)
-    return Point(version, value, (low, high))
+    return HistoryPoint(version, value, (low, high))
 
 
-def _variances(points: Sequence[Point]) -> Floats:
+def _variances(points: Sequence[HistoryPoint]) -> Floats:
     """Return the variances that the intervals imply. Without an interval, no step is found."""
     reaches = [
         max((abs(end - point.value) for end in point.ends if end is not None), default=math.nan)
@@ -236,11 +236,11 @@ def _variances(points: Sequence[Point]) -> Floats:
     return (np.nan_to_num(reaches, nan=unknown) / Z) ** 2
 
 
-def _steps(points: Sequence[Point], versions: Sequence[int]) -> list[Step]:
+def _steps(points: Sequence[HistoryPoint], versions: Sequence[int]) -> list[HistoryStep]:
     places = np.searchsorted([point.version for point in points], versions)
     parts = np.split(np.array([point.value for point in points]), places)
     return [
-        Step(version, float(before.mean()), float(after.mean()))
+        HistoryStep(version, float(before.mean()), float(after.mean()))
         for version, (before, after) in zip(versions, pairwise(parts), strict=True)
         if before.size and after.size
     ]
@@ -268,7 +268,9 @@ def _of_measured(
             continue
         estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
         points = [
-            Point(i, value, ends) for i, (value, ends) in estimates.items() if value is not None
+            HistoryPoint(i, value, ends)
+            for i, (value, ends) in estimates.items()
+            if value is not None
         ]
         if not points:
             continue
@@ -290,7 +292,7 @@ def _of_measured(
         yield Trend(name, metric, points, total, steps, _is_line(points, steps))
 
 
-def _is_line(points: Sequence[Point], steps: Sequence[Step]) -> bool:
+def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bool:
     """Return whether a straight line fits the values better than the levels between the steps."""
     if not steps or len(points) < 2 * len(steps) + 4:
         return False

@@ -7,13 +7,13 @@ from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
 from .evaluate import CHANGED, CheckResult
-from .runner import CheckedScenario, Report
+from .runner import CheckedScenario, CheckRun
 from .thresholds import BREACHED, UNCHECKED
 
 _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
-def document(report: Report) -> bytes:
+def document(report: CheckRun) -> bytes:
     """The XML: one suite per scenario with a case for safety, one for the digest if there is a
     baseline, and one for each threshold; measured elections have a suite with thresholds only.
 

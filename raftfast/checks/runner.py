@@ -18,7 +18,7 @@ from ..runs.result import run
 from ..statistics.quantiles import Sample
 from . import evaluate
 from .baseline import Baseline, Record, Reference, save
-from .checklist import Checklist, Entry
+from .checklist import Checklist, ChecklistEntry
 from .evaluate import CheckResult, Evaluation, MeasuredEvaluation
 from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_name
 from .throughput import Meter
@@ -48,7 +48,7 @@ class CheckedScenario(CheckedPart):
     and if its digest does, what else may be why. broken: the violated invariants of Raft, in words.
     """
 
-    entry: Entry
+    entry: ChecklistEntry
     record: Record
     reference: Record | None
     changes: list[str]
@@ -106,7 +106,7 @@ class CheckedElections(CheckedPart):
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class CheckRun:
     """The results of a check; `engine` is the name of the backend that ran it."""
 
     checklist: Checklist
@@ -161,7 +161,7 @@ def check(
     allow_changed: bool = False,
     jobs: int | None = None,
     progress: Progress | None = None,
-) -> Report:
+) -> CheckRun:
     """Run every scenario and evaluate it, and the measured elections of each benchmark.
 
     allow_changed: compare a scenario even if its keys, trials or seed differ from the baseline's.
@@ -197,7 +197,7 @@ def check(
     # only one half.
     for one in runs:
         one.measure()
-    report = Report(checklist, baseline, engines.name(), runs, measured)
+    report = CheckRun(checklist, baseline, engines.name(), runs, measured)
     speeds = sum(len(one.limits) for one in runs)
     factor = interval_factor(evaluate.comparisons(report.results) + speeds)
     for part in report.parts:
@@ -208,7 +208,7 @@ def check(
 
 
 def _run(
-    entry: Entry, reference: Reference, jobs: int | None, progress: Progress
+    entry: ChecklistEntry, reference: Reference, jobs: int | None, progress: Progress
 ) -> CheckedScenario:
     """Run a scenario and collect the evidence for its thresholds."""
     before = reference.record

@@ -234,7 +234,7 @@ def chosen(
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class ThresholdEvidence:
     """An estimate with its 95 % interval and the bounds of its threshold, in the same unit.
 
     The estimate is that of a change or of a value. What is not known is None. exact: the number is
@@ -253,7 +253,7 @@ def interval_factor(comparisons: int) -> float:
     return NormalDist().inv_cdf(1 - 0.025 / max(1, comparisons)) / Z
 
 
-def status_of(evidence: Evidence, factor: float) -> str:
+def status_of(evidence: ThresholdEvidence, factor: float) -> str:
     """OK, BREACHED or UNDECIDED; `factor` is that of `interval_factor`."""
     (low, high), (least, most) = evidence.ends, (evidence.low, evidence.high)
     if least is most is None:
@@ -272,7 +272,7 @@ def status_of(evidence: Evidence, factor: float) -> str:
     return BREACHED if above or below else UNDECIDED
 
 
-def more_trials(evidence: Evidence, trials: int, factor: float) -> int | None:
+def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int | None:
     """How many more trials would settle an undecided threshold with a chance of 80 %, if the
     estimate is the true value; None if no number would, or if it is not known.
 

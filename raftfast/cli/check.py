@@ -14,7 +14,7 @@ from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
 from .options import (
     FILE,
-    Settings,
+    RunOptions,
     advise,
     advise_once,
     asked,
@@ -31,7 +31,7 @@ from .output import picture_options, show
 
 if TYPE_CHECKING:
     from ..checks.checklist import Checklist
-    from ..checks.runner import Report
+    from ..checks.runner import CheckRun
     from ..comparisons.measured import Elections
     from ..output.reports.check import CheckReport
 
@@ -79,7 +79,7 @@ def command(
     github: bool,
     junit: str | None,
     verbose: bool,
-    settings: Settings,
+    settings: RunOptions,
 ) -> None:
     """Run the scenarios of a file and check their thresholds, most of them against a baseline.
 
@@ -159,7 +159,7 @@ def command(
         raise click.exceptions.Exit(report.exit_code)
 
 
-def _checklist(path: str, settings: Settings, *, is_measured: bool) -> Checklist:
+def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checklist:
     """The file of scenarios, which measured elections do not need. Raises InputError."""
     from ..checks.checklist import Checklist
 
@@ -253,7 +253,7 @@ def _write_summary(shown: CheckReport) -> None:
         tell(f"{_SUMMARY}{problem}, so there is no step summary")
 
 
-def _report_exit_code(report: Report, against: str | None) -> None:
+def _report_exit_code(report: CheckRun, against: str | None) -> None:
     """Write on stderr the reason for the exit code, and which scenarios were not checked."""
     from ..checks.thresholds import MEASURED
 

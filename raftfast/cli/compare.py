@@ -14,8 +14,8 @@ from ..errors import InputError
 from .option_types import lengths_ms, rate
 from .options import (
     FILE,
-    Settings,
-    Source,
+    RunOptions,
+    ScenarioSource,
     advise,
     asked,
     builtin_option,
@@ -157,7 +157,7 @@ def command(
     stall_ms: tuple[float, float] | None,
     until: str | None,
     most: int | None,
-    settings: Settings,
+    settings: RunOptions,
     **options: Any,
 ) -> None:
     """Compare presets and scenario files with the first one, using the same random numbers.
@@ -169,7 +169,7 @@ def command(
     column of times, JSON, or the output of a benchmark tool. Every benchmark is compared by its
     name. Elections without a leader ("timeout") count as longer than all others.
     """
-    common = Source(file, preset, overrides, builtin)
+    common = ScenarioSource(file, preset, overrides, builtin)
     if by is not None:
         _refuse_others("--by")
     elif where:
@@ -179,7 +179,9 @@ def command(
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)
-        alone = not (words or lists or ranges or strategy) and common == Source(None, None, ())
+        alone = not (words or lists or ranges or strategy) and common == ScenarioSource(
+            None, None, ()
+        )
         if alone and len(files) == 1 and not measured:
             problem = f"{files[0]}: add another file of measured times, or a scenario"
             raise InputError(problem, key="compare")
@@ -243,14 +245,14 @@ def _refuse_others(what: str) -> None:
 
 
 def _compare_scenarios(
-    sides: Sequence[Variant], options: dict[str, Any], settings: Settings
+    sides: Sequence[Variant], options: dict[str, Any], settings: RunOptions
 ) -> None:
     """Compare scenarios and write the result; violated safety ends with exit code 1.
 
     options: those of `raftfast.compare`. After an interrupt, the result is that of the rounds of
     trials that were complete, and KeyboardInterrupt is raised.
     """
-    from ..comparisons.api import Interrupted, compare, with_prices
+    from ..comparisons.api import ComparisonInterrupted, compare, with_prices
     from ..output.reports.comparison import ComparisonReport
     from .progress import reporting
     from .run import report_violations
@@ -271,7 +273,7 @@ def _compare_scenarios(
                 *scenarios, names=names, trials=begin, seed=settings.seed, jobs=settings.jobs,
                 progress=progress, **options,
             )  # fmt: skip
-        except Interrupted as error:
+        except ComparisonInterrupted as error:
             compared, interrupted = error.compared, True
     if stalls is not None and not interrupted:
         with reporting(len(sides), "scenarios with stalls") as progress:

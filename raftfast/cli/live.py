@@ -9,7 +9,7 @@ import click
 from .._util.printable import joined
 from ..errors import RunError
 from .options import (
-    Source,
+    ScenarioSource,
     builtin_option,
     combined,
     examples,
@@ -37,7 +37,7 @@ PRESETS = ("availsim", "default", "gist-2015", "paper")
 )
 @combined(
     "source",
-    Source,
+    ScenarioSource,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option(f"Start from a preset: {joined(PRESETS, 'or')}."),
     builtin_option("leader-crash starts with the crash of a leader."),
@@ -56,7 +56,7 @@ PRESETS = ("availsim", "default", "gist-2015", "paper")
 )  # fmt: skip
 @seed_option
 def command(
-    source: Source,
+    source: ScenarioSource,
     duration_s: float | None,
     kill_leader_every_s: float | None,
     seed: int | None,
@@ -69,7 +69,7 @@ def command(
     The real clock supports the rules of the Raft paper, pre-votes, and networks with latency and
     loss. Ticks, disks, faults and the rules of most real systems can only be simulated.
     """
-    is_default = source == Source(None, None, source.overrides)
+    is_default = source == ScenarioSource(None, None, source.overrides)
     scenario = _default(source) if is_default else source.load()
     from ..runs.live.cluster import live
 
@@ -79,7 +79,7 @@ def command(
         raise RunError(f"safety violated; violations: {outcome['violations']:,}")
 
 
-def _default(source: Source) -> Scenario:
+def _default(source: ScenarioSource) -> Scenario:
     tables: dict[str, Any] = {"name": "live", "cluster": {"nodes": 3}}
     # The heartbeat interval depends on the timeouts, which -p may set. Load the scenario with a
     # tiny interval, which suits every timeout, to find out what they are.

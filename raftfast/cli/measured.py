@@ -20,10 +20,10 @@ from ..comparisons.measured import (
     single_times,
 )
 from ..errors import InputError
-from ..readers.elections import Series, default_name
+from ..readers.elections import ElectionTimes, default_name
 from ..scenarios.preset import names
 from ..sweeps.storage.database import is_database
-from .options import Settings, Source, advise, asked
+from .options import RunOptions, ScenarioSource, advise, asked
 from .output import show
 from .variants import sides_of, variants
 
@@ -55,7 +55,7 @@ def is_measured(word: str) -> bool:
     return False
 
 
-def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, Series]]:
+def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, ElectionTimes]]:
     """The times in each file by benchmark, with --column, --unit and --per. Raises InputError."""
     return read_files(paths, key, asked("column"), asked("unit"), asked("per"))
 
@@ -118,10 +118,10 @@ def compare_files(paths: Sequence[str], band: float) -> None:
 
 def compare_with_measured(
     words: Sequence[str],
-    common: Source,
+    common: ScenarioSource,
     axes: Sequence[Axis],
     paths: Sequence[str],
-    settings: Settings,
+    settings: RunOptions,
 ) -> None:
     """Simulate scenarios, write which of them fits the times in each file best and how it differs,
     and end with exit code 1 if safety was violated.
@@ -164,7 +164,7 @@ def _with_time(path: str) -> Floats:
     return times[~empty]
 
 
-def _simulate(side: Variant, settings: Settings) -> Result:
+def _simulate(side: Variant, settings: RunOptions) -> Result:
     from .run import simulate
 
     scenario = side.load()

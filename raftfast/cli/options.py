@@ -76,7 +76,7 @@ def seconds(text: str) -> float:
 
 
 @dataclass(frozen=True)
-class Source:
+class ScenarioSource:
     """The arguments that describe a scenario, as typed. With `point`, `path` is a results file."""
 
     path: str | None
@@ -331,7 +331,7 @@ def together(*options: Decorator) -> Decorator:
 
 
 def combined(
-    name: str, kind: type[Source] | type[Settings], *options: Decorator
+    name: str, kind: type[ScenarioSource] | type[RunOptions], *options: Decorator
 ) -> Callable[[Command], Command]:
     """Options that are passed to a command as one argument; its fields have their names."""
 
@@ -352,7 +352,7 @@ point_option = option(
 )  # fmt: skip
 scenario_options = combined(
     "source",
-    Source,
+    ScenarioSource,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option("Start from a preset, instead of that of the file."),
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
@@ -370,7 +370,7 @@ def format_option(*formats: str) -> Decorator:
 
 
 @dataclass(frozen=True)
-class Settings:
+class RunOptions:
     """What `run_options` passes on: None for trials and seed means those of the scenario."""
 
     trials: int | None
@@ -402,7 +402,7 @@ def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command
     about = "Progress on stderr; auto is a bar on a terminal, else a line every 5 s."
     progress = option("--progress", about, click.Choice(MODES), MODES[0], to="mode", kept=True)
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
-    return combined("settings", Settings, *options)(command)
+    return combined("settings", RunOptions, *options)(command)
 
 
 def accept_quiet(command: click.Command) -> click.Command:

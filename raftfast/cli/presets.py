@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ..output import formats
-from ..output.reports.document import Aside, Code, Heading, Item, Lines, Listing, Table
+from ..output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
 from ..output.reports.words import WIDTH
 from .options import complete_preset, format_option, option
 from .output import show
@@ -72,7 +72,7 @@ def _list(presets: Mapping[str, About], lists_all: bool) -> None:
         texts = {name: about.summary for name, about in shown.items() if about.group == group}
         rows = [[name.ljust(name_width), shorten(text)] for name, text in texts.items()]
         terminal += [Heading(heading), Table([], rows, (0, 1))]
-        cells += [[Code(name), text] for name, text in texts.items()]
+        cells += [[CodeText(name), text] for name, text in texts.items()]
     if older := len(presets) - len(shown):
         terminal.append(Aside(f"For {older} presets of older versions: raftfast presets --all"))
     page: list[Item] = [Table(["preset", "description"], cells, (0, 1))]

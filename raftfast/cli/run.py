@@ -14,8 +14,8 @@ from .._util.files import check_name
 from ..scenarios import builtin
 from .options import (
     FILE,
-    Settings,
-    Source,
+    RunOptions,
+    ScenarioSource,
     advise,
     advise_once,
     clients_option,
@@ -63,14 +63,16 @@ class _WithScenarios(click.Command):
 )  # fmt: skip
 @clients_option
 @picture_options
-def command(source: Source, settings: Settings, samples: str | None, clients: str | None) -> None:
+def command(
+    source: ScenarioSource, settings: RunOptions, samples: str | None, clients: str | None
+) -> None:
     """Simulate the elections of a scenario file, a preset, or the defaults.
 
     Format csv has one row per statistic (metric,statistic,value,ci95_low,ci95_high): those of the
     run, of every metric, then the rates, from 0 to 1. A missing value is empty.
     """
     from ..output.reports.run import RunReport
-    from ..runs.result import Interrupted
+    from ..runs.result import RunInterrupted
 
     if clients is not None:
         source = replace(source, overrides=(f"clients.lease={clients}", *source.overrides))
@@ -81,7 +83,7 @@ def command(source: Source, settings: Settings, samples: str | None, clients: st
         advise(warning)
     try:
         result = simulate(scenario, settings)
-    except Interrupted as error:
+    except RunInterrupted as error:
         wanted = settings.trials or scenario.trials
         show(RunReport(error.result, wanted), wanted, error.result.seed)
         raise
@@ -96,7 +98,7 @@ def command(source: Source, settings: Settings, samples: str | None, clients: st
         raise click.exceptions.Exit(1)
 
 
-def simulate(scenario: Scenario, settings: Settings) -> Result:
+def simulate(scenario: Scenario, settings: RunOptions) -> Result:
     """Run a scenario, with progress and advice on stderr."""
     from ..runs.result import run  # Imports numpy, which must not count as time of the run.
     from .progress import reporting
@@ -118,7 +120,7 @@ def _warn_missed_events(result: Result) -> None:
     advise_once(late_events(start, stop, math.nextafter(end_ms, math.inf)))
 
 
-def report_violations(result: Result, source: Source, name: str | None = None) -> None:
+def report_violations(result: Result, source: ScenarioSource, name: str | None = None) -> None:
     """Write on stderr which invariants were violated and the command that replays the first trial.
 
     name: that of the scenario, if there are several.

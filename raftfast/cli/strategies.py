@@ -12,7 +12,7 @@ import click
 from .._util.printable import joined
 from .._util.toml import inline, pairs
 from ..output import formats
-from ..output.reports.document import Aside, Code, Heading, Lines, Listing, Strong, Table
+from ..output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
 from ..output.reports.words import WIDTH
 from .options import format_option
 from .output import show
@@ -20,7 +20,7 @@ from .output import show
 if TYPE_CHECKING:
     from ..output.reports.document import Item
     from ..scenarios.named_strategies import NamedStrategy
-    from ..scenarios.strategy_catalog import Strategy
+    from ..scenarios.strategy_catalog import CatalogEntry
 
     Named = Mapping[str, NamedStrategy]
 
@@ -87,7 +87,7 @@ def command(name: str | None) -> None:
 
 
 def _named_table(named: Named) -> Table:
-    rows = [[Code(name), _plain(x.what), _definition(x), x.source] for name, x in named.items()]
+    rows = [[CodeText(name), _plain(x.what), _definition(x), x.source] for name, x in named.items()]
     return Table(["named strategy", "what it does", "definition", "source"], rows, range(4))
 
 
@@ -135,15 +135,15 @@ def _named_page(item: tuple[str, NamedStrategy]) -> list[Item]:
     name, strategy = item
     details = (x for title, text in _named_details(strategy) for x in (Heading(title, 3), text))
     toml = Lines([_selection(name).strip()], "toml")
-    return [Heading(Code(f"--strategy {name}")), _plain(strategy.what), *details, toml]
+    return [Heading(CodeText(f"--strategy {name}")), _plain(strategy.what), *details, toml]
 
 
-def _table(found: Sequence[Strategy]) -> Table:
+def _table(found: Sequence[CatalogEntry]) -> Table:
     header = ["strategy", "what it does", "who uses it", "when it hurts"]
-    return Table(header, [[Code(x.name), x.what, x.who, x.hurts] for x in found], range(4))
+    return Table(header, [[CodeText(x.name), x.what, x.who, x.hurts] for x in found], range(4))
 
 
-def _list(found: Sequence[Strategy]) -> list[Item]:
+def _list(found: Sequence[CatalogEntry]) -> list[Item]:
     """Every value and what it does, grouped by key."""
     indent = " " * (_LABEL_WIDTH + 4)
     items: list[Item] = []
@@ -195,7 +195,7 @@ def _cost(cost: Sequence[float]) -> str:
     return f"{time(cost[0])}, {cost[1]:.0f}/month"
 
 
-def _costs(entry: Strategy) -> str:
+def _costs(entry: CatalogEntry) -> str:
     """What a strategy costs in each situation, beside the default."""
     from ..scenarios.strategy_catalog import costs
 
@@ -207,7 +207,7 @@ def _costs(entry: Strategy) -> str:
     return f"{'; '.join(parts) or 'not simulated yet'}. {_CONDITIONS}"
 
 
-def _toml(named: Named, found: Sequence[Strategy]) -> Lines:
+def _toml(named: Named, found: Sequence[CatalogEntry]) -> Lines:
     """Valid scenario files: the TOML of each strategy, with the texts as comments."""
     lines: list[str] = []
     parts = [
@@ -223,13 +223,13 @@ def _toml(named: Named, found: Sequence[Strategy]) -> Lines:
     return Lines(lines, indent=0)
 
 
-def _details(entry: Strategy) -> list[tuple[str, str]]:
+def _details(entry: CatalogEntry) -> list[tuple[str, str]]:
     """What is said of a strategy after what it does, each with its title."""
     titles = "Who uses it", "When it hurts", "What it costs"
     return [*zip(titles, (f"{entry.who}.", entry.hurts, _costs(entry)), strict=True)]
 
 
-def _page(entry: Strategy) -> list[Item]:
+def _page(entry: CatalogEntry) -> list[Item]:
     details = (part for title, text in _details(entry) for part in (Heading(title, 3), text))
     toml = Lines(entry.toml.strip().splitlines(), "toml")
-    return [Heading(Code(entry.name)), entry.what, *details, toml]
+    return [Heading(CodeText(entry.name)), entry.what, *details, toml]

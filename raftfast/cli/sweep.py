@@ -22,7 +22,7 @@ from ..output.reports.words import duration
 from ..sweeps.export import FORMATS as EXPORT_FORMATS
 from ..sweeps.export import export
 from .options import (
-    Settings,
+    RunOptions,
     advise,
     advise_once,
     asked,
@@ -41,7 +41,7 @@ from .output import axes_options, check_safety, draw, layout, picture_options
 if TYPE_CHECKING:
     from ..output.reports.ranking import SweepReport
     from ..sweeps.results import SweepResult
-    from ..sweeps.runner import Progress
+    from ..sweeps.runner import SweepProgress
     from ..sweeps.specs.spec import Axis, Spec
     from .progress import Reporter
     from .strategy_options import Loader
@@ -112,7 +112,7 @@ def command(
     shard: tuple[int, int] | None,
     samples: bool,
     dry_run: bool,
-    settings: Settings,
+    settings: RunOptions,
     **how: Any,
 ) -> None:
     """Run every point of a spec, or every combination of the keys that -P and -L vary.
@@ -216,7 +216,7 @@ def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
     return spec, has_samples
 
 
-def _report_progress(reporter: Reporter, at: Progress) -> None:
+def _report_progress(reporter: Reporter, at: SweepProgress) -> None:
     """Show the trials of this session, with the parts of long trials, and the finished points."""
     from ..runs.batch import TrialsDone
 

@@ -11,8 +11,8 @@ from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
 from .options import (
-    Settings,
-    Source,
+    RunOptions,
+    ScenarioSource,
     advise,
     examples,
     option,
@@ -52,7 +52,7 @@ def _trial(text: str) -> int | str:
 @option("--summary", "Write a line for each term, not for each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
 @picture_options
-def command(source: Source, settings: Settings, trial: int | str, summary: bool) -> None:
+def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summary: bool) -> None:
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
     The slowest trial has the longest election or, with stop.on = "duration", the longest time

@@ -18,7 +18,7 @@ from ..scenarios.named_strategies import is_parameter
 from ..scenarios.named_strategies import named as named_strategies
 from ..scenarios.preset import is_file
 from ..sweeps.storage.database import is_database
-from .options import Source, advise, advise_once
+from .options import ScenarioSource, advise, advise_once
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -40,7 +40,7 @@ class Variant:
     """
 
     name: str
-    source: Source
+    source: ScenarioSource
     keys: Mapping[str, str | None] = field(default_factory=dict)
     label: str = ""
 
@@ -76,8 +76,8 @@ def load_all(sides: Sequence[Variant]) -> list[Scenario]:
 
 
 def with_strategies(
-    strategies: Sequence[str], words: Sequence[str], common: Source, axes: Sequence[Axis]
-) -> tuple[Source, list[Axis]]:
+    strategies: Sequence[str], words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]
+) -> tuple[ScenarioSource, list[Axis]]:
     """Return the common arguments and the axes with the values of --strategy.
 
     One strategy applies to everything that is compared. If nothing else is, or if the scenario has
@@ -96,7 +96,7 @@ def with_strategies(
     return common, [*axes, Axis(("strategy",), (names,), _OPTION)]
 
 
-def _has_strategy(words: Sequence[str], common: Source) -> bool:
+def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
     with suppress(InputError):  # The variants report it, unless they complete the scenario.
         return (_source(words[0], common) if words else common).load(
             warns=False
@@ -104,7 +104,7 @@ def _has_strategy(words: Sequence[str], common: Source) -> bool:
     return False
 
 
-def variants(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> list[Variant]:
+def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> list[Variant]:
     """The scenarios that the command line describes, in order. Raises InputError.
 
     words: presets and scenario files. common: what applies to all; its path is a file that is
@@ -124,7 +124,7 @@ def variants(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> list
     ]
 
 
-def sides_of(words: Sequence[str], common: Source) -> list[Variant]:
+def sides_of(words: Sequence[str], common: ScenarioSource) -> list[Variant]:
     """The scenarios that words name, or the common one if there are no words."""
     if words:
         return [Variant(word, _source(word, common)) for word in words]
@@ -139,7 +139,7 @@ def _too_few(words: Sequence[str]) -> str:
     return f"{words[0]}: add another preset or scenario file, or vary a key with -L KEY=A,B"
 
 
-def _source(word: str, common: Source) -> Source:
+def _source(word: str, common: ScenarioSource) -> ScenarioSource:
     """The preset or file called `word`, combined with the common arguments."""
     if is_file(word):
         if is_database(word):
@@ -152,7 +152,7 @@ def _source(word: str, common: Source) -> Source:
     return replace(common, preset=word)
 
 
-def _check(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> None:
+def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> None:
     if len(words) > 1:
         problem = f"varies one scenario, not {len(words)}; to vary the preset, add -L preset=A,B"
         raise InputError(problem, key=axes[0].source)
@@ -177,7 +177,9 @@ def _check(words: Sequence[str], common: Source, axes: Sequence[Axis]) -> None:
         raise InputError(problem, key=axes[-1].source)
 
 
-def _variant(common: Source, values: dict[str, Any], options: Mapping[str, str | None]) -> Variant:
+def _variant(
+    common: ScenarioSource, values: dict[str, Any], options: Mapping[str, str | None]
+) -> Variant:
     from ..scenarios.range_parts import short_name
 
     source = common

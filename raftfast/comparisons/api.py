@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
     from ..tuning.stall_rates import Stalls
 
-Times = NDArray[np.float64] | list[float] | tuple[float, ...]
+MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
 MAX_TRIALS = 1_000_000
 """The most trials per side of a comparison that runs until it is decided, by default."""
 _TRIAL_BYTES = 190
@@ -44,7 +44,13 @@ _TRIAL_BYTES = 190
 
 
 def compare(
-    *sides: Scenario | str | os.PathLike[str] | dict[str, Any] | Result | SweepResult | Times,
+    *sides: Scenario
+    | str
+    | os.PathLike[str]
+    | dict[str, Any]
+    | Result
+    | SweepResult
+    | MeasuredTimes,
     names: Sequence[str] = (),
     reference: str | None = None,
     trials: int | None = None,
@@ -159,7 +165,7 @@ def with_prices(
     return replace(compared, prices=prices, stalls=stalls)
 
 
-class Interrupted(KeyboardInterrupt):
+class ComparisonInterrupted(KeyboardInterrupt):
     """Ctrl-C after at least one look; `compared` is the result of the last one."""
 
     def __init__(self, compared: Compared) -> None:
@@ -196,7 +202,7 @@ def _run_looks(
     except KeyboardInterrupt:
         if compared is None:
             raise
-        raise Interrupted(_with_sides(compared, runs.names, results)) from None
+        raise ComparisonInterrupted(_with_sides(compared, runs.names, results)) from None
     assert compared is not None
     return _with_sides(compared, runs.names, results)
 

@@ -14,7 +14,7 @@ import numpy as np
 from .._util.error_messages import Origin
 from .._util.printable import number
 from ..errors import InputError
-from ..readers.elections import Series, default_name, read_elections
+from ..readers.elections import ElectionTimes, default_name, read_elections
 from ..readers.headings import ELECTIONS, Wanted
 from ..statistics.differences import UNKNOWN, Difference, Ends, rate_difference
 from ..statistics.intervals import PERCENTILES
@@ -82,7 +82,7 @@ def read_files(
     column: str | None = None,
     unit_ms: float | None = None,
     per: str | None = None,
-) -> dict[str, dict[str, Series]]:
+) -> dict[str, dict[str, ElectionTimes]]:
     """Return the elections in each file, by the name of their benchmark or group.
 
     The options are those of `Wanted` and `read_elections`. Raises InputError, with the `key`, for a
@@ -95,7 +95,7 @@ def read_files(
     return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
 
 
-def single_times(path: str, key: str, series: Mapping[str, Series]) -> Floats:
+def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Floats:
     """Return the single elections of the only benchmark of a file, or of the one about elections.
 
     Raises InputError if there are several, or if the file has means.
@@ -117,7 +117,7 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
     return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
 
 
-def joined_elections(files: Iterable[Mapping[str, Series]]) -> dict[str, Elections]:
+def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
     """Return the elections of some files together, by name. Files with one series each form one.
 
     Raises InputError for a name without any time.

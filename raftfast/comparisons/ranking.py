@@ -34,7 +34,7 @@ _MORE_LASTING = (
 _COUNT = 10
 _ROWS_MAX = 10_000
 
-Row = Mapping[str, Any]
+PointRow = Mapping[str, Any]
 
 
 @dataclass
@@ -47,7 +47,7 @@ class Group:
 
     values: Mapping[str, Any]
     points: list[int] = field(default_factory=list)
-    rows: Sequence[Row] = ()
+    rows: Sequence[PointRow] = ()
     rivals: int = 0
 
 
@@ -78,7 +78,7 @@ class Ranking:
     edges: Mapping[str, str] = field(default_factory=dict)
 
     @property
-    def rows(self) -> list[Row]:
+    def rows(self) -> list[PointRow]:
         """The rows of all chosen points."""
         return [row for group in self.groups for row in group.rows]
 

@@ -43,7 +43,7 @@ class Trials:
 
 
 @dataclass(frozen=True)
-class Column:
+class SideColumn:
     """A column of one side; nan for a trial without a time up to the horizon, which is `limit`.
 
     limited: some trial has no time, or stopped counting at its limit. watched: every trial without
@@ -71,7 +71,7 @@ class TwoSides:
         self, reference: Trials, other: Trials, *, paired: bool, alpha: float = ALPHA
     ) -> None:
         self.both = reference, other
-        self._prepared: dict[str, list[Column]] = {}
+        self._prepared: dict[str, list[SideColumn]] = {}
         self._how: dict[str, Any] = {"paired": paired, "alpha": alpha}
         sizes = [side.samples["censored"].size for side in self.both]
         self.trials = min(sizes)
@@ -116,11 +116,11 @@ class TwoSides:
             return self._difference(f"{metric.partition('.')[0]}.restricted_mean")
         return found
 
-    def column(self, i: int, name: str) -> Column:
+    def column(self, i: int, name: str) -> SideColumn:
         """A column of one side; one of TIMES up to the horizon."""
         values = self._values(i, name)
         if name not in TIMES:
-            return Column(values, limited=bool(self._cut[i].any()))
+            return SideColumn(values, limited=bool(self._cut[i].any()))
         if name in ("unavailable_ms", "longest_outage_ms"):
             # A trial that was censored without a leader is unavailable for at least the horizon.
             beyond, watched = self._cut[i] & (values >= self.horizon_ms), True
@@ -128,9 +128,9 @@ class TwoSides:
             beyond, lost = values > self.horizon_ms, np.isnan(values) & ~self._cut[i]
             watched = self.both[i].stop.lasting_ms is not None or not lost.any()
         values = np.where(beyond, np.nan, values)
-        return Column(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
+        return SideColumn(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
 
-    def _columns(self, name: str) -> list[Column]:
+    def _columns(self, name: str) -> list[SideColumn]:
         """A column of both sides, made when it is first needed; none if they do not have it."""
         if name not in self._prepared:
             self._prepared[name] = [self.column(i, name) for i in (0, 1)] if self._has(name) else []
@@ -184,7 +184,7 @@ class TwoSides:
         kind = "restricted_mean" if any(x.limited for x in both) else "mean"
         return self._mean(both, name) if statistic == kind else None
 
-    def _mean(self, both: list[Column], name: str) -> Difference | None:
+    def _mean(self, both: list[SideColumn], name: str) -> Difference | None:
         values = both[0].values, both[1].values
         if name in COUNTS or not any(x.limited for x in both):
             return mean_difference(*values, **self._how)
@@ -192,7 +192,7 @@ class TwoSides:
             return restricted_mean_difference(*values, self.horizon_ms, **self._how)
         return None
 
-    def _faster(self, both: list[Column], statistic: str) -> Difference | None:
+    def _faster(self, both: list[SideColumn], statistic: str) -> Difference | None:
         """Which side elects faster: trial by trial or, if some were censored, by hazards."""
         last = (np.where(np.isnan(x.values), np.inf, x.values) for x in both)
         if statistic == "faster":

@@ -75,14 +75,14 @@ class HistogramColumns(Mapping[str, Floats]):
 
 
 @dataclass(frozen=True)
-class _Group:
+class _PointGroup:
     """Finished points that differ in one key only: `points` by the text of its value."""
 
     common: Mapping[str, Any]
     points: dict[str, int]
 
 
-class _Stored(NamedTuple):
+class _StoredPoint(NamedTuple):
     """All that is needed to compare a point: `samples` is None unless its group is paired."""
 
     name: str
@@ -92,7 +92,7 @@ class _Stored(NamedTuple):
     samples: Mapping[str, Floats] | None
 
 
-_Pair = tuple[_Stored, _Stored]
+_Pair = tuple[_StoredPoint, _StoredPoint]
 
 
 def compare_points(
@@ -162,9 +162,9 @@ def text_of(value: object) -> str:
     return value if isinstance(value, str) else inline(value)
 
 
-def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_Group]:
+def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
     """Finished points that meet `where`, grouped by their other keys, in the order of the spec."""
-    found: dict[str, _Group] = {}
+    found: dict[str, _PointGroup] = {}
     spec = result.spec
     failed = result.failures
     for row in result.rows(["point"], where):
@@ -173,12 +173,12 @@ def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_Group]:
         if by not in values or point in failed:
             continue
         name = text_of(values.pop(by))
-        group = found.setdefault(canonical(values), _Group(values, {}))
+        group = found.setdefault(canonical(values), _PointGroup(values, {}))
         group.points.setdefault(name, point)
     return list(found.values())
 
 
-def _reference(groups: Sequence[_Group], by: str, reference: object) -> str:
+def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str:
     values = list(dict.fromkeys(name for group in groups for name in group.points))
     if not values:
         raise InputError(f"no finished point has {by}", key="by")
@@ -200,7 +200,9 @@ def _no_pairs_error(result: SweepResult, by: str) -> InputError:
     return InputError(problem, key="by")
 
 
-def _blocks(result: SweepResult, groups: Sequence[_Group], first: str) -> Iterator[list[_Pair]]:
+def _blocks(
+    result: SweepResult, groups: Sequence[_PointGroup], first: str
+) -> Iterator[list[_Pair]]:
     """Yield some pairs at a time, each of a group's reference and another of its points."""
     has_samples = result.has_samples
     block: list[_Pair] = []
@@ -218,7 +220,7 @@ def _blocks(result: SweepResult, groups: Sequence[_Group], first: str) -> Iterat
     yield block
 
 
-def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> list[_Stored]:
+def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> list[_StoredPoint]:
     scenarios = [*map(result.spec.simulated, points.values())]
     check_stops([*points], scenarios)
     wholes = [*map(result.whole, points.values())]
@@ -231,7 +233,7 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
     samples = [_samples(result, point) if can_pair else None for point in points.values()]
     is_paired = all(columns is not None for columns in samples)
     return [
-        _Stored(name, whole, scenario.stop, scenario.seed, columns if is_paired else None)
+        _StoredPoint(name, whole, scenario.stop, scenario.seed, columns if is_paired else None)
         for name, whole, scenario, columns in zip(points, wholes, scenarios, samples, strict=True)
     ]
 
@@ -249,7 +251,7 @@ def _compare_block(
     return compared
 
 
-def _unpacked(point: _Stored) -> tuple[Side, Trials]:
+def _unpacked(point: _StoredPoint) -> tuple[Side, Trials]:
     name, whole, stop, seed, samples = point
     stored = whole.histograms()
     facts = stored.censored, stored.total("violations"), digest_of(whole.trials, [whole.blocks])

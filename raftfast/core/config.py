@@ -163,7 +163,7 @@ class FormulaConfig(Struct, frozen=True):
 
 
 class StrategyConfig(Struct, frozen=True):
-    """A custom strategy, for `core.protocol.custom_timeouts.Strategy`. `kind` is a STRATEGY_ constant, or 0.
+    """A custom strategy, for `core.protocol.custom_timeouts.CustomTimeouts`. `kind` is a STRATEGY_ constant, or 0.
 
     `name` is for errors. `has_history` is 1 if the strategy needs the time, the term or what a
     server has seen. For STRATEGY_C, `function` is the address. For STRATEGY_PYTHON, it returns a

@@ -12,7 +12,7 @@ from .measurement.trace_buffer import TraceBuffer
 from .primitives.arrays import integers
 from .primitives.functions import *
 from .protocol.backoff import Backoff
-from .protocol.custom_timeouts import Strategy
+from .protocol.custom_timeouts import CustomTimeouts
 from .protocol.detector import Detector
 from .protocol.leases import Leases
 from .protocol.raft import RaftServers
@@ -53,7 +53,7 @@ class Parts:
         self.clock.configure(config)
         detector = Detector(nodes, config.detector, config.heartbeat_ns, queue_capacity)
         self.raft = RaftServers(config.voting)
-        self.strategy = Strategy(self.raft, config.strategy, config.tick_ns)
+        self.strategy = CustomTimeouts(self.raft, config.strategy, config.tick_ns)
         self.timeouts = Timeouts(
             self.clock, detector, config.timeout_ranges, config.up, config.timers, self.strategy
         )

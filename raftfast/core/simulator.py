@@ -4,7 +4,7 @@ from .ensemble import Ensemble
 from .measurement.bin_table import BinTable
 from .measurement.histogram import HistogramBuilder
 from .measurement.safety import Safety
-from .protocol.custom_timeouts import Strategy
+from .protocol.custom_timeouts import CustomTimeouts
 from .protocol.detector import Detector
 from .protocol.raft import RaftServers
 from .protocol.timeouts import Timeouts
@@ -17,6 +17,7 @@ from .world.rng import Rng
 __all__ = [
     "BinTable",
     "Clock",
+    "CustomTimeouts",
     "Detector",
     "Distributions",
     "Ensemble",
@@ -26,6 +27,5 @@ __all__ = [
     "RaftServers",
     "Rng",
     "Safety",
-    "Strategy",
     "Timeouts",
 ]

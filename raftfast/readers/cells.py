@@ -166,7 +166,7 @@ def has_unit(cell: str) -> bool:
     return bool(_parts(cell)[1])
 
 
-class Times:
+class TimeReader:
     """Reads the cells of a table as milliseconds.
 
     Each cell is read by itself, unless it is a number such as 1,180. For that, the other cells must

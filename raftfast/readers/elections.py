@@ -35,7 +35,7 @@ _OF_SETTINGS = re.compile(
 )
 
 
-class Series(NamedTuple):
+class ElectionTimes(NamedTuple):
     """The times of some elections in ms: inf if nobody was elected, and nan for an empty cell.
 
     are_means: whether each time is the mean of several elections.
@@ -52,7 +52,7 @@ class Series(NamedTuple):
 
 def read_elections(
     path: object, at: Origin, wanted: Wanted, per: str | None = None
-) -> dict[str, Series]:
+) -> dict[str, ElectionTimes]:
     """Return the elections in a file by the name of their benchmark or group, and announce them.
 
     per: the headings, separated by commas, by which the rows of a table are grouped, or POOLED. A
@@ -69,7 +69,7 @@ def read_elections(
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
     announce(samples.reading._replace(notes=(*samples.reading.notes, *notes)))
-    return {name: Series(times_ms) for name, times_ms in groups.items()}
+    return {name: ElectionTimes(times_ms) for name, times_ms in groups.items()}
 
 
 def default_name(names: Sequence[str]) -> str | None:
@@ -134,7 +134,7 @@ def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
     return 12 * between / (below * (below + 1)) > degrees + 7 * math.sqrt(2 * degrees)
 
 
-def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
+def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     chosen, metric = _choose(output, wanted.column)
     series, units = {}, set()
     others: dict[str, None] = {}
@@ -143,14 +143,14 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, Series]:
         unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
         values = benchmark.values.get(name, [])
         if not values:
-            series[benchmark.name] = Series([math.inf] * benchmark.failures)
+            series[benchmark.name] = ElectionTimes([math.inf] * benchmark.failures)
             continue
         if unit_ms is None:
             raise output.file.fail(f"the metric {name} names no unit of time; give it with --unit")
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
         if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
-        series[benchmark.name] = Series(times_ms, benchmark.are_means)
+        series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means)
         units.add(unit_ms)
         others |= dict.fromkeys(other for other in benchmark.values if other != name)
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from .._util.printable import joined
 from .._util.units import TIMES_MS
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
-from .tables import COUNTER, Row, Table, counts_up
+from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
 LATENCIES = ("one_way_ms", "latency_ms")
@@ -57,7 +57,7 @@ class Wanted(NamedTuple):
         return f"the key {name}" if self.is_latency else f"--{name}"
 
 
-class Column(NamedTuple):
+class ChosenColumn(NamedTuple):
     """A column, from 0. is_named: whether the user or a documented heading has chosen it."""
 
     at: int
@@ -70,7 +70,7 @@ class Column(NamedTuple):
         return self.heading.cell(self.at) if self.heading else ""
 
 
-def find_column(table: Table, wanted: Wanted) -> Column:
+def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     """Return the column with the samples, after removing the heading and the titles from the rows.
 
     Raises InputError if the table has none, or if several columns could be meant.
@@ -81,7 +81,7 @@ def find_column(table: Table, wanted: Wanted) -> Column:
     names = heading.cells if heading else [""] * table.width
     named = _named(names, wanted)
     if len(names) == 1:  # One of the files that are compared may have only the times.
-        return Column(0, heading, bool(named))
+        return ChosenColumn(0, heading, bool(named))
     line = heading.line or None if heading else table.rows[0].line
     if len(named) > 1:
         some = joined([names[i] for i in named], "or")
@@ -92,21 +92,21 @@ def find_column(table: Table, wanted: Wanted) -> Column:
             known = f"only {', '.join(names)[:80]}" if heading else "and no heading"
             problem = f"has no column {wanted.column}, {known}"
             raise table.file.fail(f"{problem}; a number from 1 to {len(names)} works, too", line)
-        return Column(named[0], heading, True)
+        return ChosenColumn(named[0], heading, True)
     if named:
         _check_named(table, wanted, names, named[0])
-        return Column(named[0], heading, True)
+        return ChosenColumn(named[0], heading, True)
     candidates = _candidates(table, names)
     if heading is None:
         if not wanted.is_latency and candidates == [1] and _counts_rows(table.rows):
-            return Column(1, None, False)
+            return ChosenColumn(1, None, False)
         problem = (
             f"has {len(names)} columns; must have one, or a heading {' or '.join(wanted.names)}"
         )
         raise table.file.fail(f"{problem}; or choose one with {wanted.option('column')}", line)
     chosen = [] if wanted.is_latency else _likely(table, names, candidates)
     if len(chosen) == 1:
-        return Column(chosen[0], heading, False)
+        return ChosenColumn(chosen[0], heading, False)
     problem = f"has no column {' or '.join(wanted.names)}"
     if candidates:
         some = ", ".join(names[i] or str(i + 1) for i in candidates)[:80]
@@ -115,7 +115,7 @@ def find_column(table: Table, wanted: Wanted) -> Column:
     raise table.file.fail(f"{problem}, only {', '.join(names)[:80]}", line)
 
 
-def _take_heading(table: Table, wanted: Wanted) -> Row | None:
+def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
     """Remove the heading, if there is one, and what stands above it."""
     rows = table.rows
     if len(rows) > 2 and _is_heading_of_pandas(rows):
@@ -186,7 +186,7 @@ def _named(names: Sequence[str], wanted: Wanted) -> list[int]:
     return found
 
 
-def _cells(table: Table, column: int) -> list[str]:
+def _cells(table: TextTable, column: int) -> list[str]:
     cells = (row.cell(column) for row in table.rows)
     return [cell for cell in cells if cell.lower() not in EMPTY and not NEVER.fullmatch(cell)]
 
@@ -196,7 +196,7 @@ def _counts_rows(rows: Sequence[Row]) -> bool:
     return len(rows[0].cells) == 2 < len(numbers) and counts_up(numbers) and int(numbers[0]) < 2
 
 
-def _candidates(table: Table, names: Sequence[str]) -> list[int]:
+def _candidates(table: TextTable, names: Sequence[str]) -> list[int]:
     """Return the columns of numbers that count nothing."""
     found = []
     for i, name in enumerate(names):
@@ -208,13 +208,13 @@ def _candidates(table: Table, names: Sequence[str]) -> list[int]:
     return found
 
 
-def _is_constant(table: Table, column: int) -> bool:
+def _is_constant(table: TextTable, column: int) -> bool:
     numbers = filter(is_number, (row.cell(column) for row in table.rows))
     first = [*islice(numbers, 3)]
     return len(first) > 2 and all(number == first[0] for number in chain(first, numbers))
 
 
-def _check_named(table: Table, wanted: Wanted, names: Sequence[str], column: int) -> None:
+def _check_named(table: TextTable, wanted: Wanted, names: Sequence[str], column: int) -> None:
     """Raise InputError if a documented heading probably means something else in this table."""
     if wanted.is_latency:
         if (
@@ -234,7 +234,7 @@ def _check_named(table: Table, wanted: Wanted, names: Sequence[str], column: int
         raise table.file.fail(f"{problem}; choose it, or {others}, with --column")
 
 
-def _is_time(table: Table, names: Sequence[str], column: int) -> bool:
+def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:
     """Return whether the heading or the cells of a column say that it has durations."""
     words = words_of(names[column])
     if any(word in _OF_DURATIONS or _OF_ELECTIONS.fullmatch(word) for word in words):
@@ -242,7 +242,7 @@ def _is_time(table: Table, names: Sequence[str], column: int) -> bool:
     return bool(unit_words(names[column])) or any(map(has_unit, _cells(table, column)))
 
 
-def _likely(table: Table, names: Sequence[str], candidates: Sequence[int]) -> list[int]:
+def _likely(table: TextTable, names: Sequence[str], candidates: Sequence[int]) -> list[int]:
     """Return the columns that could have the times of elections. Settings have none."""
     words = {i: {*words_of(names[i])} for i in candidates}
     measured = [i for i in candidates if not (words[i] & _OF_SETTINGS or _is_constant(table, i))]

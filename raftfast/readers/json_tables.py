@@ -11,7 +11,7 @@ from typing import Any
 
 from .._util.units import readings
 from .cells import NEVER, is_unit
-from .tables import Row, Table, plain
+from .tables import Row, TextTable, plain
 from .text_files import CELLS_MAX, TextFile
 
 _START = re.compile(r"[\s\[]*\{|\s*\[")
@@ -51,7 +51,7 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
     return values[0] if len(values) == 1 else values, []
 
 
-def json_tables(file: TextFile, document: Any) -> list[Table]:
+def json_tables(file: TextFile, document: Any) -> list[TextTable]:
     """Return a table for each list in a document, and for each object that is arranged like one.
 
     The other keys of the objects around a table are counted as left out. Raises InputError if there
@@ -74,7 +74,7 @@ def cell_of(value: Any) -> str:
 
 def _tables(
     file: TextFile, value: Any, path: tuple[str, ...], around: list[Any]
-) -> Iterator[Table]:
+) -> Iterator[TextTable]:
     if not isinstance(value, list | dict) or not value or len(path) > _DEPTH_MAX:
         return
     if table := _table(file, value, path[-1] if path else ""):
@@ -90,7 +90,7 @@ def _tables(
         yield from _tables(file, part, (*path, str(name)), [*around, value])
 
 
-def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Table | None:
+def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> TextTable | None:
     """Return a value as a table; None if tables can only be found inside it."""
     parts = [*value.values()] if isinstance(value, dict) else value
     if all(isinstance(part, dict) for part in parts):
@@ -106,7 +106,7 @@ def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Tabl
     return _of_rows(file, [[*value], *zip(*parts, strict=True)], 0)
 
 
-def _of_list(file: TextFile, value: list[Any], name: str) -> Table | None:
+def _of_list(file: TextFile, value: list[Any], name: str) -> TextTable | None:
     """Return a list of rows, or a list of times, as a table."""
     if all(map(_is_flat, value)) and len(value) > 1:
         table = _of_rows(file, value, 1)
@@ -130,9 +130,9 @@ def _texts(rows: Sequence[Sequence[Any]]) -> Iterator[list[str]]:
     return ([*map(cell_of, row)] for row in rows)
 
 
-def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> Table:
+def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> TextTable:
     _check_size(file, sum(map(len, rows)))
-    return Table(file, [Row(i, row) for i, row in enumerate(_texts(rows), first)])
+    return TextTable(file, [Row(i, row) for i, row in enumerate(_texts(rows), first)])
 
 
 def _check_size(file: TextFile, cells: int) -> None:
@@ -140,7 +140,7 @@ def _check_size(file: TextFile, cells: int) -> None:
         raise file.fail(f"has over {CELLS_MAX:,} cells")
 
 
-def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> Table | None:
+def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> TextTable | None:
     """Return objects with similar keys as a table: a matrix, or what pandas writes."""
     first, *others = named.values()
     if any(isinstance(x, list | dict) for part in named.values() for x in part.values()):
@@ -158,7 +158,7 @@ def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> Ta
     return _of_records(file, records, name)
 
 
-def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) -> Table:
+def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) -> TextTable:
     records = [dict(_fields(record, "", 0)) for record in nested]
     usual = set(Counter(map(tuple, records)).most_common(1)[0][0])
     # A log may begin with its settings and end with a summary.
@@ -167,7 +167,7 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
     names = [*dict.fromkeys(key for _, record in kept for key in record)]
     _check_size(file, len(names) * len(kept))
     rows = [Row(i, [cell_of(record.get(key)) for key in names]) for i, record in kept]
-    table = Table(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
+    table = TextTable(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
     table.left_out["record"] += [", ".join(records[i]) for i in sorted(others)]
     return table
 

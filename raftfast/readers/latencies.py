@@ -17,7 +17,7 @@ from .cells import (
     ROUND_TRIP,
     STATISTIC,
     STATISTIC_OR_NAME,
-    Times,
+    TimeReader,
     is_number,
     is_unit,
     named_unit,
@@ -25,7 +25,7 @@ from .cells import (
 )
 from .reading import Reading, announce
 from .recognition import readable, tables_in
-from .tables import Row, Table, counts_up
+from .tables import Row, TextTable, counts_up
 from .text_files import CELLS_MAX
 
 _WITHIN_MS = 0.5
@@ -85,7 +85,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
     return latencies
 
 
-def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
+def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     file = table.file
     _arrange_pairs(table)
     _move_names(table.rows)
@@ -104,7 +104,7 @@ def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
     remedy = "name the unit in the first cell, such as RTT (ms)"
     unit = named_unit(file, corner, [*table.titles, *table.comments], remedy)
     cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
-    times = Times(file, cells, unit=unit, is_latency=True)
+    times = TimeReader(file, cells, unit=unit, is_latency=True)
 
     def where(i: int, j: int) -> str:
         return f"row {_place(i, names)}, column {_place(j, names)}: "
@@ -138,7 +138,7 @@ def _read(table: Table, round_trip: bool) -> tuple[Latencies, Reading]:
     return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
 
 
-def _empty_zeros(table: Table, times_ms: list[list[float | None]], round_trip: bool) -> None:
+def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_trip: bool) -> None:
     """Treat half a matrix of zeros as empty. Raises InputError if it has one-way latencies."""
     upper = [*combinations(range(len(times_ms)), 2)]
     for half in (upper, [(j, i) for i, j in upper]):
@@ -150,7 +150,7 @@ def _empty_zeros(table: Table, times_ms: list[list[float | None]], round_trip: b
                 times_ms[i][j] = None
 
 
-def _arrange_pairs(table: Table) -> None:
+def _arrange_pairs(table: TextTable) -> None:
     """Make a matrix of rows that have two names and the latency between them."""
     first = table.rows[0]
     has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
@@ -199,7 +199,7 @@ def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None
 
 
 def _latency_column(
-    table: Table, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
+    table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
 ) -> int:
     """Return which of the columns of pairs has the latencies, and count the others as left out."""
     found = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
@@ -238,7 +238,7 @@ def _fill_triangle(rows: list[Row]) -> None:
             row.cells += [""] * (max(len(rows[0].cells), lengths[-1]) - len(row.cells))
 
 
-def _check_kind(table: Table, heading: str, round_trip: bool) -> None:
+def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
     """Raise InputError if a heading says that the latencies are of the other kind."""
     if round_trip and ONE_WAY.search(heading) and not ROUND_TRIP.search(heading):
         raise table.file.fail("has one-way latencies; use network.matrix_ms")
@@ -246,7 +246,7 @@ def _check_kind(table: Table, heading: str, round_trip: bool) -> None:
         raise table.file.fail("has round trips; use network.matrix_rtt_ms")
 
 
-def _named(table: Table) -> tuple[str, list[str], list[Row]]:
+def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     """Return the cell above the names of rows, all names, and the rows in the order of columns."""
     rows = table.rows
     heading: list[str] = []
@@ -277,7 +277,7 @@ def _named(table: Table) -> tuple[str, list[str], list[Row]]:
 
 
 def _in_order(
-    table: Table, columns: list[str], names: list[str], rows: list[Row]
+    table: TextTable, columns: list[str], names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
     """Return the names and the rows in the order of the columns, without totals."""
     of_column, of_row = [*map(_folded, columns)], [*map(_folded, names)]

@@ -104,7 +104,7 @@ class _Run:
         return sent, len(self.answered) + self.unnumbered_answered
 
 
-class Link(NamedTuple):
+class PingedHost(NamedTuple):
     """The pings to one host. replies: the line and the one-way latency in ms of each."""
 
     host: str
@@ -132,7 +132,7 @@ def is_ping(start: str) -> bool:
     return replies > _SHARE * len(lines)
 
 
-def read_links(file: TextFile, host: str | None = None) -> tuple[list[Link], Reading]:
+def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost], Reading]:
     """Return the pings to each host in saved output of ping, or those to one host, and a report.
 
     A latency is half a round trip; `time<1ms` counts as a round trip of half a millisecond.
@@ -195,7 +195,7 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
         yield host, number, line
 
 
-def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Link:
+def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> PingedHost:
     runs = [_Run()]
     replies = []
     for number, line in lines:
@@ -204,7 +204,7 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Link:
                 raise file.fail(f"a round trip of {round_trip_ms:g} ms is too long", number)
             replies.append((number, round_trip_ms / 2))
     sent, answered = map(sum, zip(*(run.counts() for run in runs), strict=True))
-    return Link(host, replies, sent or len(replies), answered)
+    return PingedHost(host, replies, sent or len(replies), answered)
 
 
 def _parts(line: str) -> list[str]:

@@ -10,14 +10,14 @@ from .._util.error_messages import Origin
 from ..errors import InputError
 from . import benchmarks
 from .json_tables import decode, json_tables
-from .tables import Table, split_table
+from .tables import TextTable, split_table
 from .text_files import load, locate
 from .workbooks import is_workbook, sheets
 
 _Result = TypeVar("_Result")
 
 
-def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[Table]:
+def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[TextTable]:
     """As `contents_of`, for files that must have tables."""
     contents = contents_of(path, at, folder, spaces=spaces)
     if isinstance(contents, benchmarks.Output):
@@ -27,7 +27,7 @@ def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> li
 
 def contents_of(
     path: object, at: Origin, folder: PurePath, *, spaces: bool
-) -> list[Table] | benchmarks.Output:
+) -> list[TextTable] | benchmarks.Output:
     """Return the output of a benchmark tool, or at least one table of a workbook, JSON or text.
 
     spaces: as for `split_table`. Raises InputError with the name of the file.
@@ -46,8 +46,8 @@ def contents_of(
 
 
 def readable(
-    tables: Sequence[Table], read: Callable[[Table], _Result]
-) -> list[tuple[Table, _Result]]:
+    tables: Sequence[TextTable], read: Callable[[TextTable], _Result]
+) -> list[tuple[TextTable, _Result]]:
     """Return the tables that can be read, each with its result.
 
     If there is none, raises the InputError of the largest table.

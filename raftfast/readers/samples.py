@@ -11,12 +11,12 @@ from .._util.error_messages import Origin
 from .._util.printable import counted, joined
 from ..errors import InputError
 from . import fio
-from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, Times, Unit, is_unit, named_unit
-from .headings import Column, Wanted, find_column
+from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, is_unit, named_unit
+from .headings import ChosenColumn, Wanted, find_column
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .summary_rows import sample_rows
-from .tables import Row, Table
+from .tables import Row, TextTable
 from .text_files import TextFile, beginning, load, locate
 
 _MS_MIN = 20.0
@@ -51,7 +51,7 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
     return tuple(samples.times_ms)
 
 
-def samples_in(tables: Sequence[Table], wanted: Wanted) -> Samples:
+def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     """Return the times in the tables of a file.
 
     Latencies that are round trips are halved, and rows without one are left out. An election that
@@ -72,7 +72,7 @@ def samples_in(tables: Sequence[Table], wanted: Wanted) -> Samples:
     unit = _unit(table, column, wanted)
     every = (row.cell(column.at) for row in table.rows)
     texts = (cell for _, cell in timed)
-    times = Times(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
+    times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
     values_ms = [times.needed(cell, line) for line, cell in timed]
     if wanted.is_latency:
         times.check_latencies(values_ms)
@@ -91,7 +91,7 @@ def samples_in(tables: Sequence[Table], wanted: Wanted) -> Samples:
     return Samples(values_ms, rows, names, column.at, table.file, reading)
 
 
-def _choose(tables: Sequence[Table], wanted: Wanted) -> tuple[Table, Column]:
+def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
     """Return the table and the column that have the samples."""
     file, names = tables[0].file, [table.name for table in tables]
     if len(tables) > 1 and wanted.column is not None:
@@ -115,7 +115,7 @@ def _choose(tables: Sequence[Table], wanted: Wanted) -> tuple[Table, Column]:
 
 
 def _cells(
-    table: Table, rows: Sequence[Row], column: Column, wanted: Wanted
+    table: TextTable, rows: Sequence[Row], column: ChosenColumn, wanted: Wanted
 ) -> list[tuple[int, str]]:
     """Return the line and the cell of each sample, with its unit if another column has that."""
     names = [name.lower() for name in column.heading.cells] if column.heading else []
@@ -140,7 +140,7 @@ def _is_missing(cell: str) -> bool:
     return not cell[:1].isdigit() and (cell.lower() in EMPTY or NEVER.fullmatch(cell) is not None)
 
 
-def _unit(table: Table, column: Column, wanted: Wanted) -> Unit | None:
+def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
     """Return the unit of plain numbers: that of the heading, else of the user, else of a title."""
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
@@ -155,13 +155,15 @@ def _unit(table: Table, column: Column, wanted: Wanted) -> Unit | None:
     return unit or Unit(wanted.unit_ms, option)
 
 
-def _is_round_trip(table: Table, column: Column) -> bool:
+def _is_round_trip(table: TextTable, column: ChosenColumn) -> bool:
     if ONE_WAY.search(column.name) and not ROUND_TRIP.search(column.name):
         return False
     return any(map(ROUND_TRIP.search, (column.name, *table.titles)))
 
 
-def _check_elections(table: Table, column: Column, times: Times, values_ms: list[float]) -> None:
+def _check_elections(
+    table: TextTable, column: ChosenColumn, times: TimeReader, values_ms: list[float]
+) -> None:
     """Raise InputError for numbers that are probably not the times of elections in ms."""
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
         problem = "the times look like seconds; name their unit in a heading, failover_s or"
@@ -172,7 +174,9 @@ def _check_elections(table: Table, column: Column, times: Times, values_ms: list
         raise table.file.fail(f"{problem}; begin the file with the heading failover_ms", 1)
 
 
-def _with_failures(table: Table, cells: Sequence[str], values_ms: Sequence[float]) -> list[float]:
+def _with_failures(
+    table: TextTable, cells: Sequence[str], values_ms: Sequence[float]
+) -> list[float]:
     """Return the times with inf for elections that elected nobody, and nan for empty cells."""
     missing = [cell for cell in cells if _is_missing(cell)]
     if missing:

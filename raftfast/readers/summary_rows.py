@@ -10,8 +10,8 @@ from functools import cached_property
 from statistics import median
 
 from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
-from .headings import Column
-from .tables import Row, Table, counts_up
+from .headings import ChosenColumn
+from .tables import Row, TextTable, counts_up
 
 _SUMMARY_MAX = 30
 _SAMPLES_MIN = 3
@@ -19,7 +19,7 @@ _DIGITS = "0123456789"
 _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 
 
-def sample_rows(table: Table, column: Column) -> list[Row]:
+def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
     """Return the rows with samples, and count the others as left out.
 
     Raises InputError for a row with more cells than headings, which moves or splits its number, and
@@ -38,7 +38,7 @@ def sample_rows(table: Table, column: Column) -> list[Row]:
     return [rows[i] for i in sorted({*range(len(rows))}.difference(summaries))]
 
 
-def _check_widths(table: Table, rows: Sequence[Row], width: int) -> None:
+def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     def pattern(row: Row) -> tuple[bool, ...]:
         return tuple(map(is_number, row.cells[:width]))
 
@@ -52,7 +52,7 @@ def _check_widths(table: Table, rows: Sequence[Row], width: int) -> None:
             raise table.file.fail(f"{problem}; {remedy}", row.line)
 
 
-def _without_labelled_lines(table: Table, rows: list[Row]) -> list[Row]:
+def _without_labelled_lines(table: TextTable, rows: list[Row]) -> list[Row]:
     """Leave out what follows a single column, such as "Mean: 1281" or "Source: our own"."""
     end = len(rows)
     while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):

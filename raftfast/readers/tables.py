@@ -58,7 +58,7 @@ class Row:
 
 
 @dataclass
-class Table:
+class TextTable:
     """Rows of cells, and what stands around them.
 
     name: its sheet, or its place in a JSON document. titles: the lines above it. comments: the
@@ -85,7 +85,7 @@ class Table:
         self.left_out["title"] += texts
         del self.rows[:count]
 
-    def trim(self) -> Table:
+    def trim(self) -> TextTable:
         """Remove titles, notes, and empty rows and columns from around several columns."""
         rows = self.rows = [row for row in self.rows if row.filled]
         if not rows:
@@ -155,7 +155,7 @@ def counts_up(cells: Sequence[str]) -> bool:
     return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
 
 
-def split_table(file: TextFile, *, spaces: bool) -> Table:
+def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     """Return the table in a text whose cells are separated by semicolons, tabs, commas, vertical
     bars or white space, or that is a list as programming languages print it.
 
@@ -164,7 +164,7 @@ def split_table(file: TextFile, *, spaces: bool) -> Table:
     """
     if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
         raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
-    table = Table(file, [])
+    table = TextTable(file, [])
     lines: list[tuple[int, str]] = []
     separators = _SEPARATORS
     for number, line in enumerate(_unboxed(file), 1):

@@ -12,7 +12,7 @@ from typing import Any
 from .._util import extras
 from ..errors import InputError
 from .json_tables import cell_of
-from .tables import Row, Table
+from .tables import Row, TextTable
 from .text_files import CELLS_MAX, MIB_MAX, TextFile
 
 _ZIP, _OLD_EXCEL = b"PK\3\4", b"\xd0\xcf\x11\xe0"
@@ -31,7 +31,7 @@ def is_workbook(file: TextFile) -> bool:
         return False
 
 
-def sheets(file: TextFile) -> list[Table]:
+def sheets(file: TextFile) -> list[TextTable]:
     """Return a table for each sheet that is not empty.
 
     Raises InputError if the library is missing, and for a file that is damaged or too large.
@@ -54,7 +54,7 @@ def sheets(file: TextFile) -> list[Table]:
         lines = enumerate(sheet.to_python(), sheet.start[0] + 1) if sheet.start else ()
         rows = [Row(number, [*map(_text, cells)]) for number, cells in lines]
         if any(row.filled for row in rows):
-            tables.append(Table(replace(file, counts=f"sheet {name}, row"), rows, name).trim())
+            tables.append(TextTable(replace(file, counts=f"sheet {name}, row"), rows, name).trim())
     if not tables:
         raise file.fail("is empty")
     return tables

@@ -17,7 +17,7 @@ from ..core.config import NETWORK_FIELDS, RECONFIGURABLE, EngineConfig
 from ..scenarios.scenario import Simulated
 from .engine_config import environment_fields, environment_inputs, server_fields, server_inputs
 
-Item = TypeVar("Item")
+Grouped = TypeVar("Grouped")
 Label = TypeVar("Label")
 
 _NUMBERS_MAX = 1 << 20
@@ -52,7 +52,7 @@ def config_groups(
     yield from map(_joined, groups.values())
 
 
-def _joined(lists: Mapping[int, list[Item]]) -> list[Item]:
+def _joined(lists: Mapping[int, list[Grouped]]) -> list[Grouped]:
     return [item for items in lists.values() for item in items]
 
 

@@ -70,7 +70,7 @@ def run(
 
     The outcome of trial k depends only on the scenario, the seed and k; it is stable within a minor
     version. Raises InputError for an invalid scenario or argument, or for more trials than fit into
-    this machine's memory, RunError if a trial exceeds a limit, and `Interrupted` on Ctrl-C.
+    this machine's memory, RunError if a trial exceeds a limit, and `RunInterrupted` on Ctrl-C.
     """
     scenario = Scenario.of(scenario)
     if trials is not None:
@@ -95,13 +95,13 @@ def run(
         if not done.trials:
             raise
         part = Batch(done, time.perf_counter() - began, 0, jobs)
-        raise Interrupted(
+        raise RunInterrupted(
             Result(scenario.replace(trials=done.trials), config, part, engine)
         ) from None
     return Result(scenario, config, batch, engine)
 
 
-class Interrupted(KeyboardInterrupt):
+class RunInterrupted(KeyboardInterrupt):
     """Ctrl-C after some trials; `result` has them."""
 
     def __init__(self, result: Result) -> None:

@@ -56,7 +56,7 @@ def _callback(code: Any, parameters: dict[str, float]) -> object:
 
 
 def strategy_error(config: StrategyConfig, strategy: Any) -> BaseException:
-    """Return why the `core.protocol.custom_timeouts.Strategy` of an ensemble has failed."""
+    """Return why the `core.protocol.custom_timeouts.CustomTimeouts` of an ensemble has failed."""
     from ..callbacks import refusal
     from ..scenarios.formulas import INPUTS, names_in
 

@@ -30,7 +30,7 @@ _KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "slow": ((*_LINK, "add_ms"), ("for_ms", "one_way")),
 }
 
-Row = tuple[int, int, int, int, int, int, int, int, int]
+FaultRow = tuple[int, int, int, int, int, int, int, int, int]
 """entry, do, at_low_ns, at_span_ns, every_ms, who or from, to, for_ms, amount. `every_ms` and
 `for_ms` are rows of distributions; `amount` is add_ms in ns, or the index of the groups."""
 
@@ -107,12 +107,12 @@ def _transferee_problem(event: Event, cluster: Cluster) -> str:
 
 def rows(
     events: tuple[Event, ...], nodes: int, add_distribution: Callable[[Distribution], int]
-) -> tuple[list[Row], list[int]]:
+) -> tuple[list[FaultRow], list[int]]:
     """Return the rows for `core.world.faults.Faults`, and the group of each server for every partition.
 
     `add_distribution` adds a distribution to the engine's table and returns its row.
     """
-    out: list[Row] = []
+    out: list[FaultRow] = []
     groups: list[int] = []
     for entry, event in enumerate(events):
         low, high = event.at_ms or (0.0, 0.0)

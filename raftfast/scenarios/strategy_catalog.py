@@ -18,7 +18,7 @@ _LONG = re.compile(r"\b\d{5,}\b")
 _IGNORED = re.compile(r"[\s\"']")
 
 
-class Strategy(NamedTuple):
+class CatalogEntry(NamedTuple):
     """One value of a scenario key, as an alternative to others.
 
     `what` it does, `who` uses it, when it `hurts`, and the `toml` lines that enable it.
@@ -48,14 +48,14 @@ class Strategy(NamedTuple):
         return (*keys, self.label, *(f"{key}={self.label}" for key in keys))
 
 
-def entries() -> tuple[Strategy, ...]:
+def entries() -> tuple[CatalogEntry, ...]:
     """Return all strategies in the order of the file, grouped by key."""
     found = []
     for key, strategies in tomllib.loads(_FILE.read_text(encoding="utf-8")).items():
         table, _, name = key.rpartition(".")
         for entry in strategies:
             file = entry.pop("file", {table: {name: entry["value"]}})
-            found.append(Strategy(key=key, **entry, toml=_toml(file)))
+            found.append(CatalogEntry(key=key, **entry, toml=_toml(file)))
     return tuple(found)
 
 
@@ -83,8 +83,8 @@ def costs() -> dict[str, dict[str, tuple[float, float]]]:
     return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
 
 
-def find(name: str) -> tuple[Strategy, ...]:
-    """Return the strategies with this name, one or more; see `Strategy.words`.
+def find(name: str) -> tuple[CatalogEntry, ...]:
+    """Return the strategies with this name, one or more; see `CatalogEntry.words`.
 
     Spaces, quotation marks and case are ignored. Raises InputError for an unknown name.
     """
@@ -98,7 +98,7 @@ def find(name: str) -> tuple[Strategy, ...]:
     raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
 
 
-def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Strategy, ...]]:
+def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
     """Return the named strategy and the entries with a name, or all of both for None.
 
     Raises InputError if there is neither.

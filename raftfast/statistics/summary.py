@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from . import uncensored
 from .columns import COLUMNS
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
-from .uncensored import Interval, interval
+from .uncensored import IntervalEnds, interval
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
@@ -131,7 +131,7 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
     return Ordered((seen + low).astype(np.float64), np.cumsum(counts[seen]))
 
 
-def _rank_interval(seen: Ordered, share: float, size: int) -> Interval:
+def _rank_interval(seen: Ordered, share: float, size: int) -> IntervalEnds:
     """The interval of a quantile by ranks, if `size` trials were `seen` or are beyond all of
     these."""
     ranks = quantile_ranks(size, share)
@@ -172,7 +172,7 @@ class Survival:
         np.minimum(self.values, horizon, out=ends[:-1])
         return float(ends[0]) + float((self.survival * (ends[1:] - ends[:-1])).sum())
 
-    def intervals(self) -> dict[str, Interval]:
+    def intervals(self) -> dict[str, IntervalEnds]:
         """The intervals of the quantiles, where the bounds of the curve cross them (Brookmeyer and
         Crowley).
 

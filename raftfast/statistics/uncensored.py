@@ -14,7 +14,7 @@ from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 
 Floats = NDArray[np.float64]
 Ints = NDArray[np.int64]
-Interval = list[float | None] | None
+IntervalEnds = list[float | None] | None
 
 Pick = Callable[[Ints], Floats]
 """Returns the values of ranks, from 1 for the smallest: one row of ranks per sample, or several
@@ -112,7 +112,7 @@ def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) 
     return {**cells, "ci95": ci95}
 
 
-def interval(*ends: float | None) -> Interval:
+def interval(*ends: float | None) -> IntervalEnds:
     """Both ends as a list, or None if neither is known."""
     return None if ends == (None, None) else list(ends)
 

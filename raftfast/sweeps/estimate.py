@@ -19,7 +19,7 @@ _POINTS = 5
 _POINT_LIMIT_S = 0.25
 
 
-class Estimate(NamedTuple):
+class TimeEstimate(NamedTuple):
     """The time that one worker needs, and the points that it was estimated from.
 
     Unless `is_known`, not even a part of one trial was measured, and the time is a lower bound.
@@ -30,13 +30,13 @@ class Estimate(NamedTuple):
     points: list[int]
 
 
-def estimate(spec: Spec, points: Sequence[int]) -> Estimate:
+def estimate(spec: Spec, points: Sequence[int]) -> TimeEstimate:
     """Estimate the time for some points, at least one, by starting the trials of a few of them."""
     chosen = sorted({points[i * (len(points) - 1) // (_POINTS - 1)] for i in range(_POINTS)})
     measured = [_measure(spec.simulated(point), min(spec.trials, BLOCK)) for point in chosen]
     trial_s = sum(seconds / (trials or 1) for trials, seconds in measured) / len(chosen)
     seconds = len(points) * (trial_s * spec.trials + POINT_S)
-    return Estimate(seconds, all(trials for trials, _ in measured), chosen)
+    return TimeEstimate(seconds, all(trials for trials, _ in measured), chosen)
 
 
 def _measure(scenario: Simulated, count: int) -> tuple[float, float]:

@@ -27,7 +27,7 @@ from .part import Part
 from .point_rows import summary_of
 from .specs.adaptive import has_enough, needed_columns
 from .specs.spec import Spec
-from .storage.point_table import DERIVED, Table
+from .storage.point_table import DERIVED, PointTable
 from .storage.store import RowBlock, Store
 
 _LONGEST_ELECTION = "election_ms.max"
@@ -46,7 +46,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self.table = Table(store)
+        self.table = PointTable(store)
 
     def __repr__(self) -> str:
         """One line with the file and its progress; `status` has more."""

@@ -44,7 +44,7 @@ _ALONE_S = 3.0  # without workers, until the sweep says so
 
 
 @dataclass(frozen=True)
-class Progress:
+class SweepProgress:
     """The progress of a sweep, or of its shard, in points and in trials.
 
     `failed` points are not in `done`. `trials` were run in this session and returned by workers,
@@ -60,7 +60,7 @@ class Progress:
     trials_running: float = 0.0
 
 
-Report = Callable[[Progress], None]
+OnProgress = Callable[[SweepProgress], None]
 """Called regularly in the caller's thread."""
 
 
@@ -74,7 +74,7 @@ def sweep(
     shard: tuple[int, int] | None = None,
     samples: bool = False,
     fail_fast: bool = False,
-    progress: Report | None = None,
+    progress: OnProgress | None = None,
     strategy: object = None,
 ) -> SweepResult:
     """Run the points of a sweep and return its `SweepResult`.
@@ -169,7 +169,7 @@ class _Sweep:
     workers: Executor
     points: range
     fail_fast: bool
-    report: Report | None
+    report: OnProgress | None
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
@@ -253,7 +253,7 @@ class _Sweep:
             points = len(self.points), len(self.done), len(self.failed)
             left = self.plan.trials_left()
             running = min(left, max(0.0, self.workers.trials_running())) if self.pending else 0.0
-            self.report(Progress(*points, self.trials, left, running))
+            self.report(SweepProgress(*points, self.trials, left, running))
 
     def _submit_tasks(self) -> None:
         """Submit two tasks for each worker: one runs, and one waits."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Protocol
-from .events import Event
+from .events import TraceEvent
 
 _ON_THE_WAY = ("sent", "lost", "down")
 
@@ -64,7 +64,7 @@ class _Request:
 
 
 @dataclass
-class _Server:
+class _TracedServer:
     """What the trace has shown of a server so far."""
 
     term: int = 0
@@ -77,7 +77,7 @@ class _Server:
     handling: Answer | None = None  # to the request that it has just received
     pre_votes: dict[int, int] = field(default_factory=dict)  # the last term granted to each server
 
-    def refusal(self, event: Event, is_pre: bool, protocol: Protocol) -> str:
+    def refusal(self, event: TraceEvent, is_pre: bool, protocol: Protocol) -> str:
         """Why the server may refuse the request that it has just received, or "" if unknown."""
         assert event.term is not None
         if event.term < self.term or (is_pre and event.term == self.term):
@@ -103,24 +103,24 @@ class _Server:
         return "just started" if self.leader_term is None else "heard from the leader too recently"
 
 
-def campaigns(scenario: Scenario, events: Iterable[Event]) -> list[Campaign]:
+def campaigns(scenario: Scenario, events: Iterable[TraceEvent]) -> list[Campaign]:
     """The campaigns of a trial in the order in which they began."""
-    reader = _Reader(scenario)
+    reader = _CampaignReader(scenario)
     for event in events:
         reader.read(event)
     return reader.campaigns
 
 
-class _Reader:
+class _CampaignReader:
     """Follows the servers through the events of a trial."""
 
     def __init__(self, scenario: Scenario) -> None:
         self.protocol = scenario.protocol
         down = scenario.cluster.down
-        self.servers = [_Server(alive=i not in down) for i in range(scenario.cluster.nodes)]
+        self.servers = [_TracedServer(alive=i not in down) for i in range(scenario.cluster.nodes)]
         self.campaigns: list[Campaign] = []
 
-    def read(self, event: Event) -> None:
+    def read(self, event: TraceEvent) -> None:
         """Take account of the next event."""
         if event.server is None or event.term is None:
             return
@@ -149,7 +149,7 @@ class _Reader:
                 server.voted_for = None
             server.alive, server.term, server.leader_term = True, event.term, None
 
-    def _change_role(self, event: Event, server: _Server) -> None:
+    def _change_role(self, event: TraceEvent, server: _TracedServer) -> None:
         assert event.server is not None and event.term is not None
         campaign = server.campaign
         server.role = event.role or ""
@@ -170,14 +170,14 @@ class _Reader:
             server.campaign = Campaign(event.server, term, event.at_ms, is_pre, [event.server])
             self.campaigns.append(server.campaign)
 
-    def _end(self, server: _Server, end: str, at_ms: float) -> None:
+    def _end(self, server: _TracedServer, end: str, at_ms: float) -> None:
         if server.campaign is not None:
             server.campaign.end, server.campaign.end_ms = end, at_ms
             server.campaign = None
 
     # Requests and answers.
 
-    def _read_message(self, event: Event, server: _Server) -> None:
+    def _read_message(self, event: TraceEvent, server: _TracedServer) -> None:
         assert event.peer is not None and event.term is not None and event.message is not None
         peer = self.servers[event.peer]
         is_pre = event.message.startswith("pre-vote")
@@ -195,7 +195,9 @@ class _Reader:
         elif event.message == "append request" and received and event.term >= server.term:
             server.leader_term = event.term
 
-    def _send_request(self, event: Event, campaign: Campaign | None, peer: _Server) -> None:
+    def _send_request(
+        self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer
+    ) -> None:
         assert event.peer is not None and event.term is not None
         if campaign is None or event.term < campaign.term:  # TCP can repeat old requests.
             return
@@ -206,7 +208,7 @@ class _Reader:
             answer.state = "sent" if event.event == "send" else lost
 
     def _receive_request(
-        self, event: Event, server: _Server, campaign: Campaign | None, is_pre: bool
+        self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
         request = _Request(
@@ -221,7 +223,7 @@ class _Reader:
             answer.state, answer.reason = ("ignored", reason) if is_ignored else ("received", "")
 
     def _send_response(
-        self, event: Event, server: _Server, campaign: Campaign | None, is_pre: bool
+        self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
         request = server.asked.get((event.peer, is_pre))
@@ -246,7 +248,7 @@ class _Reader:
             answer.reason = request.protection if protects else request.refusal
 
     def _receive_response(
-        self, event: Event, campaign: Campaign | None, peer: _Server, is_pre: bool
+        self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.server is not None
         answer = campaign.answers.get(event.peer) if campaign is not None else None
@@ -260,13 +262,13 @@ class _Reader:
         elif answer.state == "refused":
             answer.counted = True
 
-    def _will_answer(self, server: _Server) -> None:
+    def _will_answer(self, server: _TracedServer) -> None:
         """Note that `server` changed its state: it answers when that is written to disk."""
         if server.handling is not None and server.handling.state == "ignored":
             server.handling.state, server.handling.reason = "received", ""
 
 
-def _current(candidate: _Server, is_pre: bool) -> Campaign | None:
+def _current(candidate: _TracedServer, is_pre: bool) -> Campaign | None:
     """The current campaign or pre-campaign of a server, None if it has none of this kind."""
     campaign = candidate.campaign
     return campaign if campaign is not None and campaign.is_pre == is_pre else None

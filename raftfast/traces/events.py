@@ -58,7 +58,7 @@ _ANSWERS = (constants.VOTE_RESPONSE, constants.PRE_VOTE_RESPONSE)
 
 
 @dataclass(frozen=True)
-class Event:
+class TraceEvent:
     """One event, at a server or at links. Fields that do not apply to the event are None.
 
     event: send, lose (sent, but lost on the way), receive, timeout, become (a role), adopt (a
@@ -171,7 +171,7 @@ def servers_text(servers: Sequence[int]) -> str:
     return " ".join(f"S{server}" for server in servers)
 
 
-def link_fault_text(events: Sequence[Event]) -> str:
+def link_fault_text(events: Sequence[TraceEvent]) -> str:
     """Faults of links that differ only in the link, as text."""
     event = events[0]
     if event.groups is not None:
@@ -187,7 +187,9 @@ def link_fault_text(events: Sequence[Event]) -> str:
     return _LINK_TEXTS[event.event].format(f"{noun} {links}", delay)
 
 
-def events_of(rows: Sequence[int], nodes: int, group_of_each: Sequence[int]) -> Iterator[Event]:
+def events_of(
+    rows: Sequence[int], nodes: int, group_of_each: Sequence[int]
+) -> Iterator[TraceEvent]:
     """The events of the rows of a `TraceBuffer`, except for those of `timers_of`.
 
     group_of_each: `EngineConfig.groups`, which has `nodes` numbers for each partition.
@@ -206,7 +208,7 @@ def events_of(rows: Sequence[int], nodes: int, group_of_each: Sequence[int]) -> 
         name = _EVENTS[event]
         if name in ("send", "lose", "receive"):
             asked = name == "receive" and kind in _REQUESTS
-            yield Event(
+            yield TraceEvent(
                 at_ms,
                 server,
                 name,
@@ -219,30 +221,30 @@ def events_of(rows: Sequence[int], nodes: int, group_of_each: Sequence[int]) -> 
                 longer_log=arrival_ns > payload & ~constants.TRANSFER_FLAG if asked else None,
             )
         elif name == "become":
-            yield Event(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
+            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
         elif name == "vote":
-            yield Event(at_ms, server, name, term, peer=peer)
+            yield TraceEvent(at_ms, server, name, term, peer=peer)
         elif name == "write":
-            yield Event(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
+            yield TraceEvent(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
         elif name == "timeout":
-            yield Event(at_ms, server, name, term, role=_ROLES[kind])
+            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind])
         elif event in (constants.TRACE_INITIAL_CRASH, constants.TRACE_INITIAL_LEADER):
-            yield Event(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
+            yield TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
         else:
-            yield Event(at_ms, server, name, term)
+            yield TraceEvent(at_ms, server, name, term)
 
 
 def _link_fault(
     at_ms: float, name: str, sender: int, to: int, amount: int, group_of: Sequence[int]
-) -> Event:
+) -> TraceEvent:
     if name == "heal":
-        return Event(at_ms, None, name)
+        return TraceEvent(at_ms, None, name)
     if name in ("partition", "partition end"):
         sides: dict[int, list[int]] = {}
         for server, group in enumerate(group_of):
             sides.setdefault(group, []).append(server)
-        return Event(at_ms, None, name, groups=tuple(tuple(side) for side in sides.values()))
+        return TraceEvent(at_ms, None, name, groups=tuple(tuple(side) for side in sides.values()))
     if name in ("isolate", "isolate end"):
-        return Event(at_ms, sender, name)
+        return TraceEvent(at_ms, sender, name)
     add_ms = amount / NS_PER_MS if name in ("slow", "slow end") else None
-    return Event(at_ms, sender, name, peer=to, add_ms=add_ms)
+    return TraceEvent(at_ms, sender, name, peer=to, add_ms=add_ms)

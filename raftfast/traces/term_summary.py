@@ -12,7 +12,7 @@ from typing import Any
 from .._util.printable import counted, joined
 from ..scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
-from .events import Event, link_fault_text, servers_text
+from .events import TraceEvent, link_fault_text, servers_text
 
 _WIDTH = 80
 _TERM_COLUMN = 11
@@ -108,7 +108,7 @@ class Term:
                 yield f"{text}: {reasons}" if reasons else text
 
 
-def summary(scenario: Scenario, events: Sequence[Event]) -> list[Term]:
+def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
     """The terms of a trial, in the order in which the first server campaigned for each."""
     needed = scenario.cluster.votes_needed
     terms: dict[int, Term] = {}
@@ -118,7 +118,7 @@ def summary(scenario: Scenario, events: Sequence[Event]) -> list[Term]:
     return list(terms.values())
 
 
-def summary_lines(terms: Iterable[Term], events: Iterable[Event]) -> list[str]:
+def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[str]:
     """The terms and faults in order of time, as lines that fit into 80 columns."""
     entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
     entries += faults(events)
@@ -135,7 +135,7 @@ def summary_lines(terms: Iterable[Term], events: Iterable[Event]) -> list[str]:
     ]
 
 
-def faults(events: Iterable[Event]) -> Iterator[tuple[float, str]]:
+def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
     """The time and text of each fault, and of each leader that steps down."""
     led: dict[int | None, int | None] = {}
     for (at_ms, _, _, _), group in groupby(events, _fault_key):
@@ -159,7 +159,7 @@ def faults(events: Iterable[Event]) -> Iterator[tuple[float, str]]:
                 yield at_ms, f"S{event.server} steps down: {why}"
 
 
-def _fault_key(event: Event) -> tuple[float, str, float | None, bool]:
+def _fault_key(event: TraceEvent) -> tuple[float, str, float | None, bool]:
     """Equal for faults of links that differ only in the link."""
     return event.at_ms, event.event, event.add_ms, event.is_link_fault and event.groups is None
 

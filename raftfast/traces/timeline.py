@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 
 from .campaigns import Answer, campaigns
-from .events import Event
+from .events import TraceEvent
 from .term_summary import Term, caption, faults, finding
 from .trace import Transcript
 
@@ -48,7 +48,7 @@ class RunningTimer:
 
 
 @dataclass(frozen=True)
-class Message:
+class Arrow:
     """A message to a server that is up.
 
     kind: "vote request", "vote granted", "vote refused", the same with "pre-vote", or "heartbeat".
@@ -86,7 +86,7 @@ class Timeline:
     roles: Sequence[Stretch]
     troubles: Sequence[Stretch]
     timers: Sequence[RunningTimer]
-    messages: Sequence[Message]
+    messages: Sequence[Arrow]
     captions: Sequence[Caption]
 
 
@@ -124,7 +124,7 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
         return 0.0, stop.limit_ms if transcript.outcome["censored"] else last_ms
     campaigned_ms = {term.number: term.at_ms for term in terms}
     elections = []
-    leader: Event | None = None
+    leader: TraceEvent | None = None
     failed_ms = won_ms = 0.0
     for event in transcript.events:
         if event.term is None or event.event not in ("lead", "become", "crash"):
@@ -144,7 +144,7 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
     return longest if longest[1] > 0 else (0.0, stop.lasting_ms)
 
 
-def _fault_ms(transcript: Transcript, leader: Event, noticed_ms: float) -> float:
+def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> float:
     """When a fault or a slow write silenced a leader, or `noticed_ms` if nothing did."""
     longest_ms = max((one.expires_ms - one.at_ms for one in transcript.timers), default=0.0)
     # Check-quorum may need a timeout to depose the leader; older faults have another effect.
@@ -178,7 +178,7 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
         yield Stretch(server, role, since_ms, math.inf)
 
 
-def _troubles(events: Iterable[Event]) -> Iterator[Stretch]:
+def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
     """When servers were paused, wrote slowly to their disks, or were cut off from others."""
     began: dict[tuple[int, str], float] = {}
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
@@ -198,7 +198,7 @@ def _troubles(events: Iterable[Event]) -> Iterator[Stretch]:
         yield Stretch(server, state, since_ms, math.inf)
 
 
-def _affected(events: Sequence[Event]) -> set[int]:
+def _affected(events: Sequence[TraceEvent]) -> set[int]:
     """The servers of these faults; if links fail, those on the smaller side."""
     if events[0].groups is not None:
         return set().union(*sorted(events[0].groups, key=len)[:-1])
@@ -226,7 +226,7 @@ def _timers(transcript: Transcript) -> Iterator[RunningTimer]:
 # Messages.
 
 
-def _messages(transcript: Transcript) -> Iterator[Message]:
+def _messages(transcript: Transcript) -> Iterator[Arrow]:
     """The requests for votes, their answers, and heartbeats."""
     # One for each event of a server that becomes a candidate or pre-candidate.
     campaigning = iter(campaigns(transcript.scenario, transcript.events))
@@ -246,11 +246,11 @@ def _messages(transcript: Transcript) -> Iterator[Message]:
         kind = kind.replace("response", "granted" if event.granted else "refused")
         if event.arrives_ms is None:
             if (event.server, event.peer, event.at_ms) not in arrivals:
-                yield Message(event.server, event.peer, kind, "lost", event.at_ms, event.at_ms)
+                yield Arrow(event.server, event.peer, kind, "lost", event.at_ms, event.at_ms)
         else:
             answer = answers[event.server].get(event.peer) if "request" in kind else None
             fate = "ignored" if answer is not None and answer.state == "ignored" else "arrived"
-            yield Message(event.server, event.peer, kind, fate, event.at_ms, event.arrives_ms)
+            yield Arrow(event.server, event.peer, kind, fate, event.at_ms, event.arrives_ms)
 
 
 _ROLES = {"lead": "leader", "crash": "down", "restart": "follower"}
@@ -278,7 +278,7 @@ class ServerState:
         left = "" if self.expires_ms is None else f"{max(0, self.expires_ms - at_ms):,.0f} ms"
         return [f"S{server}", self.role, str(self.term), vote, left]
 
-    def after(self, event: Event) -> ServerState:
+    def after(self, event: TraceEvent) -> ServerState:
         """The state after an event at this server."""
         kind = event.event
         role = event.role if kind == "become" else _ROLES.get(kind)
@@ -289,7 +289,7 @@ class ServerState:
         return ServerState(role, term, vote, expires_ms)
 
 
-def server_states(transcript: Transcript) -> Iterator[tuple[Event, list[ServerState]]]:
+def server_states(transcript: Transcript) -> Iterator[tuple[TraceEvent, list[ServerState]]]:
     """Yield each event with the states of all servers after it."""
     cluster = transcript.scenario.cluster
     # By default, a leader from before the trial was elected in term 1.

@@ -14,7 +14,7 @@ from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS, TIMES
-from .events import Event, Timer, events_of, timers_of
+from .events import Timer, TraceEvent, events_of, timers_of
 from .term_summary import Term, summary, summary_lines
 
 _TRACE_ROWS = 4096
@@ -32,7 +32,7 @@ class Transcript:
     seed: int
     trial: int
     backend: str
-    events: tuple[Event, ...]
+    events: tuple[TraceEvent, ...]
     outcome: dict[str, float | int | None]
     slowest_of: int | None = None
     timers: tuple[Timer, ...] = ()

@@ -28,7 +28,7 @@ _FINE_STEP_MS = 10
 """The distance between heartbeat intervals, and between timeouts of less than `_FINE_BELOW_MS`."""
 _FINE_BELOW_MS = 500
 
-Settings = dict[str, Any]
+SettingValues = dict[str, Any]
 """Values by the names of settings. For a cluster without settings, by the keys of a scenario."""
 
 
@@ -76,7 +76,7 @@ class Choices:
         self.must_change: Literal["round trips", "profiles"] | None = None
         self.must_change = "round trips" if self.changes or is_short else None
 
-    def _heartbeat_for(self, round_trip_ms: float) -> Settings:
+    def _heartbeat_for(self, round_trip_ms: float) -> SettingValues:
         """Return a heartbeat interval of a round trip, if that is longer and can be set alone."""
         scenario, now_ms = self._scenario, self._scenario.timeouts.heartbeat_ms
         # In steps, as round trips are not known to the millisecond.
@@ -92,7 +92,7 @@ class Choices:
         value = math.ceil(min(wanted_ms, longest_ms) / now_ms * scenario.settings[name] - 1e-6)
         return {name: value} if value > scenario.settings[name] else {}
 
-    def _accepted(self, changes: Settings) -> range:
+    def _accepted(self, changes: SettingValues) -> range:
         """Return the values that the system permits."""
         if not self._has_setting:
             tick_ms = math.ceil(self._scenario.timeouts.tick_ms) or 1
@@ -144,7 +144,7 @@ class Choices:
         dependent = {other: round(ratio * value) for other, ratio in self._ratios.items()}
         return self._scenario.replace(**{**self.changes, **dependent, self.name: value})
 
-    def settings_of(self, scenario: Scenario) -> Settings:
+    def settings_of(self, scenario: Scenario) -> SettingValues:
         """Return the settings of one of these scenarios, rounded as its system needs them."""
         if self._has_setting:
             return {name: round(value) for name, value in scenario.settings.items()}

@@ -1,5 +1,5 @@
 """What `raftfast tune` starts from: a cluster, how often its leaders stall, and what is known of
-its needless elections. Every kind of input becomes the same `Cluster`."""
+its needless elections. Every kind of input becomes the same `TunedCluster`."""
 
 from __future__ import annotations
 
@@ -47,11 +47,11 @@ _OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
 _FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
 """For the presets that begin with these words: the system whose logs describe them."""
 
-Source = Literal["user", "logs", "default"]
+SettingsSource = Literal["user", "logs", "default"]
 
 
 @dataclass(frozen=True)
-class Cluster:
+class TunedCluster:
     """A cluster to tune.
 
     scenario: what `raftfast run` simulates: its settings, network and disks, and the stalls.
@@ -69,7 +69,7 @@ class Cluster:
     scenario: Scenario
     stalls: Sequence[StallRate]
     evidence: Evidence = field(default_factory=Evidence)
-    source: Source = "user"
+    source: SettingsSource = "user"
     known: Collection[str] = ()
     place: str | None = None
     is_kubernetes: bool = False
@@ -132,7 +132,7 @@ def read(
     place: str | None = None,
     prometheus: str | None = None,
     since_days: float = SINCE_DAYS,
-) -> Cluster:
+) -> TunedCluster:
     """Read a cluster.
 
     files: logs and metrics of a cluster (see `read_cluster`), or at most one scenario file. Output
@@ -199,7 +199,7 @@ def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, 
 def _of_files(
     files: Files, preset: str | None, overrides: Sequence[str], stalls: Stalls | None,
     place: str | None,
-) -> Cluster:  # fmt: skip
+) -> TunedCluster:  # fmt: skip
     """Return the cluster of logs and metrics. The other arguments are those of `read`."""
     system = preset or (place if place in places.WITH_PRESET and not files.hashicorp_logs else None)
     system = system or files.system
@@ -234,18 +234,18 @@ def of_steady(
     place: str | None = None,
     *,
     needs_stalls: bool = True,
-) -> Cluster:
+) -> TunedCluster:
     """Return the cluster of a scenario, with its repeated stalls of the leader or the given ones.
 
     Raises InputError if it has none, unless `needs_stalls` is false or `stalls` has a rate of 0.
     """
     name = settings.election_setting(scenario.declared_settings)
     is_given = name in scenario.given_settings or scenario.is_given(ELECTION)
-    source: Source = "user" if is_given else "default"
+    source: SettingsSource = "user" if is_given else "default"
     known = scenario.given_settings
     place = place or (scenario.system if scenario.system in places.WITH_PRESET else None)
     scenario, is_kubernetes = _placed(scenario, place)
-    cluster = Cluster(scenario, (), Evidence(days=0.0), source, known, place, is_kubernetes)
+    cluster = TunedCluster(scenario, (), Evidence(days=0.0), source, known, place, is_kubernetes)
     if stalls is not None and stalls[0]:
         per_day, (low_ms, high_ms) = stalls
         length = {"uniform": [low_ms, high_ms]}
@@ -304,7 +304,7 @@ def of_data(
     overrides: Sequence[str] = (),
     stalls: Stalls | None = None,
     place: str | None = None,
-) -> Cluster:
+) -> TunedCluster:
     """Return the cluster that logs, metrics and pings describe.
 
     Raises InputError as `cluster_scenario` does, and for metrics that lack a series.
@@ -312,7 +312,7 @@ def of_data(
     scenario = cluster_scenario(data, overrides)
     typed = {settings.whole_key(split_override(text)[0]) for text in overrides}
     name = settings.election_setting(scenario.declared_settings)
-    source: Source = "logs" if data.election_ms is not None else "default"
+    source: SettingsSource = "logs" if data.election_ms is not None else "default"
     source = "user" if typed & {ELECTION, f"settings.{name}"} else source
     known = scenario.given_settings
     scenario, is_kubernetes = _placed(scenario, place, has_leases=data.platform is not None)
@@ -322,7 +322,7 @@ def of_data(
         event = rate.event(shortest_ms, _STALL_MAX_MS, _STALL_GROUPS)
         timeout_ms = scenario.timeouts.election_ms[0]
         scenario = for_long(scenario, [event], rate.per_day(0.0))
-        cluster = Cluster(scenario, [rate], evidence_of(data, timeout_ms))
+        cluster = TunedCluster(scenario, [rate], evidence_of(data, timeout_ms))
     else:
         cluster = of_steady(scenario.replace(**{_EVENTS: []}), stalls, needs_stalls=False)
     cluster = replace(

@@ -21,7 +21,7 @@ from .clusters.cluster_data import ClusterData
 from .decision import Decision, Reason, decide
 from .expectation import Expectation, Stalling, expect
 from .findings import Finding
-from .inputs import Cluster
+from .inputs import TunedCluster
 from .stall_rates import counted_per_day
 
 GOALS = ("failover", "availability")
@@ -88,7 +88,7 @@ class Recommendation(Displayed):
     """
 
     objective: Objective
-    cluster: Cluster
+    cluster: TunedCluster
     varied: tuple[str, ...]
     best: Option
     current: Option
@@ -229,7 +229,9 @@ class _Search:
     None stands for the current settings, and a number for the choice with that value.
     """
 
-    def __init__(self, cluster: Cluster, objective: Objective, progress: Progress | None) -> None:
+    def __init__(
+        self, cluster: TunedCluster, objective: Objective, progress: Progress | None
+    ) -> None:
         self.cluster, self.objective, self._progress = cluster, objective, progress
         # Each option has its own events, and reading these takes longer than simulating them.
         self._scenario = cluster.scenario.replace(**{"scenario.event": []})
@@ -360,7 +362,7 @@ class _Search:
 
 
 def recommend(
-    cluster: Cluster, objective: Objective, progress: Progress | None = None
+    cluster: TunedCluster, objective: Objective, progress: Progress | None = None
 ) -> Recommendation:
     """Recommend the setting that decides the election timeout.
 

@@ -325,7 +325,7 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     """In 50 comparisons of a scenario with itself, the strictest threshold, no change of any
     metric, is breached at most 7 times: 5 % are 2.5, and 3 standard errors are 4.6."""
     from raftfast.checks.baseline import Record
-    from raftfast.checks.checklist import Entry
+    from raftfast.checks.checklist import ChecklistEntry
     from raftfast.checks.evaluate import Evaluation, comparisons
     from raftfast.checks.thresholds import interval_factor, read
     from raftfast.checks.throughput import Throughput
@@ -339,7 +339,7 @@ def test_other_seeds_raise_few_false_alarms() -> None:
         records.append(Record.of(result, Throughput(1.0, 1.0, 1.0, 1)))
         if seed:
             evaluation = Evaluation(
-                Entry("", scenario, thresholds), result, records[-1], records[-2]
+                ChecklistEntry("", scenario, thresholds), result, records[-1], records[-2]
             )
             pending = list(evaluation.results())
             factor = interval_factor(comparisons(pending))

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from raftfast import Result, Scenario, run
-from raftfast.checks.evaluate import Estimate, estimate
+from raftfast.checks.evaluate import MetricEstimate, estimate
 from raftfast.checks.throughput import Meter
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
@@ -25,7 +25,7 @@ SCENARIOS = {
 }
 
 
-def estimated(metric: str, result: Result) -> Estimate:
+def estimated(metric: str, result: Result) -> MetricEstimate:
     return estimate(metric, Trials.of(result), result.summary())
 
 

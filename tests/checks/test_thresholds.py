@@ -11,8 +11,8 @@ from raftfast.checks.thresholds import (
     DEFAULTS,
     OK,
     UNDECIDED,
-    Evidence,
     Threshold,
+    ThresholdEvidence,
     chosen,
     interval_factor,
     metrics,
@@ -164,12 +164,12 @@ def test_only_what_lies_wholly_beyond_a_bound_breaches_it(
 ) -> None:
     ends = (middle - below, middle + above)
     factor = interval_factor(comparisons)
-    status = status_of(Evidence(middle, ends, None, bound), factor)
+    status = status_of(ThresholdEvidence(middle, ends, None, bound), factor)
     assert (status == OK) is (ends[1] <= bound)
     assert (status == BREACHED) is (
         ends[1] > bound and middle + factor * (ends[0] - middle) > bound
     )
-    mirrored = Evidence(-middle, (-ends[1], -ends[0]), -bound, None)
+    mirrored = ThresholdEvidence(-middle, (-ends[1], -ends[0]), -bound, None)
     assert status_of(mirrored, factor) == status
 
 
@@ -178,7 +178,7 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
     assert interval_factor(100) == pytest.approx(
         3.4808 / 1.95996, rel=1e-4
     )  # R: qnorm(1 - 0.025 / 100)
-    evidence = Evidence(10.0, (6.0, 14.0), None, 5.0)
+    evidence = ThresholdEvidence(10.0, (6.0, 14.0), None, 5.0)
     assert status_of(evidence, interval_factor(1)) == BREACHED
     assert status_of(evidence, interval_factor(100)) == UNDECIDED
 
@@ -186,17 +186,17 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
 @pytest.mark.parametrize(
     ("evidence", "status"),
     [
-        (Evidence(None, (900.0, None), None, 800.0), BREACHED),
-        (Evidence(None, (700.0, None), None, 800.0), UNDECIDED),
-        (Evidence(750.0, (None, 790.0), None, 800.0), OK),
-        (Evidence(750.0, (700.0, None), None, 800.0), UNDECIDED),
-        (Evidence(None, (None, None), None, 800.0), UNDECIDED),
-        (Evidence(1.0, (0.5, 2.0), None, None), UNDECIDED),
-        (Evidence(3.0, (3.0, 3.0), None, 2.9, exact=True), BREACHED),
-        (Evidence(0.0, (0.0, 0.0), -0.0, 0.0, exact=True), OK),
+        (ThresholdEvidence(None, (900.0, None), None, 800.0), BREACHED),
+        (ThresholdEvidence(None, (700.0, None), None, 800.0), UNDECIDED),
+        (ThresholdEvidence(750.0, (None, 790.0), None, 800.0), OK),
+        (ThresholdEvidence(750.0, (700.0, None), None, 800.0), UNDECIDED),
+        (ThresholdEvidence(None, (None, None), None, 800.0), UNDECIDED),
+        (ThresholdEvidence(1.0, (0.5, 2.0), None, None), UNDECIDED),
+        (ThresholdEvidence(3.0, (3.0, 3.0), None, 2.9, exact=True), BREACHED),
+        (ThresholdEvidence(0.0, (0.0, 0.0), -0.0, 0.0, exact=True), OK),
     ],
 )
-def test_unknown_ends(evidence: Evidence, status: str) -> None:
+def test_unknown_ends(evidence: ThresholdEvidence, status: str) -> None:
     assert status_of(evidence, interval_factor(1)) == status
 
 
@@ -205,22 +205,22 @@ def test_as_many_more_trials_as_it_says_would_settle_it(
     away: float, half: float, trials: int, inside: bool
 ) -> None:
     middle = -away if inside else away
-    evidence = Evidence(middle, (middle - half, middle + half), None, 0.0)
+    evidence = ThresholdEvidence(middle, (middle - half, middle + half), None, 0.0)
     factor = interval_factor(10)
     if status_of(evidence, factor) != UNDECIDED:
         return
     more = more_trials(evidence, trials, factor)
     assert more is not None and more > 0
     narrow = half * (trials / (trials + more)) ** 0.5
-    later = Evidence(middle, (middle - narrow, middle + narrow), None, 0.0)
+    later = ThresholdEvidence(middle, (middle - narrow, middle + narrow), None, 0.0)
     assert status_of(later, factor) == (OK if inside else BREACHED)
-    assert more_trials(Evidence(0.0, (-1.0, 1.0), None, 0.0), trials, factor) is None
+    assert more_trials(ThresholdEvidence(0.0, (-1.0, 1.0), None, 0.0), trials, factor) is None
 
 
 @given(st.integers(1, 10**6), st.floats(1e-6, 10))
 def test_what_never_occurred_is_settled_by_the_fewest_trials(trials: int, bound: float) -> None:
-    def after(count: int) -> Evidence:
-        return Evidence(0.0, (0.0, 3.84 / count), None, bound)
+    def after(count: int) -> ThresholdEvidence:
+        return ThresholdEvidence(0.0, (0.0, 3.84 / count), None, bound)
 
     factor = interval_factor(10)
     if status_of(after(trials), factor) != UNDECIDED:

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 import raftfast as package
 from raftfast import InputError, RunError, Scenario
 from raftfast.cli import main, options
-from raftfast.cli.options import Source
+from raftfast.cli.options import ScenarioSource
 
 from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
 from ..support.time_limits import PATIENCE_S
@@ -188,22 +188,22 @@ def test_invalid_durations(text: str) -> None:
 @pytest.mark.parametrize(
     "source",
     [
-        Source(None, None, ()),
-        Source("a b.toml", "paper", ("cluster.nodes=3", "-x=1")),
-        Source("-n.toml", None, ()),
+        ScenarioSource(None, None, ()),
+        ScenarioSource("a b.toml", "paper", ("cluster.nodes=3", "-x=1")),
+        ScenarioSource("-n.toml", None, ()),
     ],
 )
-def test_the_words_of_a_source_give_the_same_source(source: Source) -> None:
+def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> None:
     seen = []
 
     @click.command()
     @options.scenario_options
-    def probe(source: Source) -> None:
+    def probe(source: ScenarioSource) -> None:
         seen.append(source)
 
     probe.main(source.words(), standalone_mode=False)
     path = "./-n.toml" if source.path == "-n.toml" else source.path
-    assert seen == [Source(path, source.preset, source.overrides)]
+    assert seen == [ScenarioSource(path, source.preset, source.overrides)]
 
 
 @pytest.mark.parametrize(

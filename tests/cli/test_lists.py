@@ -127,7 +127,7 @@ def test_strategies_are_listed_by_key_in_one_or_two_lines_each() -> None:
 
 @pytest.mark.parametrize("entry", [ENTRIES[0], ENTRIES[-1]], ids=lambda entry: entry.name)
 def test_a_strategy_is_shown_as_a_valid_file(
-    entry: strategy_catalog.Strategy, tmp_path: Path
+    entry: strategy_catalog.CatalogEntry, tmp_path: Path
 ) -> None:
     path = tmp_path / "shown.toml"
     path.write_text(raftfast("strategies", entry.name).stdout)

@@ -85,7 +85,7 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     options = policy("jitter", "keep")
     clock, detector = classes.Clock(rng, 1), classes.Detector(1, 0, ms, 1)
     raft = classes.RaftServers(VotingConfig([1], 1, 0, [1], [0]))
-    plain = classes.Strategy(raft, StrategyConfig(), 0)
+    plain = classes.CustomTimeouts(raft, StrategyConfig(), 0)
     timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, plain)
     timer.clear(0)
     timer.start(0, 0, 1)

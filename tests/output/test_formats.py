@@ -13,7 +13,7 @@ from raftfast.output.pages.html import fragment
 from raftfast.output.reports.document import (
     Aside,
     Chart,
-    Code,
+    CodeText,
     Document,
     Heading,
     Lines,
@@ -32,11 +32,11 @@ class Named(Report):
     command = ("raftfast", "run", "my file")
 
     def document(self, width: int | None = None) -> Document:
-        rows = [[Code(f"{NAME} (%)"), "1.5"], ["  low", "1.2"]]
+        rows = [[CodeText(f"{NAME} (%)"), "1.5"], ["  low", "1.2"]]
         return Document(
             [
                 [Strong(f"{NAME} is best."), NAME],
-                [Heading(NAME), Table([NAME, Code("election_ms.p99")], rows), Aside(NAME)],
+                [Heading(NAME), Table([NAME, CodeText("election_ms.p99")], rows), Aside(NAME)],
                 [Chart("times", [0.0, 1.0, 2.0], [[1, 3]]), Lines([NAME], "sh"), Lines([NAME])],
                 self.repeat(),
             ],

@@ -11,7 +11,7 @@ import pytest
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast.scenarios import schema, strategy_catalog
-from raftfast.scenarios.strategy_catalog import Strategy
+from raftfast.scenarios.strategy_catalog import CatalogEntry
 
 ENTRIES = strategy_catalog.entries()
 DEFAULT = Scenario.from_dict({})
@@ -25,11 +25,11 @@ BASES = (
 every_entry = pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)
 
 
-def _tables(entry: Strategy) -> dict[str, Any]:
+def _tables(entry: CatalogEntry) -> dict[str, Any]:
     return tomllib.loads(entry.toml)
 
 
-def _without(entry: Strategy) -> dict[str, Any]:
+def _without(entry: CatalogEntry) -> dict[str, Any]:
     """The tables of the entry without its own key."""
     tables = _tables(entry)
     table, _, key = entry.key.rpartition(".")
@@ -38,7 +38,7 @@ def _without(entry: Strategy) -> dict[str, Any]:
 
 
 @every_entry
-def test_the_toml_is_a_valid_scenario_with_this_value(entry: Strategy) -> None:
+def test_the_toml_is_a_valid_scenario_with_this_value(entry: CatalogEntry) -> None:
     scenario = Scenario.from_dict(_tables(entry))
     assert Scenario.from_dict(_without(entry), overrides=[entry.name]) == scenario
     is_default = entry.name == "timeouts.timer=redraw"
@@ -46,7 +46,7 @@ def test_the_toml_is_a_valid_scenario_with_this_value(entry: Strategy) -> None:
 
 
 @every_entry
-def test_the_value_changes_the_results(entry: Strategy) -> None:
+def test_the_value_changes_the_results(entry: CatalogEntry) -> None:
     low, high = Scenario.from_dict(_tables(entry)).timeouts.election_ms
     # A latency that is long for the range of timeouts causes split votes and step-downs.
     rough = f"network.latency_ms={{uniform=[0, {(high - low) / 2}]}}"
@@ -61,7 +61,7 @@ def test_the_value_changes_the_results(entry: Strategy) -> None:
 
 
 @every_entry
-def test_the_texts_are_sentences(entry: Strategy) -> None:
+def test_the_texts_are_sentences(entry: CatalogEntry) -> None:
     assert all(text.strip() == text and "\n" not in text for text in entry[2:5])
     assert entry.what.endswith(".")
     assert entry.hurts.endswith(".")
@@ -121,5 +121,5 @@ def test_an_unknown_name_is_refused(name: str, message: str) -> None:
 
 def test_a_label_contains_the_whole_value() -> None:
     value = {"a key": list(range(30)), "word": "x" * 80, "flag": True}
-    label = Strategy("timeouts.timer", value, "", "", "", "").label
+    label = CatalogEntry("timeouts.timer", value, "", "", "", "").label
     assert tomllib.loads(f"value = {label}") == {"value": value}

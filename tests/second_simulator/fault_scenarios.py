@@ -1,6 +1,6 @@
 """Scenarios with steady clusters and with faults of servers and links.
 
-As in reference_scenarios.py.
+As in scenarios.py.
 """
 
 from __future__ import annotations

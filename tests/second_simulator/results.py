@@ -1,4 +1,4 @@
-"""What the reference model says about each of its scenarios: reference_results.json.
+"""What the reference model says about each of its scenarios: results.json.
 
 The model takes a minute for them, so its results are stored. After a change of the model or of a
 scenario, this simulates them again:

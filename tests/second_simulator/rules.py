@@ -1,6 +1,6 @@
 """Scenarios with rules that systems add to the Raft paper: leases, priorities, backoff and others.
 
-As in reference_scenarios.py; nearly all run past the first leader.
+As in scenarios.py; nearly all run past the first leader.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Scenarios with what systems do besides elections: ticks, disks, clients' writes and connections.
 
-As in reference_scenarios.py. Most mix several options.
+As in scenarios.py. Most mix several options.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Compares the engine with the reference model, which shares no code with it.
 
-Both simulate every scenario with fixed seeds. What the model says is stored; reference_results.py
+Both simulate every scenario with fixed seeds. What the model says is stored; results.py
 writes it. For each column, the means and the shares of missing values must agree within 4.5
 standard errors of the difference (from the pooled variance); constant columns must be equal. The
 Kolmogorov-Smirnov distance of `election_ms` must be below its critical value at 1e-5. There are

@@ -1,6 +1,6 @@
 """Scenarios for timer policies other than redraw and keep, and for delays of single servers.
 
-As in reference_scenarios.py.
+As in scenarios.py.
 """
 
 from __future__ import annotations

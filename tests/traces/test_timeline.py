@@ -14,7 +14,7 @@ from matplotlib.text import Text
 
 from raftfast import Scenario
 from raftfast.output.plots.timeline import TimeAxis, draw_timeline, time_axis
-from raftfast.traces.timeline import Message, RunningTimer, Stretch, timeline
+from raftfast.traces.timeline import Arrow, RunningTimer, Stretch, timeline
 from raftfast.traces.trace import trace
 
 from ..output.test_plots import assert_fits
@@ -44,8 +44,8 @@ def test_a_split_vote() -> None:
         Stretch(3, "down", 0, math.inf),
     ]
     assert [one for one in shown.messages if one.sender == 2] == [
-        Message(2, 0, "vote granted", "arrived", 101, 102),
-        Message(2, 1, "vote refused", "arrived", 101.5, 102.5),
+        Arrow(2, 0, "vote granted", "arrived", 101, 102),
+        Arrow(2, 1, "vote refused", "arrived", 101.5, 102.5),
     ]
     assert not any(one.receiver == 3 for one in shown.messages)
     # Server 2 starts its timer again when it votes.

@@ -12,7 +12,7 @@ from .formula import Formula
 from .raft import RaftServers
 
 
-class Strategy:
+class CustomTimeouts:
     """Asks a custom strategy for timeouts. `kind` is 0 without one.
 
     `raftfast.callbacks.Draw` describes the inputs of a strategy. They are the first registers of a

@@ -7,7 +7,7 @@ from ..constants import *
 from ..primitives.arrays import floats, integers
 from ..primitives.functions import *
 from ..world.clock import Clock
-from .custom_timeouts import Strategy
+from .custom_timeouts import CustomTimeouts
 from .detector import Detector
 
 
@@ -27,7 +27,7 @@ class TimerSettings:
         ranges: list[int],
         up: list[int],
         options: TimersConfig,
-        strategy: Strategy,
+        strategy: CustomTimeouts,
     ) -> None:
         nodes = len(up)
         self.clock = clock

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..._util.printable import in_line, markdown_text
-from ..reports.document import Code, Heading, Lines, OnPage, Report, Strong, Table
+from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong, Table
 
 
 def text(report: Report) -> str:
@@ -37,7 +37,7 @@ def _lines(item: OnPage) -> Iterator[str]:
 
 
 def _inline(text: str) -> str:
-    if isinstance(text, Code) and not {*text} & {*"`|"}:
+    if isinstance(text, CodeText) and not {*text} & {*"`|"}:
         name, space, rest = text.strip().partition(" (")
         return f"`{name}`{space}{markdown_text(rest)}"
     return f"**{markdown_text(text)}**" if isinstance(text, Strong) else markdown_text(text)

@@ -12,7 +12,7 @@ from shutil import get_terminal_size
 import click
 
 from ..._util.printable import in_line
-from ..reports.document import Aside, Chart, Code, Heading, Item, Lines, Report, Strong, Table
+from ..reports.document import Aside, Chart, CodeText, Heading, Item, Lines, Report, Strong, Table
 from ..reports.words import WIDTH, decimals
 
 _WIDTH_MIN = 40
@@ -56,7 +56,7 @@ def _styled(line: str, kind: type[str]) -> str:
 def _table(table: Table, width: int) -> list[str]:
     """Aligned columns; those beyond the width follow in another table, which repeats the first."""
     heads = [
-        ("", *head.split(".", 1))[-2:] if isinstance(head, Code) else ("", head)
+        ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
         for head in table.header
     ]
     top = [row for row in zip(*heads, strict=True) if any(row)]

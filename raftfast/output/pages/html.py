@@ -6,7 +6,7 @@ import html
 from collections.abc import Sequence
 
 from ..._util.printable import in_line
-from ..reports.document import Code, Heading, Lines, OnPage, Report, Strong, Table
+from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong, Table
 
 
 def fragment(report: Report) -> str:
@@ -24,7 +24,7 @@ def escape(text: str) -> str:
 def inline(text: str) -> str:
     """Text in its paragraph, heading or cell."""
     first, space, rest = text.strip().partition(" (")
-    if isinstance(text, Code):
+    if isinstance(text, CodeText):
         return f"<code>{escape(first)}</code>{space}{escape(rest)}"
     whole = escape(f"{first}{space}{rest}")
     return f"<strong>{whole}</strong>" if isinstance(text, Strong) else whole

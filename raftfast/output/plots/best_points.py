@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 
 from ..._util.printable import number
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import Ranking, Row
+from ...comparisons.ranking import PointRow, Ranking
 from ...scenarios.range_parts import short_name
 from ...statistics.summary import Floats
 from ...sweeps.results import SweepResult
@@ -38,7 +38,7 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
     if len(groups) > _ROWS_MAX:
         facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
         groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
-    best: list[Row] = [group.rows[0] if group.rows else {} for group in groups]
+    best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = figure.subplots()
     values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
@@ -126,7 +126,7 @@ def _factor(name: str) -> int:
     return 100 if is_rate(name) else 1
 
 
-def _numbers(rows: Sequence[Row], name: str) -> Floats:
+def _numbers(rows: Sequence[PointRow], name: str) -> Floats:
     return np.array([row.get(name) for row in rows], dtype=np.float64) * _factor(name)
 
 
@@ -141,7 +141,7 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
     return shorten(" / ".join(label_of(values[key]) for key in keys), _LABEL_MAX)
 
 
-def _words(row: Row, ranking: Ranking, columns: Sequence[str]) -> str:
+def _words(row: PointRow, ranking: Ranking, columns: Sequence[str]) -> str:
     """What a report says when the reader points at a point."""
     keys = [f"{key} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)]
     values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]

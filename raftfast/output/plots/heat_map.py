@@ -24,7 +24,7 @@ from ...errors import InputError
 from ...scenarios.range_parts import short_name
 from ...sweeps.specs.axes import Axis
 from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten
-from .sweep_columns import Column, Dimension
+from .sweep_columns import Dimension, PlottedColumn
 
 _TOGETHER_MAX = 12
 """Keys with more values that vary together, such as random points, are drawn one by one."""
@@ -138,7 +138,7 @@ def is_scattered(axis: Axis) -> bool:
 
 
 def draw_heat_maps(
-    varying: Sequence[Axis], column: Column, title: str, facts: str, layout: Layout
+    varying: Sequence[Axis], column: PlottedColumn, title: str, facts: str, layout: Layout
 ) -> Figure:
     """The column over two axes, in a panel for each combination of others.
 
@@ -195,7 +195,7 @@ def draw_heat_maps(
 class _Cells:
     """Draws cells of a given size, with their numbers if they fit."""
 
-    def __init__(self, column: Column, width_in: float, height_in: float) -> None:
+    def __init__(self, column: PlottedColumn, width_in: float, height_in: float) -> None:
         known = column.value[np.isfinite(column.value)]
         low, high = (known.min(), known.max()) if known.size else (0.0, 1.0)
         norm = LogNorm if 0 < _LOG_RATIO * low < high else Normalize

@@ -10,8 +10,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import ArrayLike
 
-Table = Sequence[Sequence[str]]
-Series = list[tuple[float, float, str, Table]]
+Cells = Sequence[Sequence[str]]
+Readouts = list[tuple[float, float, str, Cells]]
 """Points from left to right: their distances from the left and the top, as shares of the width and
 height of the picture, their words, and their tables."""
 
@@ -20,7 +20,7 @@ class _Explained(Artist):
     """Keeps what `explain` was told about points of its axes; it draws nothing."""
 
     def __init__(
-        self, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Table]
+        self, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Cells]
     ) -> None:
         super().__init__()
         self.set_in_layout(False)
@@ -30,7 +30,7 @@ class _Explained(Artist):
 
 
 def explain(
-    axes: Axes, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Table] = ()
+    axes: Axes, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Cells] = ()
 ) -> None:
     """Say in words what is at these points, which belong together, such as those of a line.
 
@@ -39,7 +39,7 @@ def explain(
     axes.add_artist(_Explained(x, y, texts, tables))
 
 
-def explained(figure: Figure) -> list[Series]:
+def explained(figure: Figure) -> list[Readouts]:
     """All points with words that are inside their axes. The figure must have been drawn."""
     found = []
     for one in figure.findobj(_Explained):

@@ -19,7 +19,7 @@ from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
 from .style import COLOURS, MISSING, new_figure, shorten, style
-from .sweep_columns import Column, Dimension
+from .sweep_columns import Dimension, PlottedColumn
 
 ROWS_MAX = 30
 """So many points are drawn below each other, the best ones."""
@@ -47,7 +47,7 @@ def draw_sweep(
     layout: what goes where if several keys vary. Raises InputError for a column without numbers.
     """
     layout = layout or Layout()
-    column = Column.of(result, by, largest, where)
+    column = PlottedColumn.of(result, by, largest, where)
     facts += "".join(f"; only {condition}" for condition in where)
     intervals = "; with 95 % intervals" if result.interval_of(by) else ""
     if intervals and np.isnan(column.high[column.is_done & ~column.is_beyond]).any():
@@ -88,7 +88,9 @@ def draw_sweep(
     return figure
 
 
-def _without_filtered(varying: Sequence[Axis], column: Column) -> tuple[list[Axis], Column]:
+def _without_filtered(
+    varying: Sequence[Axis], column: PlottedColumn
+) -> tuple[list[Axis], PlottedColumn]:
     """Return the axes and the column without the values whose points are all filtered out."""
     shape = [len(axis) for axis in varying]
     size = math.prod(shape)
@@ -109,7 +111,9 @@ def _without_filtered(varying: Sequence[Axis], column: Column) -> tuple[list[Axi
     return axes, column.at(np.append(places, np.arange(size, column.value.size)))
 
 
-def _draw_rows(labels: Sequence[str], name: str, column: Column, title: str, facts: str) -> Figure:
+def _draw_rows(
+    labels: Sequence[str], name: str, column: PlottedColumn, title: str, facts: str
+) -> Figure:
     """A row for each point."""
     order = np.argsort(-column.value if column.largest else column.value)
     if column.is_done.any():
@@ -131,7 +135,9 @@ def _draw_rows(labels: Sequence[str], name: str, column: Column, title: str, fac
     return figure
 
 
-def _draw_values(axes: Axes, places: NDArray[np.float64], column: Column, *, upright: bool) -> None:
+def _draw_values(
+    axes: Axes, places: NDArray[np.float64], column: PlottedColumn, *, upright: bool
+) -> None:
     """Each value with its interval at a place: of the horizontal axis if `upright`.
 
     An arrow at the edge stands for a value, or the end of an interval, beyond the limit of the
@@ -165,7 +171,7 @@ def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how:
         axes.scatter(x[colours == colour], y[colours == colour], 24, color=colour, **how)
 
 
-def _draw_line(axes: Axes, dimension: Dimension, column: Column) -> None:
+def _draw_line(axes: Axes, dimension: Dimension, column: PlottedColumn) -> None:
     """The column over a key with numbers, joined by a line."""
     x = dimension.set_x_axis(axes)
     _draw_values(axes, x, column, upright=True)
@@ -178,7 +184,7 @@ def _draw_line(axes: Axes, dimension: Dimension, column: Column) -> None:
 
 
 def _draw_by_key(
-    varying: Sequence[Axis], column: Column, title: str, facts: str, order: Sequence[str]
+    varying: Sequence[Axis], column: PlottedColumn, title: str, facts: str, order: Sequence[str]
 ) -> Figure:
     """All points over every key: a panel for each, in this order."""
     positions = np.unravel_index(np.arange(column.value.size), [len(axis) for axis in varying])

@@ -27,7 +27,7 @@ _EXPLAINED_MAX = 1000
 
 
 @dataclass(frozen=True)
-class Column(GridColumn):
+class PlottedColumn(GridColumn):
     """A column with its name. largest: whether large values are best."""
 
     name: str
@@ -35,7 +35,9 @@ class Column(GridColumn):
     spec: Spec
 
     @classmethod
-    def of(cls, result: SweepResult, name: str, largest: bool, where: Sequence[str] = ()) -> Column:
+    def of(
+        cls, result: SweepResult, name: str, largest: bool, where: Sequence[str] = ()
+    ) -> PlottedColumn:
         """The column for every combination of the axes, the last one varying fastest, then for
         every [[point]]. Rates are in per cent. Only points that meet `where` have results.
 
@@ -46,7 +48,7 @@ class Column(GridColumn):
         value, low, high = (factor * x for x in (found.value, found.low, found.high))
         return cls(value, low, high, found.point, found.ranked, name, largest, result.spec)
 
-    def at(self, places: Any) -> Column:
+    def at(self, places: Any) -> PlottedColumn:
         """The column at these places."""
         names = ("value", "low", "high", "point")
         return replace(self, **{name: getattr(self, name)[places] for name in names})

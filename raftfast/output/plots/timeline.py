@@ -18,8 +18,8 @@ from numpy.typing import NDArray
 
 from ...traces.timeline import (
     STATE_HEADER,
+    Arrow,
     Caption,
-    Message,
     RunningTimer,
     Stretch,
     Timeline,
@@ -185,7 +185,7 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> 
     axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
 
 
-def _draw_messages(axes: Axes, messages: Sequence[Message], axis: TimeAxis) -> None:
+def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> None:
     """Arrows from sender to receiver. A lost message ends before the next lane, and a late one at
     the end of the axis, before the lane of its receiver."""
     for kind, (colour, dashes, width) in _MESSAGES.items():

@@ -23,7 +23,7 @@ from .rates import DAYS, often
 if TYPE_CHECKING:
     from ...checks.baseline import Baseline, Record
     from ...checks.evaluate import CheckResult
-    from ...checks.runner import CheckedScenario, Report
+    from ...checks.runner import CheckedScenario, CheckRun
     from ...scenarios.scenario import Scenario
 
 ANNOTATIONS_MAX = 10
@@ -38,7 +38,7 @@ class _Cause(NamedTuple):
     words: str
 
 
-def of_report(report: Report) -> list[str]:
+def of_report(report: CheckRun) -> list[str]:
     """At most ANNOTATIONS_MAX workflow commands, one for each change that has an effect.
 
     Violations of safety and breached thresholds are errors. Undecided thresholds are warnings, and
@@ -123,7 +123,7 @@ def _effect(one: CheckResult, lasting_ms: float | None) -> str:
     return f"{now} instead of {before}" if before else f"{now}, must be {one.threshold.text}"
 
 
-def _cause(checked: CheckedScenario, report: Report) -> _Cause:
+def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
     """Why a scenario is not as before: its changed keys, in the words of its system."""
     source, scenario = report.checklist.source, checked.entry.scenario
     if checked.reference is None or (checked.same and not checked.changes):

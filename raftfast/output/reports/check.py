@@ -11,10 +11,10 @@ from ..._util.printable import counted, joined
 from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
 from ...checks.runner import CheckedElections, CheckedScenario
-from ...checks.runner import Report as Checked
+from ...checks.runner import CheckRun as Checked
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...comparisons.measured import CENSORED
-from .document import Aside, Code, Document, Figure, Item, Lines, Report, Strong, Table
+from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .words import WIDTH, shell
 
 _CSV_HEADER = (
@@ -27,7 +27,7 @@ _STATUS = 2 + max(map(len, (OK, BREACHED, UNDECIDED, UNCHECKED, CHANGED, ADVICE)
 _ORDER = (BREACHED, UNDECIDED, OK, UNCHECKED, CHANGED)
 
 
-Results = Sequence["CheckResult"]
+CheckResults = Sequence["CheckResult"]
 
 
 @dataclass
@@ -78,7 +78,7 @@ class CheckReport(Report):
         gated = [one for one in self.report.results if one.threshold is not None]
         return draw_check(gated, self._headline(), self._title())
 
-    def _groups(self) -> Iterator[tuple[str, Results, Results, CheckedScenario | None]]:
+    def _groups(self) -> Iterator[tuple[str, CheckResults, CheckResults, CheckedScenario | None]]:
         """The heading, the results to show one by one, and the others of each scenario, and of
         measured elections."""
         for checked in self.report.checked:
@@ -260,7 +260,7 @@ def _result_lines(one: CheckResult) -> list[str]:
 
 
 def _row(one: CheckResult) -> list[str]:
-    threshold = "" if one.threshold is None else Code(one.threshold.text)
+    threshold = "" if one.threshold is None else CodeText(one.threshold.text)
     words = ": ".join(filter(None, [one.status, one.words]))
     status = Strong(words) if one.status == BREACHED else words
-    return [Code(one.metric), one.values, one.change, threshold, status]
+    return [CodeText(one.metric), one.values, one.change, threshold, status]

@@ -23,7 +23,7 @@ class Aside(str):
     """Secondary text, such as the key to the marks in a table."""
 
 
-class Code(str):
+class CodeText(str):
     """The name of a metric or key, and what follows in brackets, in a cell or heading."""
 
 

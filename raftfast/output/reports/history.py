@@ -8,9 +8,9 @@ from typing import Any
 
 from ..._util.printable import counted
 from ...checks.evaluate import change_text, number_text, unit_of
-from ...checks.history import History, Step, Trend
+from ...checks.history import History, HistoryStep, Trend
 from ...statistics.differences import UNKNOWN
-from .document import Code, Document, Figure, Item, Report, Strong, Table
+from .document import CodeText, Document, Figure, Item, Report, Strong, Table
 
 _STEPS_SHOWN = 8
 _CSV_HEADER = (
@@ -100,7 +100,7 @@ class HistoryReport(Report):
 
     def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:
         """A row for each version at which some metric stepped."""
-        by_version: dict[int, dict[str, Step]] = {}
+        by_version: dict[int, dict[str, HistoryStep]] = {}
         for trend in trends:
             for step in trend.steps:
                 by_version.setdefault(step.version, {})[trend.metric] = step
@@ -116,7 +116,7 @@ class HistoryReport(Report):
             + [versions[i].subject] * has_subjects
             for i in shown
         ]
-        header = ["step at", *map(Code, metrics), *["subject"] * has_subjects]
+        header = ["step at", *map(CodeText, metrics), *["subject"] * has_subjects]
         items: list[Item] = [
             Table(header, rows, (0, -1)[: 1 + has_subjects], is_prose=has_subjects)
         ]
@@ -126,14 +126,14 @@ class HistoryReport(Report):
 
 
 def _size(trend: Trend) -> float:
-    return _step_size(Step(0, trend.points[0].value, trend.points[-1].value))
+    return _step_size(HistoryStep(0, trend.points[0].value, trend.points[-1].value))
 
 
-def _step_size(step: Step) -> float:
+def _step_size(step: HistoryStep) -> float:
     return abs(step.after - step.before) / (abs(step.before) or abs(step.after) or 1)
 
 
-def _step(step: Step | None) -> str:
+def _step(step: HistoryStep | None) -> str:
     if step is None:
         return ""
     if not step.before:
@@ -145,4 +145,4 @@ def _row(trend: Trend) -> list[str]:
     first, last = trend.points[0].value, trend.points[-1].value
     change = change_text(trend.metric, first, last, trend.total.ci95 if trend.total else UNKNOWN)
     values = (number_text(value) + unit_of(trend.metric) for value in (first, last))
-    return [Code(trend.metric), *values, change]
+    return [CodeText(trend.metric), *values, change]

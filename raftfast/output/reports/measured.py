@@ -14,7 +14,7 @@ from ...comparisons.measured import CENSORED, QUANTILES
 from ...readers.reading import readings
 from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.summary import histogram
-from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
+from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
 from .words import between, decimals, describe, numbers
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class FilesReport(Report):
         sections: list[Sequence[Item]] = []
         for one in self.others:
             names = [side.name[-_NAME_MAX:] if width else side.name for side in (self.first, one)]
-            header = [Code("election_ms"), *names, "change", "95 % interval"]
+            header = [CodeText("election_ms"), *names, "change", "95 % interval"]
             sections += [
                 [Strong(self._finding(one)), *self._advice(one)],
                 [Table(header, [_change(row) for row in one.rows])],
@@ -212,7 +212,7 @@ def _places(*times_ms: float | None) -> int:
 
 
 def _change(row: Comparison) -> list[str]:
-    name = "no leader" if row.metric == CENSORED else Code(row.metric.partition(".")[2])
+    name = "no leader" if row.metric == CENSORED else CodeText(row.metric.partition(".")[2])
     return [name, *change_cells(row)]
 
 
@@ -262,7 +262,7 @@ class Fit:
             ],
             [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
         ]
-        header = [Code("election_ms"), "measured", "simulated", "difference", "95 % interval"]
+        header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
         distance = (
             f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
             f"{best.simulated:,} simulated times is {best.statistic:.4f}, p {_p(best)}."
@@ -327,4 +327,4 @@ def _p(compared: MeasuredComparison) -> str:
 def _quantile(row: MeasuredQuantile) -> list[str]:
     places = decimals([row.difference_ci95])
     values = numbers([row.measured, row.simulated, row.difference], places, 10)
-    return [Code(row.name), *values, between(row.difference_ci95, places)]
+    return [CodeText(row.name), *values, between(row.difference_ci95, places)]

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
-from .document import Aside, Code, Item, Strong, Table
+from .document import Aside, CodeText, Item, Strong, Table
 from .words import decimals, numbers
 
 BEST, MAYBE = "*", "~"
@@ -101,7 +101,7 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
             words = words.partition(":")[0].replace("no difference beyond", "same within")
         is_decided = row.verdict not in ("same", "undecided")
         about = [difference(row), ratio(row), p_value(row), Strong(words) if is_decided else words]
-        cells.append([Code(f"{row.metric}{unit}"), *both, *about])
+        cells.append([CodeText(f"{row.metric}{unit}"), *both, *about])
     names = (
         ["reference", "value", "difference (95 % interval)"] if is_page else ["difference (95 %)"]
     )
@@ -226,7 +226,7 @@ class SideTable:
         if width is not None:
             heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
         rows = [*zip(self.names, *self.columns, strict=True)]
-        items: list[Item] = [Table(["", *map(Code, heads)], [rows[i] for i in self.order])]
+        items: list[Item] = [Table(["", *map(CodeText, heads)], [rows[i] for i in self.order])]
         if BEST in self.marked:
             maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
             items.append(Aside(f"{BEST} best{maybe}"))

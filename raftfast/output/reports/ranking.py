@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.printable import counted, joined
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import Group, Ranking, Row, rank
+from ...comparisons.ranking import Group, PointRow, Ranking, rank
 from ...sweeps.export import as_text
 from . import importance
-from .document import Code, Document, Figure, Item, Lines, Report, Strong, Table
+from .document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .metrics import listed
 from .metrics import value as metric_value
 from .words import amount, between, decimals, describe
@@ -151,9 +151,9 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
     rows = ranking.rows
     marks = zip(_unsure_rows(ranking), rows, strict=True)
     points = [f"{_UNSURE * is_unsure}{row['point']}" for is_unsure, row in marks]
-    columns: list[tuple[str, list[str]]] = [(Code("point"), points)]
+    columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     keys = [*ranking.per, *ranking.settings]
-    columns += [(Code(key), [text(row[key]) for row in rows]) for key in keys]
+    columns += [(CodeText(key), [text(row[key]) for row in rows]) for key in keys]
     if ranking.ends:
         factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
         intervals = [
@@ -163,13 +163,13 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
         places = decimals(intervals)
         values = [None if row[ranking.by] is None else factor * row[ranking.by] for row in rows]
         texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
-        columns.append((Code(ranking.by), texts))
+        columns.append((CodeText(ranking.by), texts))
         columns.append(("95 % interval", [between(ends, places, unit) for ends in intervals]))
     if _has_rivals(ranking):
         columns.append((_RIVALS, [f"{x.rivals:,}" for x in ranking.groups if x.rows]))
     others = [] if ranking.ends else [ranking.by]
     others += [*filter(None, [ranking.frontier]), *ranking.more]
-    return columns + [(Code(name), [text(row[name], name) for row in rows]) for name in others]
+    return columns + [(CodeText(name), [text(row[name], name) for row in rows]) for name in others]
 
 
 def text(value: Any, column: str = "") -> str:
@@ -186,7 +186,7 @@ def _unsure_rows(ranking: Ranking) -> list[bool]:
     return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
 
 
-def _is_unsure(ranking: Ranking, row: Row, best: Row) -> bool:
+def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
     """Whether a point's interval overlaps that of the best one. An unknown end has no limit."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False

@@ -12,7 +12,7 @@ from ...runs.result import Result
 from ...scenarios.caveats import begins_too_late
 from ...scenarios.clients import LEASES
 from ...statistics.summary import rate
-from .document import Chart, Code, Document, Figure, Item, Report, Strong, Table
+from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
 from .words import WIDTH, amount, between, decimals, describe, duration, numbers, percent
 
 _BARS = 10
@@ -243,7 +243,7 @@ class RunReport(Report):
             if width is None:
                 texts = zip(*parts, intervals, strict=True)
                 row = (f"{x} ({low} to {high})" if ends else x for x, low, high, ends in texts)
-                rows.append([Code(name), *(text.replace("-", "?") for text in row)])
+                rows.append([CodeText(name), *(text.replace("-", "?") for text in row)])
                 continue
             rows.append([name, *parts[0]])
             for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
 from typing import Any
 
-from ...traces.events import Event
+from ...traces.events import TraceEvent
 from ...traces.timeline import timeline
 from ...traces.trace import Transcript
 from .document import Document, Figure, Lines, Report, Strong, Table
@@ -43,7 +43,7 @@ class TraceReport(Report):
         if self.has_terms:
             terms = (term.to_dict() for term in self.transcript.summary())
             return _TERM, [[term[name] for name in _TERM] for term in terms]
-        names = [field.name for field in fields(Event)]
+        names = [field.name for field in fields(TraceEvent)]
         return names, [[*map(_cell, astuple(event))] for event in self.transcript.events]
 
     def figure(self) -> Figure:

@@ -83,7 +83,7 @@ def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
     return np.array([(totals / scales).astype(np.float64), sds])
 
 
-class Series:
+class BinnedSeries:
     """The values of a series, in multiples of `unit`, and the number of `missing` ones.
 
     bins: ascending; counts: how many values each has; large: None if no values share a bin.

@@ -33,7 +33,7 @@ from ..columns import (
 )
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
 from ..summary import Floats, Ints, Ordered
-from .bins import Series, bin_edges
+from .bins import BinnedSeries, bin_edges
 from .histograms import Histograms, count_block, merge, new_builder
 
 _TASK_TRIALS = 25 * CHUNK_MAX
@@ -104,7 +104,13 @@ class ExactSummary:
         return edges, summary.histogram_counts(self._ordered("election_ms", ended, ranks, 0), edges)
 
     def _censored_entry(
-        self, name: str, ended: Series, cut: Series, limit: float | None, *, is_final: bool
+        self,
+        name: str,
+        ended: BinnedSeries,
+        cut: BinnedSeries,
+        limit: float | None,
+        *,
+        is_final: bool,
     ) -> dict[str, Any]:
         """Return the entry of a metric that some censored trials have no final value of."""
         if not ended.size and ended.missing:
@@ -125,7 +131,7 @@ class ExactSummary:
         return entry
 
     def _ordered(
-        self, name: str, series: Series, ranks: Iterable[int] | None, censored: int | None
+        self, name: str, series: BinnedSeries, ranks: Iterable[int] | None, censored: int | None
     ) -> Ordered:
         """Return a series as a sample that is exact at these ranks, or everywhere for None.
 

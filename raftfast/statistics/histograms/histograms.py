@@ -24,7 +24,7 @@ from .. import summary, uncensored
 from ..columns import COLUMNS, TIMES, weights
 from ..summary import Floats, Ints
 from .batch_summary import BatchSummary
-from .bins import LargeValues, Series, bin_centers, merged_bins, series_starts
+from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import SERIES_COUNT, Collector, HistogramBlock
 from .packing import TRIALS_MAX, pack, unpack
 from .rows import METRICS, PERCENTILES
@@ -189,16 +189,16 @@ class Histograms:
         large = [(i - 1 if i in moved else i, one) for i, one in self.large.items()]
         return _added_up(keys, self.counts, large)
 
-    def both(self, name: str) -> tuple[Series, Series]:
+    def both(self, name: str) -> tuple[BinnedSeries, BinnedSeries]:
         """Return the series of a column: of the trials that ended, and of the censored ones."""
         series = 2 * COLUMNS.index(name)
         return self._series(series), self._series(series + 1)
 
-    def _series(self, series: int) -> Series:
+    def _series(self, series: int) -> BinnedSeries:
         start, end = self.bounds[series : series + 2]
         places = self.keys[start:end] - series * constants.HISTOGRAM_BINS
         unit = NS_PER_MS if COLUMNS[series // 2] in TIMES else 1
-        return Series(places, self.counts[start:end], self.large.get(series), unit)
+        return BinnedSeries(places, self.counts[start:end], self.large.get(series), unit)
 
     def _above(self, name: str, most: int) -> int:
         """Return in how many trials a column exceeds `most`, which must be below EXACT_END."""

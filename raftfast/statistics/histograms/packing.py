@@ -30,15 +30,15 @@ _BINS = 43009  # of each series without such values: records of older versions h
 
 _THREE_FIELDS = b"\x93"  # how MessagePack begins `_Stored`
 
-_Count = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
+_TrialCount = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
 
 
 class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     """`gaps` are the differences between successive keys, the first one that to -1; `large` holds
     the numbers of each series' `LargeValues`, which MessagePack's integers are too small for."""
 
-    gaps: list[_Count]
-    counts: list[_Count]
+    gaps: list[_TrialCount]
+    counts: list[_TrialCount]
     large: dict[int, bytes]
 
 

@@ -38,7 +38,7 @@ ONLY_AT_TOP = "is the same for all points; move it to the top of the spec"
 RANGE, LIST = "-P", "-L"
 """The sources of command line axes, as errors name them."""
 
-Columns = tuple[Sequence[Any], ...]
+AxisValues = tuple[Sequence[Any], ...]
 
 _ONCE = ("name", "trials")
 _FORMS = (
@@ -58,14 +58,14 @@ class Axis:
     """
 
     keys: tuple[str, ...]
-    columns: Columns
+    columns: AxisValues
     source: str | None
 
     def __len__(self) -> int:
         return len(self.columns[0])
 
     @cached_property
-    def comparable(self) -> Columns:
+    def comparable(self) -> AxisValues:
         """The columns, with each value as `comparable` returns it."""
         return tuple([*map(comparable, column)] for column in self.columns)
 
@@ -194,7 +194,7 @@ def _axis_of(key: str, written: object, at: Origin) -> Axis:
     return _one_axis((key,), (expand(key, written, at),), at)
 
 
-def _one_axis(keys: tuple[str, ...], columns: Columns, at: Origin) -> Axis:
+def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
     """Return an axis. Raises InputError for equal positions, which would repeat points."""
     rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
     are_numbers = all(type(row) in (int, float) for row in rows)  # Much faster to compare.

@@ -61,7 +61,7 @@ class _Point(Struct):
     values: dict[str, Any]
 
 
-class _Stored(Struct, kw_only=True):
+class _StoredSpec(Struct, kw_only=True):
     """The stored form of a spec.
 
     base: the scenario of [base] alone, for readers of the file; None if it is not valid.
@@ -93,7 +93,7 @@ class _Stored(Struct, kw_only=True):
 def to_stored(parts: SpecParts) -> dict[str, Any]:
     """Return the parts of a spec ready for JSON."""
     base = parts.base
-    stored = _Stored(
+    stored = _StoredSpec(
         format=FORMAT,
         **{name: getattr(parts, name) for name in _SAME},
         source=base.source,
@@ -170,7 +170,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         problem = f"must be a stored spec of format {FORMAT}, not {version}"
         raise InputError(problem, key="spec")
     try:
-        stored = msgspec.convert(tables, _Stored)
+        stored = msgspec.convert(tables, _StoredSpec)
     except msgspec.ValidationError as error:
         raise InputError(f"is not a stored spec: {error}", key="spec") from None
     _check(stored)
@@ -195,7 +195,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
     )
 
 
-def _check(stored: _Stored) -> None:
+def _check(stored: _StoredSpec) -> None:
     """Raise InputError for parts that `SpecParser` refuses. The values of scenario keys are checked
     when a scenario is built from them."""
     for name in TOP_KEYS:

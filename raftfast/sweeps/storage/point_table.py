@@ -31,7 +31,7 @@ _KEPT_MAX = 32  # columns
 _ALWAYS_READ = ("point", "trials", "censored", "violations")
 
 
-class Table:
+class PointTable:
     """The rows of a results file, with swept values as the spec has them instead of as JSON."""
 
     def __init__(self, store: Store) -> None:

@@ -36,7 +36,7 @@ _DAMAGED = {"gzip", "zlib", "_lzma", "tarfile", "zipfile", "compression.zstd", "
 
 
 @dataclass
-class Source:
+class InputFile:
     """A file, or a part of an archive; its blocks must be read before the next one is taken."""
 
     name: str
@@ -49,7 +49,7 @@ class Source:
     """Whether the user gave this file. Others, in a folder or an archive, may be anything."""
 
 
-def read_sources(path: str | os.PathLike[str]) -> Iterator[Source]:
+def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
     """Yield the file, or the files in a folder or archive, sorted by name as far as possible.
 
     Raises InputError, with the path as source, for a file that cannot be read, is in a format that
@@ -89,12 +89,14 @@ class _File:
     is_named: bool = True
     _unpacked: int = 0
 
-    def sources(self) -> Iterator[Source]:
+    def sources(self) -> Iterator[InputFile]:
         with _one_line(self.path), open(self.path, "rb") as file:
             written_s = os.path.getmtime(self.path) if os.path.isfile(self.path) else time.time()
             yield from self._parts(file, self.path, written_s, 0)
 
-    def _parts(self, file: IO[bytes], name: str, written_s: float, depth: int) -> Iterator[Source]:
+    def _parts(
+        self, file: IO[bytes], name: str, written_s: float, depth: int
+    ) -> Iterator[InputFile]:
         """Yield the file, or what is in it."""
         # The parts of a tar file are of a subclass, which fails if it is asked whether it can seek.
         buffered = file if type(file) is io.BufferedReader else io.BufferedReader(_Raw(file))
@@ -122,13 +124,13 @@ class _File:
                 yield from self._zipped(buffered, name, depth)
                 return
         blocks = self._read(whole_lines(buffered, start, name), name, depth > 0)
-        yield Source(name, written_s, blocks, self.is_named and name == self.path)
+        yield InputFile(name, written_s, blocks, self.is_named and name == self.path)
 
     def _read(self, blocks: Iterator[bytes], name: str, is_unpacked: bool) -> Iterator[bytes]:
         with _one_line(name):
             yield from self._limited(blocks) if is_unpacked else blocks
 
-    def _zipped(self, file: io.BufferedReader, name: str, depth: int) -> Iterator[Source]:
+    def _zipped(self, file: io.BufferedReader, name: str, depth: int) -> Iterator[InputFile]:
         import tempfile
         import zipfile
 

@@ -18,14 +18,14 @@ from ...errors import InputError
 from ...readers import fio, pings
 from ...readers.reading import Reading, announce
 from ...readers.text_files import TextFile
-from .archives import LINE_MAX, Source, read_sources
+from .archives import LINE_MAX, InputFile, read_sources
 from .cluster_data import ClusterData, Histogram
 from .etcd_log import EtcdLog
 from .etcd_metrics import FSYNC, Page, PageReader, pages_of, series_in
-from .etcd_summary import Summary
+from .etcd_summary import EtcdSummary
 from .hashicorp_log import HashicorpLog, summarise
 from .log_lines import COLOURS
-from .log_times import Clock
+from .log_times import LogClock
 from .mixed_files import MixedFile
 
 _WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
@@ -118,7 +118,7 @@ class Files:
             rtt_ms, election_ms = max(self.pings_ms, default=None), present.get("election-timeout")
             data = summarise(self.hashicorp_logs, system, election_ms, rtt_ms, disk)
         else:
-            data = Summary(self.logs, self.pages, self.pings_ms, present, system, disk).data()
+            data = EtcdSummary(self.logs, self.pages, self.pings_ms, present, system, disk).data()
         return replace(data, notes=(*self.notes, *data.notes))
 
     def read(self, path: str) -> None:
@@ -138,7 +138,7 @@ class Files:
         if others:
             announce(Reading(path, {"file": used}, left_out={"other file": others}))
 
-    def _read(self, source: Source) -> bool:
+    def _read(self, source: InputFile) -> bool:
         """Add the content of a file; return whether it has any."""
         path, file = source.name, MixedFile(source.blocks)
         if not file.start and not file.nuls:  # logrotate leaves an empty file.
@@ -162,11 +162,11 @@ class Files:
             self._read_lines(source, file)
         return True
 
-    def _read_lines(self, source: Source, file: MixedFile) -> None:
+    def _read_lines(self, source: InputFile, file: MixedFile) -> None:
         """Add the log, the metrics and the pings in a file."""
         path, metrics = source.name, PageReader()
-        log = EtcdLog(path, Clock(source.written_until_s))
-        other = HashicorpLog(path, Clock(source.written_until_s))
+        log = EtcdLog(path, LogClock(source.written_until_s))
+        other = HashicorpLog(path, LogClock(source.written_until_s))
         for part in line_for_each(file.log_blocks(metrics.add), path):
             log.add(part)
             if not log.is_etcd:

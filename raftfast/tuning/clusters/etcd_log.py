@@ -10,8 +10,8 @@ from typing import Any, Literal
 
 from ..._util.units import DAY_MS, compound_ms
 from .cluster_data import HEARTBEAT_MS, Stall
-from .log_lines import Entry, entries
-from .log_times import Clock
+from .log_lines import LogEntry, entries
+from .log_times import LogClock
 
 _HEX = rb"([0-9a-f]{1,16})"
 # What an interesting line contains. To look for these is much faster than to parse every line.
@@ -139,7 +139,7 @@ class RaftEvent:
 
 
 @dataclass(frozen=True)
-class Campaign:
+class LoggedCampaign:
     """A member's campaign for a term, from its own log or from a response that it sent."""
 
     kind: Literal["pre-vote", "vote", "response"]
@@ -169,7 +169,7 @@ class EtcdLog:
     """What one file tells. Lines are read in order with `add`."""
 
     source: str
-    _clock: Clock
+    _clock: LogClock
     is_etcd: bool = False
     span: tuple[float, float] | None = None
     """Unix times of the earliest and the latest line."""
@@ -177,7 +177,7 @@ class EtcdLog:
     """Members that wrote it."""
     other_ids: set[str] = field(default_factory=set)
     raft: list[RaftEvent] = field(default_factory=list)
-    campaigns: set[Campaign] = field(default_factory=set)
+    campaigns: set[LoggedCampaign] = field(default_factory=set)
     pauses: list[Pause] = field(default_factory=list)
     lost_peers: list[tuple[float, str]] = field(default_factory=list)
     """Times at which connections to a member broke, with its id."""
@@ -276,7 +276,7 @@ class EtcdLog:
             first_s, last_s = self.span or (at_s, at_s)
             self.span = (min(first_s, at_s), max(last_s, at_s))
 
-    def _add_entry(self, entry: Entry) -> None:
+    def _add_entry(self, entry: LogEntry) -> None:
         understood = False
         if entry.time:
             self._cover(entry.time.at_s)
@@ -291,7 +291,7 @@ class EtcdLog:
         self.unread += messages
         self.example = line[:_LINE_MAX].decode(errors="replace")
 
-    def _add_line(self, entry: Entry, line: bytes, at_s: float) -> bool:
+    def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
         """Read a message; return whether it was understood."""
         if b"heartbeat on time" in line:
             return self._add_late_heartbeat(entry, line, at_s)
@@ -315,7 +315,7 @@ class EtcdLog:
             return False
         return True
 
-    def _add_late_heartbeat(self, entry: Entry, line: bytes, at_s: float) -> bool:
+    def _add_late_heartbeat(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
         heartbeat_ms, exceeded_ms = _duration(_INTERVAL, line), _duration(_EXCEEDED, line)
         if not exceeded_ms:
             return False
@@ -331,7 +331,7 @@ class EtcdLog:
         return True
 
     def _add_pause(
-        self, kind: Literal["heartbeats", "fsync"], entry: Entry, at_s: float, length_ms: float
+        self, kind: Literal["heartbeats", "fsync"], entry: LogEntry, at_s: float, length_ms: float
     ) -> None:
         """Add a stall, unless it is the latest one, which has a line for each peer."""
         exact = entry.time is None or entry.time.exact
@@ -347,11 +347,11 @@ class EtcdLog:
             return
         if found[1]:
             kind: Literal["pre-vote", "vote"] = "pre-vote" if found[2] else "vote"
-            self.campaigns.add(Campaign(kind, found[1].decode(), int(found[3])))
+            self.campaigns.add(LoggedCampaign(kind, found[1].decode(), int(found[3])))
         else:
-            self.campaigns.add(Campaign("response", found[4].decode(), int(found[5])))
+            self.campaigns.add(LoggedCampaign("response", found[4].decode(), int(found[5])))
 
-    def _add_settings(self, entry: Entry, line: bytes, at_s: float) -> None:
+    def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
         if found := _VERSION.search(line):
             self._set("version", at_s, found[1].decode())
         if found := _PRE_VOTE.search(line):

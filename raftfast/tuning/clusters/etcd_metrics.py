@@ -50,16 +50,16 @@ _OWN_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
 
 _NAMING_LABELS = ("pod", "host", "hostname", "instance")
 
-Point = tuple[float, float]
+TimedValue = tuple[float, float]
 """A Unix time in seconds, and a value."""
 
 
-class Series(NamedTuple):
+class MetricSeries(NamedTuple):
     """The values of one metric with its labels; without a time, that is NaN."""
 
     name: str
     labels: dict[str, str]
-    points: list[Point]
+    points: list[TimedValue]
 
 
 @dataclass
@@ -127,11 +127,11 @@ class Page:
     fsyncs: Cumulative = field(default_factory=Cumulative)
     round_trips: dict[str, Cumulative] = field(default_factory=dict)
     """By the id of the other member."""
-    kept: dict[str, list[Point]] = field(default_factory=dict)
+    kept: dict[str, list[TimedValue]] = field(default_factory=dict)
     """The values over time of what tells about stalls, by name."""
-    slow: dict[float, list[Point]] = field(default_factory=dict)
+    slow: dict[float, list[TimedValue]] = field(default_factory=dict)
     """How many writes took up to a limit in seconds."""
-    pings: dict[tuple[str, float], list[Point]] = field(default_factory=dict)
+    pings: dict[tuple[str, float], list[TimedValue]] = field(default_factory=dict)
     """How often the average of pings to a member was up to a limit in seconds."""
     file: str | None = None
     """The file that has it, if no other member's page is there."""
@@ -143,7 +143,7 @@ class Page:
         """All members that it mentions."""
         return {*self.round_trips, *([self.member] if self.member else [])}
 
-    def add(self, series: Series) -> None:
+    def add(self, series: MetricSeries) -> None:
         """Note the values of one metric."""
         name, labels, points = series
         at_s, value = points[-1]
@@ -181,7 +181,7 @@ class PageReader:
 
     def __init__(self) -> None:
         self._pages: list[Page] = []
-        self._series: dict[bytes, Series] = {}
+        self._series: dict[bytes, MetricSeries] = {}
 
     def add(self, lines: Iterable[bytes]) -> None:
         """Read some lines."""
@@ -200,14 +200,14 @@ class PageReader:
         return [*self._pages, *pages_of(self._series.values())]
 
 
-def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[Series, bytes]]:
+def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
     for line in lines:
         if found := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
             with suppress(ValueError):  # Something like a number, but none.
                 if points := _points([(found[4] or "nan", found[3])]):
                     name, labels = found[1].decode(), dict(_labels(found[2] or b""))
                     key = line[: found.end(2) if found[2] else found.end(1)]
-                    yield Series(name, labels, points), key
+                    yield MetricSeries(name, labels, points), key
 
 
 @lru_cache(maxsize=10_000)
@@ -215,7 +215,7 @@ def _labels(text: bytes) -> list[tuple[str, str]]:
     return _LABEL.findall(text.decode(errors="replace"))
 
 
-def series_in(text: bytes, notes: list[str]) -> list[Series]:
+def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
     """What is in an answer of the API of Prometheus to a query, also to one of a range.
 
     The warnings of the answer, which mean that it may be incomplete, are added to `notes`.
@@ -233,13 +233,13 @@ def series_in(text: bytes, notes: list[str]) -> list[Series]:
     raise ValueError(reason)
 
 
-def _series(result: dict[str, Any]) -> Series:
+def _series(result: dict[str, Any]) -> MetricSeries:
     labels = {name: str(value) for name, value in result["metric"].items()}
     points = _points(result.get("values") or [result["value"]])
-    return Series(labels.get("__name__", ""), labels, points)
+    return MetricSeries(labels.get("__name__", ""), labels, points)
 
 
-def pages_of(series: Iterable[Series]) -> list[Page]:
+def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
     """A page for each set of labels that Prometheus has added. A member can have several."""
     pages: dict[frozenset[tuple[str, str]], Page] = {}
     used = [one for one in series if one.points and one.name.startswith(_NAMES)]
@@ -255,7 +255,7 @@ def pages_of(series: Iterable[Series]) -> list[Page]:
     return [*pages.values()]
 
 
-def _points(written: Iterable[tuple[Any, Any]]) -> list[Point]:
+def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:
     """Return the valid values. OpenMetrics has times in seconds, the older format in ms."""
     points = ((float(at), float(value)) for at, value in written)
     return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]

@@ -21,7 +21,7 @@ from .etcd_metrics import LATE, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
 from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
-from .term_history import Timeline
+from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
 _INTERVALS = 10
@@ -32,7 +32,7 @@ _UNNAMED = "leader"
 """The id of a leader whose own is not known."""
 
 
-class Summary:
+class EtcdSummary:
     """What logs, metrics and pings tell about the cluster that all of them are from.
 
     pings_ms: round trips between members, without telling between which ones.
@@ -202,7 +202,7 @@ class Summary:
         return None
 
     def _elections(
-        self, timeline: Timeline, stalls: Sequence[Stall], interval_ms: float, current_ms: float
+        self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
     ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
         """Return the election timeouts, each with its first time, and the elections under them."""
         logged = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
@@ -311,7 +311,7 @@ class Summary:
         members = [described(member, self.logs, self.pages) for member in plain]
         return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
 
-    def _timeline(self) -> Timeline:
+    def _timeline(self) -> TermHistory:
         histories = defaultdict(list)
         for log in self.logs:
             for event in log.raft:
@@ -320,7 +320,7 @@ class Summary:
         for log in self.logs:
             if len(log.own_ids) == 1 and log.of_leader:
                 leaders += log.own_ids
-        return Timeline(
+        return TermHistory(
             # A file can be there twice, once under the name that it had before it was rotated.
             # Its parts can be in any order. Terms only rise, but clocks are set.
             [

@@ -20,7 +20,7 @@ from ..._util.units import DAY_S, compound_ms
 from ...errors import InputError
 from ...scenarios.scenario import Scenario
 from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Stall
-from .log_times import Clock
+from .log_times import LogClock
 from .member_series import Spans
 
 # By the names of their loggers, or by their ports in older versions.
@@ -65,7 +65,7 @@ class HashicorpLog:
     """What one server's log tells. Blocks of whole lines are read in order with `add`."""
 
     source: str
-    _clock: Clock
+    _clock: LogClock
     system: str | None = None
     events: list[_Event] = field(default_factory=list)
     times_s: list[float] = field(default_factory=list)

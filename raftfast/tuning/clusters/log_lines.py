@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from .log_times import Clock, Time, unix_time, without_times
+from .log_times import LogClock, Time, unix_time, without_times
 
 COLOURS = re.compile(rb"(?:\x1b|\\u001b)\[[\d;?]*[A-Za-z]")
 _RFC5424 = re.compile(
@@ -38,7 +38,7 @@ _BARE = re.compile(r'heartbeat on time[^("]*|slow fdatasync|starting an etcd ser
 _NESTED_MAX = 50
 
 
-class Entry(NamedTuple):
+class LogEntry(NamedTuple):
     """One message."""
 
     text: bytes
@@ -47,7 +47,7 @@ class Entry(NamedTuple):
     """Who wrote it, if the file has the messages of several members; otherwise empty."""
 
 
-def entries(line: bytes, clock: Clock) -> Iterator[Entry]:
+def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
     """Yield the messages in a line, with their times as `clock` reads them."""
     if b"\x1b" in line or b"u001b" in line:
         line = COLOURS.sub(b"", line)
@@ -75,10 +75,10 @@ def entries(line: bytes, clock: Clock) -> Iterator[Entry]:
     yield _entry(line[start:], clock)
 
 
-def _entry(text: bytes, clock: Clock) -> Entry:
+def _entry(text: bytes, clock: LogClock) -> LogEntry:
     time = clock.read(text)
     # Without a time, nothing precedes the message.
-    return Entry(text, time, _writer(text) if time else b"")
+    return LogEntry(text, time, _writer(text) if time else b"")
 
 
 def _writer(text: bytes) -> bytes:
@@ -106,15 +106,15 @@ def _decoded(text: bytes) -> list[Any]:
 
 
 def _in_json(
-    value: Any, time: Time | None, writer: bytes, clock: Clock, depth: int = 0
-) -> Iterator[Entry]:
+    value: Any, time: Time | None, writer: bytes, clock: LogClock, depth: int = 0
+) -> Iterator[LogEntry]:
     """Yield the messages in a value of JSON; `time` and `writer` are of what it is in."""
     if depth > _NESTED_MAX:
         return
     if isinstance(value, dict):
         time, writer = _context(value, time, writer)
         if isinstance(value.get("msg"), str) or any(map(_is_bare, value, value.values())):
-            yield Entry(json.dumps(value, ensure_ascii=False).encode(), time, writer)
+            yield LogEntry(json.dumps(value, ensure_ascii=False).encode(), time, writer)
             return
         for part in value.values():
             yield from _in_json(part, time, writer, clock, depth + 1)
@@ -132,7 +132,7 @@ def _in_json(
     elif isinstance(value, str) and len(value) > 5:
         for line in value.splitlines():
             for entry in entries(line.encode(errors="replace"), clock):
-                yield Entry(entry.text, _better(entry, time), entry.writer or writer)
+                yield LogEntry(entry.text, _better(entry, time), entry.writer or writer)
 
 
 def _is_bare(name: str, value: Any) -> bool:
@@ -159,6 +159,6 @@ def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[
     return next(filter(None, times), time), writer
 
 
-def _better(entry: Entry, time: Time | None) -> Time | None:
+def _better(entry: LogEntry, time: Time | None) -> Time | None:
     """Return the time that etcd wrote itself, unless it is only known to the second."""
     return entry.time if entry.time and (entry.time.exact or time is None) else time

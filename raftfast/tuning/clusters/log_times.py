@@ -55,7 +55,7 @@ class Time(NamedTuple):
     """Not only to the second."""
 
 
-class Clock:
+class LogClock:
     """Reads the times of the lines of one file.
 
     Lines may have no year, or only the time since the machine started. What that means is known

@@ -12,7 +12,7 @@ from .cluster_data import Member, Stall
 from .etcd_log import EtcdLog, Pause
 from .etcd_metrics import Page
 from .member_series import MemberSeries, Spans
-from .term_history import Timeline
+from .term_history import TermHistory
 
 _BURST = 1 / 1000
 """Stalls that are closer than this share of the logs' time are one incident."""
@@ -33,7 +33,7 @@ def described(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) ->
 
 def with_logs(
     member: Member,
-    timeline: Timeline,
+    timeline: TermHistory,
     covered: Mapping[str, list[tuple[float, float]]],
     pauses: Iterable[Pause],
     stalls: Sequence[Stall],

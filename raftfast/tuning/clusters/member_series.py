@@ -10,7 +10,7 @@ from itertools import pairwise
 from statistics import median_high
 from typing import NamedTuple, TypeVar
 
-from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, Point
+from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, TimedValue
 
 _GAPS = 10
 """Values that are further apart than this many usual distances have nothing between them."""
@@ -85,15 +85,15 @@ class MemberSeries:
         """Return whether it was watched, but is not any more."""
         return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAPS * self.step_s
 
-    def _histogram(self, parts: Sequence[dict[_Key, list[Point]]]) -> dict[_Key, list[Step]]:
+    def _histogram(self, parts: Sequence[dict[_Key, list[TimedValue]]]) -> dict[_Key, list[Step]]:
         keys = dict.fromkeys(key for part in parts for key in part)
         return {key: self._steps([part.get(key, []) for part in parts]) for key in keys}
 
-    def _steps(self, parts: Sequence[list[Point]], *, is_counter: bool = True) -> list[Step]:
+    def _steps(self, parts: Sequence[list[TimedValue]], *, is_counter: bool = True) -> list[Step]:
         """Return the steps of the first page, and those of the others where it has none."""
         series = [[*_without_gaps(points)] for points in parts]
         # Single values of a counter are what was counted since the process started.
-        processes: dict[float, list[Point]] = defaultdict(list)
+        processes: dict[float, list[TimedValue]] = defaultdict(list)
         for page, points in zip(self._pages, parts, strict=True):
             if is_counter and len(points) == 1 and page.started_s and page.taken_s:
                 processes[page.started_s].append((page.taken_s, points[0][1]))
@@ -111,13 +111,13 @@ def _has(step: Step, known: Spans) -> bool:
     return i < len(known.spans) and known.spans[i][1] <= step.end_s
 
 
-def _all_steps(points: Iterable[Point]) -> Iterator[Step]:
+def _all_steps(points: Iterable[TimedValue]) -> Iterator[Step]:
     for (start_s, before), (end_s, after) in pairwise(sorted(points)):
         if end_s > start_s:
             yield Step(start_s, end_s, before, after)
 
 
-def _without_gaps(points: Sequence[Point]) -> Iterator[Step]:
+def _without_gaps(points: Sequence[TimedValue]) -> Iterator[Step]:
     steps = [*_all_steps(points)]
     longest_s = _GAPS * median_high([step.end_s - step.start_s for step in steps] or [0.0])
     return (step for step in steps if step.end_s - step.start_s <= longest_s)

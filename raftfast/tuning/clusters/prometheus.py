@@ -13,7 +13,17 @@ from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from ..._util.printable import without_login
 from ...errors import InputError
-from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, Series, pages_of, series_in
+from .etcd_metrics import (
+    IS_LEADER,
+    LATE,
+    LEADERS,
+    READ,
+    STARTED,
+    MetricSeries,
+    Page,
+    pages_of,
+    series_in,
+)
 
 _CONNECT_S = 10.0
 _SILENT_S = 130.0
@@ -71,7 +81,7 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     Only this address is contacted. Raises InputError, without the password, if it does not answer
     as a Prometheus does, or knows no etcd.
     """
-    server = _Server(address, notes)
+    server = _Prometheus(address, notes)
     end_s = time.time()
     series = server.ask("query", _NOW, time=end_s)
     # A cluster that is down has no present values, and would lack its round trips and disks.
@@ -97,12 +107,12 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     return pages
 
 
-def _scraped_s(server: _Server, end_s: float, since_s: float) -> list[float]:
+def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]:
     """Return the times at which there are metrics of some member."""
     return [at_s for one in server.ask_range(_MEMBERS, end_s, since_s) for at_s, _ in one.points]
 
 
-def _known_s(server: _Server, end_s: float, since_s: float) -> float:
+def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:
     """Return for how long there are metrics, at most `since_s`: the shorter, the finer they are."""
     while since_s > _POINTS * _STEP_S:
         known_s = end_s - min(_scraped_s(server, end_s, since_s), default=end_s)
@@ -141,7 +151,7 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
     ]
 
 
-class _Server:
+class _Prometheus:
     """A Prometheus. It is asked without a proxy, and redirects are not followed."""
 
     def __init__(self, address: str, notes: list[str] | None = None) -> None:
@@ -181,13 +191,15 @@ class _Server:
         """Return an error with the address, but without the password."""
         return InputError(problem, source=self._name)
 
-    def ask_range(self, query: str, end_s: float, since_s: float, steps: int = 1) -> list[Series]:
+    def ask_range(
+        self, query: str, end_s: float, since_s: float, steps: int = 1
+    ) -> list[MetricSeries]:
         """Return the values over time, `steps` apart; the last one is that at the end."""
         step_s = steps * _step_s(since_s)
         start_s = end_s - step_s * int(since_s / step_s)
         return self.ask("query_range", query, start=start_s, end=end_s, step=step_s)
 
-    def ask(self, endpoint: str, query: str, **times: float) -> list[Series]:
+    def ask(self, endpoint: str, query: str, **times: float) -> list[MetricSeries]:
         """Return the answer to a query. Raises InputError if there is none."""
         fields = {"query": query.replace("LABELS", self._labels), **times}
         path = f"{self._path}/api/v1/{endpoint}?{urlencode(fields)}"

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-Numbers = NDArray[np.float64]
+Floats = NDArray[np.float64]
 
 # In the shortest stall that is counted:
 _GRID = np.geomspace(1, 400, 300)
@@ -85,7 +85,7 @@ def lengths_ms(counts: Counts) -> list[float]:
     return [ms + half_ms for ms in found]
 
 
-def _laws(counts: Counts, grid: Numbers, costly_ms: float) -> tuple[Numbers, Numbers]:
+def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Floats]:
     """Return how many stalls are longer than each length, by many laws, and their log-likelihoods.
 
     All agree with the number of stalls, and with that of elections. If there were any, the laws are
@@ -114,8 +114,8 @@ def _laws(counts: Counts, grid: Numbers, costly_ms: float) -> tuple[Numbers, Num
 
 
 def _likelihoods(
-    longer: Mapping[float, float], grid: Numbers, laws: Numbers, factors: Numbers | float = 1.0
-) -> Numbers:
+    longer: Mapping[float, float], grid: Floats, laws: Floats, factors: Floats | float = 1.0
+) -> Floats:
     """Return the log-likelihood of each law, given how many traces are longer than each limit.
 
     factors: a trace is shorter than what it is of by any of these.
@@ -130,7 +130,7 @@ def _likelihoods(
     return np.asarray(np.log(np.maximum(shares, _LEAST)) @ found)
 
 
-def _slow_writes(syncs: Mapping[float, float], grid: Numbers) -> Numbers:
+def _slow_writes(syncs: Mapping[float, float], grid: Floats) -> Floats:
     """Return how many writes were longer than each length: there were at least as many stalls."""
     limits = sorted(syncs)
     none = (i for i, limit in enumerate(limits, 1) if syncs[limit] < 0.5)

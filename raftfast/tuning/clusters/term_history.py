@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from .cluster_data import Cause, Election, Stall
-from .etcd_log import Campaign, Pause, RaftEvent
+from .etcd_log import LoggedCampaign, Pause, RaftEvent
 
 _CLOCKS_S = 1.0
 """How much the clocks of two members may differ."""
@@ -44,7 +44,7 @@ class _Term:
         )
 
 
-class Timeline:
+class TermHistory:
     """The terms of a cluster.
 
     histories: for each member, its events in the order in which they happened.
@@ -58,7 +58,7 @@ class Timeline:
         histories: Sequence[Sequence[RaftEvent]],
         lost_peers: Sequence[tuple[float, str]],
         leader: str | None,
-        campaigns: Iterable[Campaign] = (),
+        campaigns: Iterable[LoggedCampaign] = (),
     ) -> None:
         self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
         self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
@@ -258,5 +258,5 @@ def _end_s(stall: Stall) -> float:
     return stall.end_s
 
 
-def _term(campaign: Campaign) -> int:
+def _term(campaign: LoggedCampaign) -> int:
     return campaign.term

@@ -1,55 +1,57 @@
 """The constants of the simulator. The build also generates their C definitions from this file."""
 
 # Roles of a server.
-FOLLOWER = 0
-PRE_CANDIDATE = 1
-CANDIDATE = 2
-LEADER = 3
+ROLE_FOLLOWER = 0
+ROLE_PRE_CANDIDATE = 1
+ROLE_CANDIDATE = 2
+ROLE_LEADER = 3
 
 # Kinds of packet: messages between servers.
-VOTE_REQUEST = 0
-VOTE_RESPONSE = 1
-APPEND_REQUEST = 2
-APPEND_RESPONSE = 3
-PRE_VOTE_REQUEST = 4
-PRE_VOTE_RESPONSE = 5
-TIMEOUT_NOW = 10  # 8 + APPEND_REQUEST: both use the same random numbers (`link_key`)
+PACKET_VOTE_REQUEST = 0
+PACKET_VOTE_RESPONSE = 1
+PACKET_APPEND_REQUEST = 2
+PACKET_APPEND_RESPONSE = 3
+PACKET_PRE_VOTE_REQUEST = 4
+PACKET_PRE_VOTE_RESPONSE = 5
+PACKET_TIMEOUT_NOW = 10  # 8 + PACKET_APPEND_REQUEST: both use the same random numbers (`link_key`)
 MESSAGES = {
-    VOTE_REQUEST: "vote request",
-    VOTE_RESPONSE: "vote response",
-    APPEND_REQUEST: "append request",
-    APPEND_RESPONSE: "append response",
-    PRE_VOTE_REQUEST: "pre-vote request",
-    PRE_VOTE_RESPONSE: "pre-vote response",
-    TIMEOUT_NOW: "timeout now",
+    PACKET_VOTE_REQUEST: "vote request",
+    PACKET_VOTE_RESPONSE: "vote response",
+    PACKET_APPEND_REQUEST: "append request",
+    PACKET_APPEND_RESPONSE: "append response",
+    PACKET_PRE_VOTE_REQUEST: "pre-vote request",
+    PACKET_PRE_VOTE_RESPONSE: "pre-vote response",
+    PACKET_TIMEOUT_NOW: "timeout now",
 }
 # Kinds of packet: events that a server, or the simulation, schedules for itself.
-TIMER = 6  # the timer of a busy server expired
-LEADER_READY = 7  # an elected server has persisted its vote for itself, and leads now
-FAULT = 9  # a fault of [[scenario.event]] begins or ends
-REPOLL = 11  # a candidate repeats its request to voters that have not answered
-WRITE = 12  # a server begins a slow write of clients' entries
-CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
+PACKET_TIMER = 6  # the timer of a busy server expired
+PACKET_LEADER_READY = 7  # an elected server has persisted its vote for itself, and leads now
+PACKET_FAULT = 9  # a fault of [[scenario.event]] begins or ends
+PACKET_REPOLL = 11  # a candidate repeats its request to voters that have not answered
+PACKET_WRITE = 12  # a server begins a slow write of clients' entries
+PACKET_CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
 
 # Events that may restart a server's timer. They are bits, because one handler can cause several.
-START = 1  # the server started
-CONTACT = 2  # it accepted an append request of its own or a higher term
-VOTE_GRANTED = 4  # it granted a vote
-NEW_TERM = 8  # as a follower, it adopted a higher term
-CANDIDATE_STEP_DOWN = 16  # as a candidate or pre-candidate, it adopted a higher term
-LEADER_STEP_DOWN = 32  # as a leader or a rejected candidate, it stepped down
-FOLLOW_LEADER = 64  # as a candidate or pre-candidate, it found a leader of its term
-PRE_CAMPAIGN = 128  # it requested pre-votes
-CAMPAIGN = 256  # it requested votes
-HEARTBEAT_SENT = 512  # as a leader, it sent heartbeats
-ELECTION_LOST = 2048  # as a candidate or pre-candidate, it can no longer win
-TIMER_EXPIRED = 1024  # its timer expired
-CAMPAIGN_TRANSFER = 4096  # it campaigns because the leader requested it
-CAMPAIGN_SKIPPED = 8192  # its timer expired, but it may not campaign, or not yet
-QUORUM_MISSED = 16384  # as a leader, it found no quorum, and will look again before it steps down
-LOG_OUTDATED = 32768  # as a candidate, it was refused by a server with a longer log
+ON_START = 1  # the server started
+ON_CONTACT = 2  # it accepted an append request of its own or a higher term
+ON_VOTE_GRANTED = 4  # it granted a vote
+ON_NEW_TERM = 8  # as a follower, it adopted a higher term
+ON_CANDIDATE_STEP_DOWN = 16  # as a candidate or pre-candidate, it adopted a higher term
+ON_LEADER_STEP_DOWN = 32  # as a leader or a rejected candidate, it stepped down
+ON_FOLLOW_LEADER = 64  # as a candidate or pre-candidate, it found a leader of its term
+ON_PRE_CAMPAIGN = 128  # it requested pre-votes
+ON_CAMPAIGN = 256  # it requested votes
+ON_HEARTBEAT_SENT = 512  # as a leader, it sent heartbeats
+ON_ELECTION_LOST = 2048  # as a candidate or pre-candidate, it can no longer win
+ON_TIMER_EXPIRED = 1024  # its timer expired
+ON_CAMPAIGN_TRANSFER = 4096  # it campaigns because the leader requested it
+ON_CAMPAIGN_SKIPPED = 8192  # its timer expired, but it may not campaign, or not yet
+ON_QUORUM_MISSED = (
+    16384  # as a leader, it found no quorum, and will look again before it steps down
+)
+ON_LOG_OUTDATED = 32768  # as a candidate, it was refused by a server with a longer log
 
-CANDIDACY_CHANGED = 16 + 32 + 64 + 128 + 256 + 512  # a candidacy began or ended
+ON_CANDIDACY_CHANGED = 16 + 32 + 64 + 128 + 256 + 512  # a candidacy began or ended
 
 # What a server must persist after a handler, usually before it sends anything (bits).
 PERSIST_CANDIDACY = 1
@@ -94,14 +96,14 @@ DRAW_FAULT_PEER = 32
 DRAW_TURN = 33
 
 # Kinds of distribution (distributions.py).
-CONSTANT = 0
-UNIFORM = 1
-NORMAL = 2
-EXPONENTIAL = 3
-LOGNORMAL = 4
-PARETO = 5
-MIXTURE = 6
-SAMPLES = 7
+DIST_CONSTANT = 0
+DIST_UNIFORM = 1
+DIST_NORMAL = 2
+DIST_EXPONENTIAL = 3
+DIST_LOGNORMAL = 4
+DIST_PARETO = 5
+DIST_MIXTURE = 6
+DIST_SAMPLES = 7
 
 # Stop rules (stop.py), and the status of a trial.
 STOP_ON_LEADER = 0
@@ -109,16 +111,18 @@ STOP_ON_FOLLOWED = 1
 STOP_ON_STABLE = 2
 STOP_ON_DURATION = 3
 
-RUNNING = 0
-DONE = 1
-QUEUE_FULL = 2
-TERMS_FULL = 3
-TRACE_FULL = 4
-CANCELLED = 5
-DELAY_FULL = 6  # the extra delays of a link exceed DELAY_MAX
-TIMEOUT_REFUSED = 7  # a custom timeout strategy returned an invalid timeout
-UNKNOWN_EVENT = 8  # no handler exists for a packet or a fault, which is a mistake in raftfast
-LANES_DIFFER = 9  # the event loop contradicts lanes, which is a mistake in raftfast
+STATUS_RUNNING = 0
+STATUS_DONE = 1
+STATUS_QUEUE_FULL = 2
+STATUS_TERMS_FULL = 3
+STATUS_TRACE_FULL = 4
+STATUS_CANCELLED = 5
+STATUS_DELAY_FULL = 6  # the extra delays of a link exceed DELAY_MAX
+STATUS_TIMEOUT_REFUSED = 7  # a custom timeout strategy returned an invalid timeout
+STATUS_UNKNOWN_EVENT = (
+    8  # no handler exists for a packet or a fault, which is a mistake in raftfast
+)
+STATUS_LANES_DIFFER = 9  # the event loop contradicts lanes, which is a mistake in raftfast
 
 # Events in the trace of a trial (trace_buffer.py).
 TRACE_SENT = 0
@@ -165,10 +169,10 @@ COLUMNS_SIZE = 20
 ) = range(COLUMNS_SIZE)
 
 # Invariants of Raft that a trial can violate (bits, safety.py).
-TERM_WENT_BACK = 1
-VOTED_TWICE = 2
-TWO_LEADERS = 4
-NO_MAJORITY = 8
+UNSAFE_TERM_WENT_BACK = 1
+UNSAFE_VOTED_TWICE = 2
+UNSAFE_TWO_LEADERS = 4
+UNSAFE_NO_MAJORITY = 8
 
 # How a server decides on pre-votes, how long it refuses votes because it has a leader (STICKY), for
 # which answers a candidate waits although it has enough votes (WAIT), and when a leader asks
@@ -178,9 +182,9 @@ PRE_VOTE_BY_LOG = 2
 PRE_VOTE_HEARTBEAT_DEAD = 3
 STICKY_BY_AGE = 1
 STICKY_UNTIL_TIMEOUT = 2
-SILENT = 0  # how a server answers a request for its vote
-GRANTED = 1
-REFUSED = 2
+ANSWER_SILENT = 0  # how a server answers a request for its vote
+ANSWER_GRANTED = 1
+ANSWER_REFUSED = 2
 WAIT_FOR_ALL = 1
 WAIT_FOR_HIGHER = 2
 QUORUM_CHECK_BY_AGE = 1
@@ -265,19 +269,19 @@ PRIORITY_DECAY = 1
 PRIORITY_DECAY_FIXED = 2
 PRIORITY_DECAY_AFTER_SKIP = 3
 
-# Faults (faults.py): of servers, and from PARTITION on of links. The last three stand for a server.
-CRASH = 1
-RESTART = 2
-PAUSE = 3
-RESUME = 4
-TRANSFER = 5
-DISK_STALL = 6
-PARTITION = 7
-HEAL = 8
-BLOCK = 9
-UNBLOCK = 10
-SLOW = 11
-ISOLATE = 12
+# Faults (faults.py): of servers, and from FAULT_PARTITION on of links. The last three stand for a server.
+FAULT_CRASH = 1
+FAULT_RESTART = 2
+FAULT_PAUSE = 3
+FAULT_RESUME = 4
+FAULT_TRANSFER = 5
+FAULT_DISK_STALL = 6
+FAULT_PARTITION = 7
+FAULT_HEAL = 8
+FAULT_BLOCK = 9
+FAULT_UNBLOCK = 10
+FAULT_SLOW = 11
+FAULT_ISOLATE = 12
 CURRENT_LEADER = -2
 RANDOM_SERVER = -3
 RANDOM_PEER = -4  # the other end of a link whose one end is RANDOM_SERVER

@@ -18,8 +18,8 @@ from .trial_start import TrialStart
 class Ensemble(TrialStart):
     """The servers of one scenario, which run trial after trial. Ensembles share no state.
 
-    A trial that exceeds one of the capacities (see `Parts`) ends with QUEUE_FULL, TERMS_FULL or
-    TRACE_FULL and has no result.
+    A trial that exceeds one of the capacities (see `Parts`) ends with STATUS_QUEUE_FULL, STATUS_TERMS_FULL or
+    STATUS_TRACE_FULL and has no result.
     """
 
     def cancel(self) -> None:
@@ -44,17 +44,17 @@ class Ensemble(TrialStart):
         self.row = 0
         self.now = 0
         with nogil:
-            self.status = DONE
+            self.status = STATUS_DONE
             replay_at = self.next_replay(first) - first
             while done < count:
                 events = settled[done]
                 if events == 0:
                     self.row = done
-                    if self.run_trial(seed, first + done) != DONE:
+                    if self.run_trial(seed, first + done) != STATUS_DONE:
                         break
                     self.write_row(done)
                 elif unlikely(done == replay_at):
-                    if self.replay(seed, first + done, done, events) != DONE:
+                    if self.replay(seed, first + done, done, events) != STATUS_DONE:
                         break
                 else:
                     self.events += events
@@ -79,7 +79,7 @@ class Ensemble(TrialStart):
     def replay(self, seed: uint64, trial: int, row: int, events: int) -> int:
         """Run a trial that lanes have settled, event by event, and return its status.
 
-        The status is LANES_DIFFER if a column or the number of `events` differs from that of lanes.
+        The status is STATUS_LANES_DIFFER if a column or the number of `events` differs from that of lanes.
         `row` then has the results of the event loop, and `lanes_row` has those of lanes.
         """
         for column in range(COLUMNS_SIZE):
@@ -92,17 +92,17 @@ class Ensemble(TrialStart):
         self.run_trial(seed, trial)
         self.settles_first = settles_first
         self.settles_campaigns = settles_campaigns
-        if self.status != DONE:
+        if self.status != STATUS_DONE:
             return self.status
         self.write_row(row)
         differs = events != self.events
         for column in range(COLUMNS_SIZE):
             differs |= self.lanes_row[column] != self.columns[column * self.stride + row]
-        self.status = LANES_DIFFER if differs else DONE
+        self.status = STATUS_LANES_DIFFER if differs else STATUS_DONE
         return self.status
 
     def run_trial(self, seed: uint64, trial: int) -> int:
-        """Run one trial and return its status, which is DONE if it has a result."""
+        """Run one trial and return its status, which is STATUS_DONE if it has a result."""
         self.start_trial(seed, trial)
         self.is_fresh = 0
         if self.settles_first and not self.trace_buffer.enabled:
@@ -139,8 +139,8 @@ class Ensemble(TrialStart):
             if events & 4095 == 0:
                 self.check_limits()
         self.finish_trial()
-        if self.status == RUNNING:
-            self.status = DONE
+        if self.status == STATUS_RUNNING:
+            self.status = STATUS_DONE
             self.events = events + self.quiet_time.events + self.undisturbed.events
         return self.status
 
@@ -167,20 +167,20 @@ class Ensemble(TrialStart):
     def check_limits(self) -> None:
         """End the trial if it was cancelled or exceeded a limit, and set `status`."""
         if self.cancelled:
-            self.status = CANCELLED
+            self.status = STATUS_CANCELLED
         elif self.queue.overflowed or self.server_queue.overflowed or self.dynatune.overflowed:
-            self.status = QUEUE_FULL
+            self.status = STATUS_QUEUE_FULL
         elif self.counters.overflowed or self.safety.overflowed:
-            self.status = TERMS_FULL
+            self.status = STATUS_TERMS_FULL
         elif self.trace_buffer.overflowed:
-            self.status = TRACE_FULL
+            self.status = STATUS_TRACE_FULL
         elif self.network.overflowed:
-            self.status = DELAY_FULL
+            self.status = STATUS_DELAY_FULL
         elif self.strategy.failed:
-            self.status = TIMEOUT_REFUSED
+            self.status = STATUS_TIMEOUT_REFUSED
         elif self.raft.got_unknown or self.faults.has_unknown:
-            self.status = UNKNOWN_EVENT
-        if self.status != RUNNING:
+            self.status = STATUS_UNKNOWN_EVENT
+        if self.status != STATUS_RUNNING:
             self.stop.end_now()
 
     # Events: deliveries and expired timers.
@@ -193,7 +193,7 @@ class Ensemble(TrialStart):
         if unlikely(self.uses_slow_path):
             if not self.accept(server, packet, term):
                 return NONE
-            if kind_of(packet) == TIMER:
+            if kind_of(packet) == PACKET_TIMER:
                 self.on_timeout(server)
                 return server
         self.raft.step(server, packet, term, self.now)
@@ -220,7 +220,7 @@ class Ensemble(TrialStart):
             elif not self.server_queue.is_free(server, self.now):
                 self.server_queue.enqueue(server, packet, term)
                 return 0
-        if self.trace_buffer.enabled and kind_of(packet) != TIMER:
+        if self.trace_buffer.enabled and kind_of(packet) != PACKET_TIMER:
             self.trace_buffer.record_message(
                 self.now, TRACE_RECEIVED, packet, term, self.raft.log[server]
             )
@@ -232,9 +232,9 @@ class Ensemble(TrialStart):
         """Read the Dynatune data of a message. A leader uses only responses of its own term."""
         self.dynatune.read_attachment(packet)
         if (
-            kind_of(packet) == APPEND_RESPONSE
+            kind_of(packet) == PACKET_APPEND_RESPONSE
             and term == self.raft.term[server]
-            and self.raft.role[server] == LEADER
+            and self.raft.role[server] == ROLE_LEADER
         ):
             self.timeouts.on_heartbeat_response(server, sender_of(packet), self.now)
 
@@ -243,24 +243,24 @@ class Ensemble(TrialStart):
 
         Returns 0 if it is one of these, else 1.
         """
-        if kind == LEADER_READY:
+        if kind == PACKET_LEADER_READY:
             self.become_leader(server, term, self.now)
-        elif kind == FAULT:
+        elif kind == PACKET_FAULT:
             server = self.faults.fire(packet, self.now)
             self.availability.update(self.now)
             self.last_server = server if server >= 0 else self.last_server
-        elif kind == WRITE:
+        elif kind == PACKET_WRITE:
             if self.disks.is_write_due(server, payload_of(packet), self.now):
                 # etcd sends an entry before it writes it (etcdserver/raft.go).
-                if self.raft.role[server] == LEADER:
+                if self.raft.role[server] == ROLE_LEADER:
                     self.replicate(server)
                 self.disks.write(server, self.now)
                 self.trace_write(server)
                 if self.lease_holder.enabled:
                     self.availability.update_lease(self.now)
-        elif kind == CLIENT_APPEND:
+        elif kind == PACKET_CLIENT_APPEND:
             self.replicate(self.faults.find_leader())
-        elif kind == REPOLL:
+        elif kind == PACKET_REPOLL:
             self.repoll(server, packet)
         else:
             return 0
@@ -306,7 +306,7 @@ class Ensemble(TrialStart):
         if self.clock.has_loop:
             at = self.clock.next_poll(server, at, now)
         ballot = self.server_queue.candidacy_numbers[server]
-        self.queue.push(at, make_packet(REPOLL, 0, server, ballot), 0)
+        self.queue.push(at, make_packet(PACKET_REPOLL, 0, server, ballot), 0)
 
     def fire_timer(self, server: int) -> int:
         """Handle an expired timer. Return `server`, or NONE if the state machine did not run.
@@ -324,7 +324,7 @@ class Ensemble(TrialStart):
             if not self.server_queue.is_free(server, self.now):
                 self.timeouts.stop(server)
                 number = self.timeouts.start_number[server]
-                self.server_queue.enqueue(server, make_packet(TIMER, 0, server, number), 0)
+                self.server_queue.enqueue(server, make_packet(PACKET_TIMER, 0, server, number), 0)
                 return NONE
         if unlikely(self.has_quiet_time) and self.quiet_time.skip(server, self.now):
             return NONE
@@ -338,7 +338,7 @@ class Ensemble(TrialStart):
         """
         if (
             unlikely(self.timeouts.free_running)
-            and self.raft.role[server] == FOLLOWER
+            and self.raft.role[server] == ROLE_FOLLOWER
             and not self.timeouts.is_overdue(server, self.now)
         ):
             self.raft.clear_outputs(self.now)
@@ -352,7 +352,7 @@ class Ensemble(TrialStart):
             self.trace_buffer.record(self.now, TRACE_TIMEOUT, server, NONE, role, term, 0, 0)
         if (
             unlikely(self.clients_write)
-            and self.raft.role[server] == LEADER
+            and self.raft.role[server] == ROLE_LEADER
             and not self.raft.is_transferring(server)
         ):
             self.raft.new_entries = self.disks.has_new_entries(self.now)
@@ -375,13 +375,13 @@ class Ensemble(TrialStart):
             self.safety.check_change(server, term, voted_for)
         timer_events = self.raft.timer_events
         if timer_events:
-            if unlikely(timer_events & (CAMPAIGN | PRE_CAMPAIGN)):
+            if unlikely(timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN)):
                 self.counters.record_campaign(server, timer_events, term, now)
             if unlikely(self.raft.role[server] != self.safety.role[server]):
                 self.change_role(server, at)
                 if self.stop.ended:
                     return
-            if timer_events & HEARTBEAT_SENT and unlikely(self.has_writes):
+            if timer_events & ON_HEARTBEAT_SENT and unlikely(self.has_writes):
                 at = self.server_queue.persist_lead(server, self.raft.to_persist, at)
                 self.disks.wait_for_write(server, at, now)
             started_at = at if at == now else self.timer_start(timer_events, now, at)
@@ -392,13 +392,13 @@ class Ensemble(TrialStart):
             if unlikely(at > now) and not self.sends_before_write(timer_events):
                 self.network.send_outbox_later(at)
             elif not (
-                timer_events & (CAMPAIGN | PRE_CAMPAIGN)
+                timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN)
                 and self.settles_campaigns
                 and not self.trace_buffer.enabled
                 and self.undisturbed.settle(server, now)
             ):
                 self.network.send_outbox(now)
-        if unlikely(timer_events & CONTACT):
+        if unlikely(timer_events & ON_CONTACT):
             self.on_leader_contact(server, term)
 
     def timer_start(self, timer_events: int, now: int, written_at: int) -> int:
@@ -410,7 +410,7 @@ class Ensemble(TrialStart):
         """
         if self.server_queue.writes_block == WRITES_BLOCK_SENDING:
             return now
-        is_candidate = timer_events & CAMPAIGN and not timer_events & HEARTBEAT_SENT
+        is_candidate = timer_events & ON_CAMPAIGN and not timer_events & ON_HEARTBEAT_SENT
         return now if self.timer_before_write and is_candidate else written_at
 
     def sends_before_write(self, timer_events: int) -> int:
@@ -419,7 +419,9 @@ class Ensemble(TrialStart):
         braft does so (node.cpp).
         """
         return (
-            self.overlapped_writes and timer_events & CAMPAIGN and not timer_events & HEARTBEAT_SENT
+            self.overlapped_writes
+            and timer_events & ON_CAMPAIGN
+            and not timer_events & ON_HEARTBEAT_SENT
         )
 
     def persist(self, server: int, now: int) -> int:
@@ -453,12 +455,12 @@ class Ensemble(TrialStart):
         A candidate that campaigns again is traced as a new candidate.
         """
         before = self.safety.role[server]
-        if self.raft.timer_events & PRE_CAMPAIGN:
-            self.trace_role(server, before, PRE_CANDIDATE, now)
-            before = PRE_CANDIDATE
-        if self.raft.timer_events & CAMPAIGN:
-            self.trace_role(server, before, CANDIDATE, now)
-            before = CANDIDATE
+        if self.raft.timer_events & ON_PRE_CAMPAIGN:
+            self.trace_role(server, before, ROLE_PRE_CANDIDATE, now)
+            before = ROLE_PRE_CANDIDATE
+        if self.raft.timer_events & ON_CAMPAIGN:
+            self.trace_role(server, before, ROLE_CANDIDATE, now)
+            before = ROLE_CANDIDATE
         if self.raft.role[server] != before:
             self.trace_role(server, before, self.raft.role[server], now)
 
@@ -473,13 +475,13 @@ class Ensemble(TrialStart):
 
         A leader that missed its quorum looks again later.
         """
-        if timer_events & QUORUM_MISSED:
+        if timer_events & ON_QUORUM_MISSED:
             key = random_key(DRAW_RECHECK, server)
             delay = self.distributions.sample(self.recheck, key, self.now)
             self.timeouts.start_fixed(server, delay, at)
         if self.backoff.enabled:
             self.backoff.on_timer_events(server, timer_events, self.now)
-        if self.repoll_ns > 0 and timer_events & CANDIDACY_CHANGED:
+        if self.repoll_ns > 0 and timer_events & ON_CANDIDACY_CHANGED:
             self.server_queue.candidacy_numbers[server] += 1
             if self.raft.is_campaigning(server):
                 self.schedule_repoll(server, at)
@@ -498,16 +500,18 @@ class Ensemble(TrialStart):
         before = self.safety.role[server]
         role = self.raft.role[server]
         self.safety.role[server] = role
-        if before == LEADER:
+        if before == ROLE_LEADER:
             self.counters.record_step_down(self.now)
             self.stop.record_step_down(server)
             if self.availability.enabled:
                 self.availability.update(self.now)
-        if role == LEADER:
+        if role == ROLE_LEADER:
             if unlikely(self.catch_up_ns > 0):
                 at = max(at, self.caught_up_at(server))
             if at > self.now:
-                self.queue.push(at, make_packet(LEADER_READY, 0, server, 0), self.raft.term[server])
+                self.queue.push(
+                    at, make_packet(PACKET_LEADER_READY, 0, server, 0), self.raft.term[server]
+                )
             else:
                 self.become_leader(server, self.raft.term[server], at)
 
@@ -521,7 +525,7 @@ class Ensemble(TrialStart):
         for i in range(self.nodes):
             if (
                 i != server
-                and self.raft.role[i] == LEADER
+                and self.raft.role[i] == ROLE_LEADER
                 and (
                     self.server_queue.paused[i]
                     or not self.network.can_reach(server, i)

@@ -99,7 +99,7 @@ class Parts:
         # The server of the last event, which may continue with its queue.
         self.last_server = NONE
         self.cancelled = 0
-        self.status = DONE
+        self.status = STATUS_DONE
         self.now = 0
 
     def reconfigure(self, config: EngineConfig) -> None:

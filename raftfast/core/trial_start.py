@@ -28,7 +28,7 @@ class TrialStart(Parts):
             if self.uses_dynatune:
                 self.dynatune.clear()
             self.strategy.start_trial()
-        self.status = RUNNING
+        self.status = STATUS_RUNNING
         self.raft.forget_entries()
         if self.distinct_logs:
             self.shuffle_logs()
@@ -254,5 +254,5 @@ class TrialStart(Parts):
     def trace_timers(self, now: int) -> None:
         """Trace the election timers that were set at `now`, since the last call."""
         for i in range(self.nodes):
-            expiry = NEVER if self.raft.role[i] == LEADER else self.timeouts.expected_expiry(i)
+            expiry = NEVER if self.raft.role[i] == ROLE_LEADER else self.timeouts.expected_expiry(i)
             self.trace_buffer.record_timer(now, i, expiry)

@@ -34,7 +34,7 @@ class DistributionTable:
         return self.row_of[key]
 
     def _fill(self, row: int, d: Distribution, above_ms: float = 0.0) -> None:
-        kind = getattr(constants, d.kind.upper())
+        kind = getattr(constants, f"DIST_{d.kind.upper()}")
         base = ns(d.plus_ms)
         a = b = c = 0.0
         first = start = count = 0

@@ -33,10 +33,10 @@ if TYPE_CHECKING:
     from ..statistics.histograms.histograms import Histograms
 
 _INVARIANTS = {
-    constants.TERM_WENT_BACK: "a term went back",
-    constants.VOTED_TWICE: "a server voted twice in one term",
-    constants.TWO_LEADERS: "two leaders in one term",
-    constants.NO_MAJORITY: "a leader without a majority of votes",
+    constants.UNSAFE_TERM_WENT_BACK: "a term went back",
+    constants.UNSAFE_VOTED_TWICE: "a server voted twice in one term",
+    constants.UNSAFE_TWO_LEADERS: "two leaders in one term",
+    constants.UNSAFE_NO_MAJORITY: "a leader without a majority of votes",
 }
 _REPLAYS_MAX = 1000
 _COLUMN_BYTES = 8

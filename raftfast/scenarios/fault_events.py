@@ -136,7 +136,7 @@ def rows(
             ends = [(constants.CURRENT_LEADER, transferee)]
         elif event.from_:
             ends = _pairs(event)
-        do: int = getattr(constants, event.do.upper().replace("-", "_"))
+        do: int = getattr(constants, f"FAULT_{event.do.upper()}".replace("-", "_"))
         head = (entry, do, *at, every)
         out += [(*head, *pair, duration, amount) for pair in ends]
     return out, groups

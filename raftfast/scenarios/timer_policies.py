@@ -16,19 +16,22 @@ from ..core.config import TimersConfig
 
 # Events of `core.constants`, as bits. If several happen at once, a redraw takes precedence; those
 # that a policy does not name leave the timer running.
-_HEARD = constants.CONTACT | constants.VOTE_GRANTED
-_EXPIRED = constants.CAMPAIGN_SKIPPED | constants.PRE_CAMPAIGN
-_BEGINS = constants.START | constants.LEADER_STEP_DOWN
+_HEARD = constants.ON_CONTACT | constants.ON_VOTE_GRANTED
+_EXPIRED = constants.ON_CAMPAIGN_SKIPPED | constants.ON_PRE_CAMPAIGN
+_BEGINS = constants.ON_START | constants.ON_LEADER_STEP_DOWN
 
-_REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.CAMPAIGN, restart_on=0)
+_REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.ON_CAMPAIGN, restart_on=0)
 # Heartbeats and granted votes do not affect a free-running timer; a change of role in a term does.
-_FREE_RUNNING = _BEGINS | _EXPIRED | constants.CAMPAIGN | constants.FOLLOW_LEADER
+_FREE_RUNNING = _BEGINS | _EXPIRED | constants.ON_CAMPAIGN | constants.ON_FOLLOW_LEADER
 
 POLICIES: Mapping[str, TimersConfig] = {
     "redraw": _REDRAW,
     # As in etcd, where reset() draws at a change of term or role. Other events only restart.
     "keep": TimersConfig(
-        redraw_on=_BEGINS | constants.CAMPAIGN | constants.NEW_TERM | constants.FOLLOW_LEADER,
+        redraw_on=_BEGINS
+        | constants.ON_CAMPAIGN
+        | constants.ON_NEW_TERM
+        | constants.ON_FOLLOW_LEADER,
         restart_on=_HEARD | _EXPIRED,
     ),
     "poll": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=1),
@@ -38,7 +41,7 @@ POLICIES: Mapping[str, TimersConfig] = {
     # As in MongoDB (`DelayableTimeoutCallbackWithJitter`), where jitter does not depend on the
     # role. Only a leader that steps down always draws.
     "jitter": TimersConfig(
-        redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.CAMPAIGN, jitter_window=1
+        redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.ON_CAMPAIGN, jitter_window=1
     ),
     "redraw-each-tick": replace(_REDRAW, each_tick=1),
 }
@@ -47,7 +50,7 @@ POLICIES: Mapping[str, TimersConfig] = {
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
 """The policies that `runs.live.machine.Raft` offers: they need no part of the simulator."""
 
-_STEP_DOWN = {"keep": 0, "redraw": constants.CANDIDATE_STEP_DOWN}
+_STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 
 
 def policy(
@@ -64,7 +67,7 @@ def policy(
     if step_down_timer not in _STEP_DOWN:
         names = ", ".join(_STEP_DOWN)
         raise ValueError(f"step_down_timer: must be one of {names}, not {step_down_timer!r}")
-    found, asks = POLICIES[timer], constants.PRE_CAMPAIGN
+    found, asks = POLICIES[timer], constants.ON_PRE_CAMPAIGN
     redraw_on, restart_on = found.redraw_on | _STEP_DOWN[step_down_timer], found.restart_on
     if redraw_on_precandidate:
         redraw_on, restart_on = redraw_on | asks, restart_on & ~asks

@@ -9,10 +9,10 @@ from .._util.limits import NS_PER_MS
 from ..core import constants
 
 _ROLES = {
-    constants.FOLLOWER: "follower",
-    constants.PRE_CANDIDATE: "pre-candidate",
-    constants.CANDIDATE: "candidate",
-    constants.LEADER: "leader",
+    constants.ROLE_FOLLOWER: "follower",
+    constants.ROLE_PRE_CANDIDATE: "pre-candidate",
+    constants.ROLE_CANDIDATE: "candidate",
+    constants.ROLE_LEADER: "leader",
 }
 _EVENTS = {
     constants.TRACE_SENT: "send",
@@ -31,7 +31,7 @@ _EVENTS = {
     constants.TRACE_WRITE: "write",
 }
 _LINK_FAULTS = {
-    getattr(constants, name.upper()): name
+    getattr(constants, f"FAULT_{name.upper()}"): name
     for name in ("partition", "heal", "block", "unblock", "slow", "isolate")
 }
 _LINK_FAULTS |= {-kind: f"{name} end" for kind, name in _LINK_FAULTS.items()}
@@ -53,8 +53,8 @@ _LINK_TEXTS = {
     "isolate": "all links of {} blocked",
     "isolate end": "isolation of {} ends",
 }
-_REQUESTS = (constants.VOTE_REQUEST, constants.PRE_VOTE_REQUEST)
-_ANSWERS = (constants.VOTE_RESPONSE, constants.PRE_VOTE_RESPONSE)
+_REQUESTS = (constants.PACKET_VOTE_REQUEST, constants.PACKET_PRE_VOTE_REQUEST)
+_ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
 
 
 @dataclass(frozen=True)

@@ -48,9 +48,9 @@ NS_PER_MS = 1_000_000
 def message(sender: int, to: int | str, kind: int, term: int, payload: int) -> str:
     """A message as a script has it."""
     text = f"{sender} -> {to} {constants.MESSAGES[kind]}, term {term}"
-    if kind == constants.PRE_VOTE_RESPONSE:
+    if kind == constants.PACKET_PRE_VOTE_RESPONSE:
         return text + (f", granted for term {payload}" if payload else ", refused")
-    if kind in (constants.VOTE_RESPONSE, constants.APPEND_RESPONSE):
+    if kind in (constants.PACKET_VOTE_RESPONSE, constants.PACKET_APPEND_RESPONSE):
         return text + (", granted" if payload else ", refused")
     log = payload % constants.TRANSFER_FLAG
     return text + f", log {log}" * (log > 0) + ", transfer" * (payload != log)
@@ -80,7 +80,7 @@ class Servers:
         text += f", voted for {raft.voted_for[i]}" * (raft.voted_for[i] != constants.NONE)
         text += f", leader {raft.leader[i]}" * (raft.leader[i] != constants.NONE)
         text += f", log {raft.log[i]}" * (raft.log[i] > 0)
-        if role != constants.FOLLOWER:
+        if role != constants.ROLE_FOLLOWER:
             text += f", votes {raft.votes_granted[i]}"
             text += f", refusals {raft.votes_refused[i]}" * (raft.votes_refused[i] > 0)
         return text

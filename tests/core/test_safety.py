@@ -177,8 +177,8 @@ def test_two_leaders_in_one_term_are_caught_on_both_backends(engine):
     broken = set()
     for trial in (result.samples["violations"] > 1).nonzero()[0][:20]:
         worker.run(1, int(trial), 1)
-        broken.add(worker.ensemble.safety.broken & constants.TWO_LEADERS)
-    assert constants.TWO_LEADERS in broken
+        broken.add(worker.ensemble.safety.broken & constants.UNSAFE_TWO_LEADERS)
+    assert constants.UNSAFE_TWO_LEADERS in broken
 
 
 def test_each_invariant_by_itself(engine):
@@ -201,28 +201,28 @@ def test_each_invariant_by_itself(engine):
 
     back = fresh()
     back.check_change(0, 4, constants.NONE)
-    assert back.broken == constants.TERM_WENT_BACK
+    assert back.broken == constants.UNSAFE_TERM_WENT_BACK
 
     twice = fresh()
     twice.check_change(0, 6, 1)
     twice.check_change(0, 6, 2)
-    assert twice.broken == constants.VOTED_TWICE
+    assert twice.broken == constants.UNSAFE_VOTED_TWICE
 
     forgotten = fresh()
     forgotten.check_change(0, 6, 1)
     forgotten.check_change(0, 6, constants.NONE)
-    assert forgotten.broken == constants.VOTED_TWICE
+    assert forgotten.broken == constants.UNSAFE_VOTED_TWICE
 
     alone = fresh()
     alone.check_change(0, 6, 0)
     alone.check_leader(0, 6, 2)
-    assert alone.broken == constants.NO_MAJORITY
+    assert alone.broken == constants.UNSAFE_NO_MAJORITY
 
     too_soon = fresh()
     for server in (0, 1, 2):
         too_soon.check_change(server, 6, 0)
     too_soon.check_leader(0, 6, 1)
-    assert too_soon.broken == constants.NO_MAJORITY
+    assert too_soon.broken == constants.UNSAFE_NO_MAJORITY
 
     two = fresh()
     for server in (0, 1, 2):
@@ -230,7 +230,7 @@ def test_each_invariant_by_itself(engine):
     two.check_leader(0, 6, 3)
     two.check_change(1, 7, 1)
     two.check_leader(1, 6, 3)
-    assert two.broken & constants.TWO_LEADERS
+    assert two.broken & constants.UNSAFE_TWO_LEADERS
 
 
 def test_recorded_votes_count_once_and_only_from_voters(engine):
@@ -249,11 +249,11 @@ def test_recorded_votes_count_once_and_only_from_voters(engine):
     cast(3, 0)
     cast(1, 1)
     assert safety.check_leader(0, 6, 2) == 1
-    assert (safety.broken, safety.violations) == (constants.NO_MAJORITY, 1)
+    assert (safety.broken, safety.violations) == (constants.UNSAFE_NO_MAJORITY, 1)
     safety.check_change(1, 0, constants.NONE)
     cast(1, 0)
     assert (safety.broken, safety.violations) == (
-        constants.NO_MAJORITY | constants.TERM_WENT_BACK | constants.VOTED_TWICE, 3
+        constants.UNSAFE_NO_MAJORITY | constants.UNSAFE_TERM_WENT_BACK | constants.UNSAFE_VOTED_TWICE, 3
     )  # fmt: skip
     # Now there is a majority. Repeating the same vote is no violation, even if it was forgotten.
     safety.check_leader(0, 6, 2)
@@ -267,4 +267,7 @@ def test_recorded_votes_count_once_and_only_from_voters(engine):
     safety.start_votes()
     assert safety.check_leader(0, 6, 3) == 1
     assert safety.check_leader(2, 6, 3) == 0
-    assert (safety.broken, safety.violations) == (constants.NO_MAJORITY | constants.TWO_LEADERS, 2)
+    assert (safety.broken, safety.violations) == (
+        constants.UNSAFE_NO_MAJORITY | constants.UNSAFE_TWO_LEADERS,
+        2,
+    )

@@ -91,7 +91,7 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     timer.start(0, 0, 1)
     waits = []
     for now in range(0, 10_000 * ms, 50 * ms):
-        timer.apply(0, constants.CONTACT, now)
+        timer.apply(0, constants.ON_CONTACT, now)
         waits.append(timer.deadline(0) - now)
     drawn = [i for i in range(1, len(waits)) if waits[i] != waits[i - 1]]
     assert len(drawn) in (9, 10)

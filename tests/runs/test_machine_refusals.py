@@ -148,12 +148,12 @@ def test_the_largest_cluster_and_the_highest_term(engine: str) -> None:
 def test_every_kind_of_message_is_translated_or_refused() -> None:
     """A kind that is new to the simulator must not turn into another message."""
     kinds = {
-        constants.VOTE_REQUEST: VoteRequest(1, 0, 5, 1),
-        constants.VOTE_RESPONSE: VoteResponse(1, 0, 5, True),
-        constants.APPEND_REQUEST: AppendRequest(1, 0, 5),
-        constants.APPEND_RESPONSE: AppendResponse(1, 0, 5, True),
-        constants.PRE_VOTE_REQUEST: PreVoteRequest(1, 0, 5, 1),
-        constants.PRE_VOTE_RESPONSE: PreVoteResponse(1, 0, 5, 1),
+        constants.PACKET_VOTE_REQUEST: VoteRequest(1, 0, 5, 1),
+        constants.PACKET_VOTE_RESPONSE: VoteResponse(1, 0, 5, True),
+        constants.PACKET_APPEND_REQUEST: AppendRequest(1, 0, 5),
+        constants.PACKET_APPEND_RESPONSE: AppendResponse(1, 0, 5, True),
+        constants.PACKET_PRE_VOTE_REQUEST: PreVoteRequest(1, 0, 5, 1),
+        constants.PACKET_PRE_VOTE_RESPONSE: PreVoteResponse(1, 0, 5, 1),
     }
     for kind in range(16):
         packet = make_packet(kind, 1, 0, 1)

@@ -104,25 +104,25 @@ def masks(*names: str) -> tuple[int, int]:
 
 
 def test_the_masks_of_redraw_and_keep() -> None:
-    common = constants.START | constants.LEADER_STEP_DOWN | constants.CAMPAIGN
+    common = constants.ON_START | constants.ON_LEADER_STEP_DOWN | constants.ON_CAMPAIGN
     redraw = (
         common
-        | constants.CONTACT
-        | constants.VOTE_GRANTED
-        | constants.CAMPAIGN_SKIPPED
-        | constants.PRE_CAMPAIGN
+        | constants.ON_CONTACT
+        | constants.ON_VOTE_GRANTED
+        | constants.ON_CAMPAIGN_SKIPPED
+        | constants.ON_PRE_CAMPAIGN
     )
     assert masks("redraw", "keep") == masks("fixed", "keep") == (redraw, 0)
-    assert masks("redraw", "redraw") == (redraw | constants.CANDIDATE_STEP_DOWN, 0)
+    assert masks("redraw", "redraw") == (redraw | constants.ON_CANDIDATE_STEP_DOWN, 0)
     keep = (
-        common | constants.NEW_TERM | constants.FOLLOW_LEADER,
-        constants.CONTACT
-        | constants.VOTE_GRANTED
-        | constants.CAMPAIGN_SKIPPED
-        | constants.PRE_CAMPAIGN,
+        common | constants.ON_NEW_TERM | constants.ON_FOLLOW_LEADER,
+        constants.ON_CONTACT
+        | constants.ON_VOTE_GRANTED
+        | constants.ON_CAMPAIGN_SKIPPED
+        | constants.ON_PRE_CAMPAIGN,
     )
     assert masks("keep", "keep") == keep
-    assert masks("keep", "redraw") == (keep[0] | constants.CANDIDATE_STEP_DOWN, keep[1])
+    assert masks("keep", "redraw") == (keep[0] | constants.ON_CANDIDATE_STEP_DOWN, keep[1])
 
 
 def test_unknown_policies_are_refused() -> None:

@@ -97,7 +97,7 @@ class Availability:
         leader = NONE
         for i in range(self.raft.nodes):
             is_newer = leader == NONE or self.raft.term[i] > self.raft.term[leader]
-            if self.raft.role[i] == LEADER and is_newer and self.can_commit(i):
+            if self.raft.role[i] == ROLE_LEADER and is_newer and self.can_commit(i):
                 leader = i
         return leader
 

@@ -63,11 +63,11 @@ class Counters:
         """
         if self.detect_ns < 0:
             self.detect_ns = now
-        if timer_events & PRE_CAMPAIGN:
+        if timer_events & ON_PRE_CAMPAIGN:
             self.pre_campaigns += 1
-        if self.leaders > 0 and not timer_events & CAMPAIGN_TRANSFER:
+        if self.leaders > 0 and not timer_events & ON_CAMPAIGN_TRANSFER:
             self.needless_campaigns += 1
-        if not timer_events & CAMPAIGN:
+        if not timer_events & ON_CAMPAIGN:
             return
         if term >= self.terms:
             self.overflowed = 1

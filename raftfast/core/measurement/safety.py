@@ -76,7 +76,7 @@ class Safety:
 
     def set_follower(self, server: int, term: int, voted_for: int) -> None:
         """Set the initial state of a follower, without checks."""
-        self.role[server] = FOLLOWER
+        self.role[server] = ROLE_FOLLOWER
         self.term[server] = term
         self.voted_for[server] = voted_for
         self.vote_term[server] = NO_TERM
@@ -84,7 +84,7 @@ class Safety:
     def set_leader(self, server: int, term: int) -> None:
         """Set the initial state of the leader of `term`, without checks."""
         self.set_follower(server, term, server)
-        self.role[server] = LEADER
+        self.role[server] = ROLE_LEADER
         self.record_leader(server, term)
 
     def record_leader(self, server: int, term: int) -> None:
@@ -106,9 +106,9 @@ class Safety:
         self.term[server] = term
         self.voted_for[server] = voted_for
         if term < old_term:
-            self.report(TERM_WENT_BACK)
+            self.report(UNSAFE_TERM_WENT_BACK)
         elif term == old_term and old_vote != NONE:
-            self.report(VOTED_TWICE)
+            self.report(UNSAFE_VOTED_TWICE)
         if voted_for != NONE:
             # A vote in a term that the candidate has left no longer matters.
             if self.vote_term[voted_for] < term:
@@ -130,7 +130,7 @@ class Safety:
         has_voted = term == self.term[server] and self.voted_for[server] != NONE
         # If the server remembers its first vote, `check_change` reports the second.
         if self.record_vote(server, term, voted_for) and not has_voted:
-            self.report(VOTED_TWICE)
+            self.report(UNSAFE_VOTED_TWICE)
 
     def record_vote(self, server: int, term: int, voted_for: int) -> int:
         """Keep a vote, and return whether the server's last vote in this term was for another.
@@ -167,7 +167,7 @@ class Safety:
             self.check_majority(server, term, votes, votes_granted)
         if self.leader_of_term[term]:
             if self.leader_of_term[term] != server + 1:
-                self.report(TWO_LEADERS)
+                self.report(UNSAFE_TWO_LEADERS)
             return 0
         self.record_leader(server, term)
         return 1
@@ -177,7 +177,7 @@ class Safety:
         if self.keeps_votes:
             votes = self.votes_received[term * self.nodes + server]
         if votes * 2 <= self.voters or votes_granted * 2 <= self.voters:
-            self.report(NO_MAJORITY)
+            self.report(UNSAFE_NO_MAJORITY)
 
     def had_leader(self, term: int) -> int:
         """Return whether any server became leader in `term`."""

@@ -84,7 +84,7 @@ def with_receiver(packet: int, receiver: int) -> int:
 
 
 def kind_of(packet: int) -> int:
-    """What it is: VOTE_REQUEST, for instance."""
+    """What it is: PACKET_VOTE_REQUEST, for instance."""
     return packet & 15
 
 

@@ -73,13 +73,13 @@ class Backoff:
     def should_campaign(self, server: int, now: int) -> int:
         """Return whether `server` acts on its expired timer. If not, the timer runs again."""
         role = self.raft.role[server]
-        if role == LEADER:
+        if role == ROLE_LEADER:
             return 1
         if self.must_wait(server, now):
             return 0
 
         # A pre-candidate has not lost an election: it did not start one.
-        if self.kind and role == CANDIDATE:
+        if self.kind and role == ROLE_CANDIDATE:
             if self.backing_off[server]:
                 self.backing_off[server] = 0
                 return 1
@@ -95,7 +95,7 @@ class Backoff:
 
         if (
             self.decay
-            and role == FOLLOWER
+            and role == ROLE_FOLLOWER
             and self.raft.priority[server] < self.target_priority[server]
         ):
             self.lower_target_priority(server)
@@ -118,29 +118,33 @@ class Backoff:
     def skip_campaign(self, server: int, now: int) -> None:
         """Restart the timer of `server` without a campaign."""
         self.raft.forget_leader(server)
-        self.timeouts.apply(server, CAMPAIGN_SKIPPED | TIMER_EXPIRED, now)
+        self.timeouts.apply(server, ON_CAMPAIGN_SKIPPED | ON_TIMER_EXPIRED, now)
 
     def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
         """Update the backoff after a handler of `server` reported `timer_events`.
 
         The count of lost elections ends when the server wins, steps down or hears from a leader.
         """
-        if timer_events & LOG_OUTDATED:
+        if timer_events & ON_LOG_OUTDATED:
             self.is_outdated[server] = 1
         if timer_events & (
-            CANDIDATE_STEP_DOWN | LEADER_STEP_DOWN | FOLLOW_LEADER | HEARTBEAT_SENT | CONTACT
+            ON_CANDIDATE_STEP_DOWN
+            | ON_LEADER_STEP_DOWN
+            | ON_FOLLOW_LEADER
+            | ON_HEARTBEAT_SENT
+            | ON_CONTACT
         ):
             self.backing_off[server] = 0
             if self.lost_elections[server] > 0:
                 self.lost_elections[server] = 0
                 self.timeouts.set_backoff(server, 1.0, 0)
-            if timer_events & CONTACT:
+            if timer_events & ON_CONTACT:
                 self.target_priority[server] = self.top_priority
                 self.skipped[server] = 0
         elif (
-            timer_events & ELECTION_LOST
+            timer_events & ON_ELECTION_LOST
             and self.kind == BACKOFF_KAFKA_2024
-            and self.raft.role[server] == CANDIDATE
+            and self.raft.role[server] == ROLE_CANDIDATE
         ):
             self.count_loss(server)
             self.start_backoff(server, now)

@@ -79,11 +79,11 @@ class CustomTimeouts:
         """
         is_campaigning = self.raft.is_campaigning(server)
         since = self.campaigning_since[server]
-        if since != NEVER and (timer_events & TIMER_EXPIRED or not is_campaigning):
+        if since != NEVER and (timer_events & ON_TIMER_EXPIRED or not is_campaigning):
             self.campaign[server] = max(0, now - since)
             since = NEVER
         self.campaigning_since[server] = now if is_campaigning and since == NEVER else since
-        if timer_events & CONTACT:
+        if timer_events & ON_CONTACT:
             if self.contact_term[server] == self.raft.term[server]:
                 gap = max(0, now - self.contact_at[server])
                 self.gap[server] += (gap - self.gap[server]) * GAP_WEIGHT

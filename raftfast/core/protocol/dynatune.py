@@ -106,17 +106,17 @@ class Dynatune:
         The attachment of the message that it handled must have been read before.
         """
         if timer_events & (
-            NEW_TERM
-            | CANDIDATE_STEP_DOWN
-            | LEADER_STEP_DOWN
-            | CAMPAIGN_SKIPPED
-            | PRE_CAMPAIGN
-            | CAMPAIGN
+            ON_NEW_TERM
+            | ON_CANDIDATE_STEP_DOWN
+            | ON_LEADER_STEP_DOWN
+            | ON_CAMPAIGN_SKIPPED
+            | ON_PRE_CAMPAIGN
+            | ON_CAMPAIGN
         ):
             self.reset_follower(server)
-        if timer_events & CAMPAIGN:
+        if timer_events & ON_CAMPAIGN:
             self.reset_leader(server)
-        if timer_events & CONTACT:
+        if timer_events & ON_CONTACT:
             self.on_heartbeat(server)
 
     # Followers.
@@ -294,12 +294,12 @@ class Dynatune:
             return packet
         sender = sender_of(packet)
         kind = kind_of(packet)
-        if kind == APPEND_REQUEST:
+        if kind == PACKET_APPEND_REQUEST:
             pair = sender * self.nodes + receiver_of(packet)
             return packet + self.write_attachment(
                 at, self.last_sent[pair], self.reported_round_trip[pair]
             )
-        if kind == APPEND_RESPONSE:
+        if kind == PACKET_APPEND_RESPONSE:
             return packet + self.write_attachment(
                 self.received_at[sender], 0, self.interval[sender]
             )
@@ -320,7 +320,7 @@ class Dynatune:
         kind = kind_of(packet)
         # The lowest bit is the payload that the message has without Dynatune.
         attachment = payload_of(packet) >> 1
-        if (kind != APPEND_REQUEST and kind != APPEND_RESPONSE) or attachment == 0:
+        if (kind != PACKET_APPEND_REQUEST and kind != PACKET_APPEND_RESPONSE) or attachment == 0:
             return
         slot = attachment % self.capacity
         if self.attachment[slot] != attachment:

@@ -133,7 +133,7 @@ class RaftServers:
 
         `voted_for` and `leader` are server ids or NONE.
         """
-        self.role[server] = FOLLOWER
+        self.role[server] = ROLE_FOLLOWER
         self.term[server] = term
         self.voted_for[server] = voted_for
         self.leader[server] = leader
@@ -145,7 +145,7 @@ class RaftServers:
 
     def stop(self, server: int) -> None:
         """Reset the role and leader of a crashed server. Its term, vote and log are kept."""
-        self.role[server] = FOLLOWER
+        self.role[server] = ROLE_FOLLOWER
         self.leader[server] = NONE
         self.clear_outputs(self.now)
 
@@ -155,7 +155,7 @@ class RaftServers:
         `heartbeats_left` counts down to its next quorum check, if that is periodic.
         """
         self.become_follower(server, term, server, server, now)
-        self.role[server] = LEADER
+        self.role[server] = ROLE_LEADER
         self.votes_granted[server] = self.nodes
         if self.checks_quorum:
             self.start_quorum_checks(server, now)
@@ -243,21 +243,21 @@ class RaftServers:
         kind = kind_of(packet)
         sender = sender_of(packet)
         payload = payload_of(packet)
-        if kind == VOTE_REQUEST:
+        if kind == PACKET_VOTE_REQUEST:
             self.on_vote_request(server, sender, term, payload, now)
-        elif kind == VOTE_RESPONSE:
+        elif kind == PACKET_VOTE_RESPONSE:
             self.on_vote_response(server, sender, term, payload, now)
-        elif kind == APPEND_REQUEST:
+        elif kind == PACKET_APPEND_REQUEST:
             self.on_append_request(server, sender, term, now)
-            if self.logs_grow and payload != self.log[server] and self.timer_events & CONTACT:
+            if self.logs_grow and payload != self.log[server] and self.timer_events & ON_CONTACT:
                 self.copy_log(server, payload)
-        elif kind == APPEND_RESPONSE:
+        elif kind == PACKET_APPEND_RESPONSE:
             self.on_append_response(server, sender, term, now)
-        elif kind == PRE_VOTE_REQUEST:
+        elif kind == PACKET_PRE_VOTE_REQUEST:
             self.on_pre_vote_request(server, sender, term, payload, now)
-        elif kind == PRE_VOTE_RESPONSE:
+        elif kind == PACKET_PRE_VOTE_RESPONSE:
             self.on_pre_vote_response(server, sender, term, payload, now)
-        elif kind == TIMEOUT_NOW:
+        elif kind == PACKET_TIMEOUT_NOW:
             self.on_timeout_now(server, term, payload, now)
         else:
             self.clear_outputs(now)
@@ -266,8 +266,8 @@ class RaftServers:
     def on_timeout(self, server: int, now: int) -> None:
         """Handle an expired timer: a leader sends heartbeats, any other server campaigns."""
         self.clear_outputs(now)
-        self.timer_events = TIMER_EXPIRED
-        if self.role[server] == LEADER:
+        self.timer_events = ON_TIMER_EXPIRED
+        if self.role[server] == ROLE_LEADER:
             if unlikely(self.checks_quorum) and self.has_lost_quorum(server):
                 self.miss_quorum(server)
             else:
@@ -275,7 +275,7 @@ class RaftServers:
         # A candidate waits for more answers than a quorum of votes only until its timer expires.
         elif (
             unlikely(self.wait_for)
-            and self.role[server] >= PRE_CANDIDATE
+            and self.role[server] >= ROLE_PRE_CANDIDATE
             and self.has_vote_quorum(server)
         ):
             self.win(server)
@@ -298,13 +298,13 @@ class RaftServers:
                 log -= TRANSFER_FLAG
             elif self.protects_leader(server, sender):
                 if not self.silent_refusals:
-                    self.send(VOTE_RESPONSE, server, sender, self.term[server], 0)
+                    self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], 0)
                 return
             if term < self.term[server] and self.silent_refusals:
                 return
             if self.ignores_shorter_logs and log < self.log[server]:
                 # openraft compares logs before terms (`handle_vote_req`).
-                self.send(VOTE_RESPONSE, server, sender, self.term[server], 0)
+                self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], 0)
                 return
         # Before `step_down`: one of the rules applies to candidates only.
         granted = self.grants_vote(server, sender, term, log)
@@ -312,7 +312,7 @@ class RaftServers:
             self.step_down(server, term)
         if granted:
             self.record_vote(server, sender)
-        self.send(VOTE_RESPONSE, server, sender, self.term[server], granted)
+        self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], granted)
 
     def on_vote_response(self, server: int, sender: int, term: int, granted: int, now: int) -> None:
         """Count a vote for the current term, once per sender, and become leader with a quorum."""
@@ -321,7 +321,7 @@ class RaftServers:
             self.compare_logs(server, sender)
         if unlikely(term > self.term[server]):
             self.on_higher_term(server, term)
-        elif self.role[server] != CANDIDATE:
+        elif self.role[server] != ROLE_CANDIDATE:
             return
         elif term == self.term[server] and granted:
             self.count_vote(server, sender)
@@ -345,15 +345,15 @@ class RaftServers:
             self.step_down(server, term)
         # A leader does not follow another one of its own term, which safety.py reports.
         success = 0
-        if term == self.term[server] and self.role[server] != LEADER:
+        if term == self.term[server] and self.role[server] != ROLE_LEADER:
             success = 1
-            if self.role[server] != FOLLOWER:
-                self.role[server] = FOLLOWER
-                self.timer_events |= FOLLOW_LEADER
+            if self.role[server] != ROLE_FOLLOWER:
+                self.role[server] = ROLE_FOLLOWER
+                self.timer_events |= ON_FOLLOW_LEADER
             self.leader[server] = sender
             self.contact[server] = now
-            self.timer_events |= CONTACT
-        self.send(APPEND_RESPONSE, server, sender, self.term[server], success)
+            self.timer_events |= ON_CONTACT
+        self.send(PACKET_APPEND_RESPONSE, server, sender, self.term[server], success)
 
     def on_timeout_now(self, server: int, term: int, log: int, now: int) -> None:
         """Campaign at once, without a pre-vote, for a leadership transfer (dissertation, 3.10).
@@ -363,11 +363,11 @@ class RaftServers:
         self.clear_outputs(now)
         if term > self.term[server]:
             self.step_down(server, term)
-        if term == self.term[server] and self.role[server] == FOLLOWER:
+        if term == self.term[server] and self.role[server] == ROLE_FOLLOWER:
             self.copy_log(server, log)
-            self.timer_events |= CAMPAIGN_TRANSFER
+            self.timer_events |= ON_CAMPAIGN_TRANSFER
             self.become_candidate(server)
-            if self.role[server] == CANDIDATE:
+            if self.role[server] == ROLE_CANDIDATE:
                 self.transfer_term[server] = self.term[server]
                 # With the flag, voters ignore the lease of the leader that asked for this.
                 self.out_packet += make_packet(0, 0, 0, TRANSFER_FLAG)
@@ -388,9 +388,9 @@ class RaftServers:
         """
         self.clear_outputs(now)
         answer = self.answer_pre_vote(server, sender, term, log)
-        if answer != SILENT:
-            granted_term = term if answer == GRANTED else 0
-            self.send(PRE_VOTE_RESPONSE, server, sender, self.term[server], granted_term)
+        if answer != ANSWER_SILENT:
+            granted_term = term if answer == ANSWER_GRANTED else 0
+            self.send(PACKET_PRE_VOTE_RESPONSE, server, sender, self.term[server], granted_term)
 
     def on_pre_vote_response(
         self, server: int, sender: int, term: int, granted_term: int, now: int
@@ -403,7 +403,7 @@ class RaftServers:
         proposed = self.term[server] + self.term_step[server]
         if term > (proposed if self.pre_votes_own_term else self.term[server]):
             self.on_higher_term(server, term)
-        elif self.role[server] == PRE_CANDIDATE:
+        elif self.role[server] == ROLE_PRE_CANDIDATE:
             if granted_term == proposed:
                 self.count_vote(server, sender)
                 if self.has_won(server):
@@ -423,18 +423,18 @@ class RaftServers:
         )
 
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return how `server` answers a pre-vote request that arrives now: GRANTED, for example."""
+        """Return how `server` answers a pre-vote request that arrives now: ANSWER_GRANTED, for example."""
         if (
             self.in_leader_lease(server) or self.in_pre_vote_lease(server)
         ) and not self.is_own_leader(server, sender):
-            return SILENT if self.silent_refusals else REFUSED
+            return ANSWER_SILENT if self.silent_refusals else ANSWER_REFUSED
         if (
             (term > self.term[server] or (self.pre_votes_own_term and term == self.term[server]))
             and (log >= self.log[server] or self.pre_votes_any_log)
             and not (self.tie_break and self.outranks(server, sender, log))
         ):
-            return GRANTED
-        return REFUSED
+            return ANSWER_GRANTED
+        return ANSWER_REFUSED
 
     def in_leader_lease(self, server: int) -> int:
         """Return whether `server` refuses votes because of a leader (dissertation, 4.2.3).
@@ -444,7 +444,7 @@ class RaftServers:
         """
         if self.sticky == 0:
             return 0
-        if self.role[server] == LEADER:
+        if self.role[server] == ROLE_LEADER:
             return 1
         if self.leader[server] == NONE:
             return 0
@@ -472,7 +472,7 @@ class RaftServers:
             return 0
         if self.pre_vote == PRE_VOTE_HEARTBEAT_DEAD:
             return self.leader[server] != NONE
-        if self.role[server] == LEADER:
+        if self.role[server] == ROLE_LEADER:
             return 1
         if self.explicit_leases:
             return self.now < self.lease_until[server]
@@ -498,18 +498,18 @@ class RaftServers:
         self.step_down(server, term)
         # Every timer policy draws a new timeout for this event.
         if self.restart_on_response:
-            self.timer_events |= LEADER_STEP_DOWN
+            self.timer_events |= ON_LEADER_STEP_DOWN
 
     # Options of candidates and leaders.
 
     def compare_logs(self, server: int, voter: int) -> None:
-        """Report LOG_OUTDATED if a candidate was refused by a voter with a longer log.
+        """Report ON_LOG_OUTDATED if a candidate was refused by a voter with a longer log.
 
         A real response carries the voter's last entry. Packets have no room for it, so this reads
         the voter's current log.
         """
-        if self.role[server] == CANDIDATE and self.log[voter] > self.log[server]:
-            self.timer_events |= LOG_OUTDATED
+        if self.role[server] == ROLE_CANDIDATE and self.log[voter] > self.log[server]:
+            self.timer_events |= ON_LOG_OUTDATED
 
     def has_won(self, server: int) -> int:
         """Return whether a candidate has a quorum of votes and needs no further answers.
@@ -531,7 +531,7 @@ class RaftServers:
             if (
                 self.voter[i]
                 and self.priority[i] > self.priority[server]
-                and self.answer_of(server, i) == SILENT
+                and self.answer_of(server, i) == ANSWER_SILENT
             ):
                 return 0
         return 1
@@ -542,7 +542,7 @@ class RaftServers:
 
     def win(self, server: int) -> None:
         """Move on with a quorum: a candidate becomes leader, a pre-candidate becomes candidate."""
-        if self.role[server] == CANDIDATE:
+        if self.role[server] == ROLE_CANDIDATE:
             self.become_leader(server)
         else:
             self.become_candidate(server)
@@ -559,28 +559,28 @@ class RaftServers:
         vetoed = self.wait_for == WAIT_FOR_HIGHER and self.priority[sender] > self.priority[server]
         if vetoed:
             # In Ratis (`LeaderElection`), one refusal by a higher priority loses the election.
-            self.timer_events |= ELECTION_LOST | LEADER_STEP_DOWN
-            self.role[server] = FOLLOWER
+            self.timer_events |= ON_ELECTION_LOST | ON_LEADER_STEP_DOWN
+            self.role[server] = ROLE_FOLLOWER
         elif self.wait_for and self.has_won(server):
             self.win(server)
         # This refusal puts a quorum out of reach. Later ones are not reported again.
         elif self.votes_refused[server] == self.voters - self.quorum + 1:
-            self.timer_events |= ELECTION_LOST
+            self.timer_events |= ON_ELECTION_LOST
             if self.steps_down_on_rejection:
-                self.role[server] = FOLLOWER
-                self.timer_events |= LEADER_STEP_DOWN
+                self.role[server] = ROLE_FOLLOWER
+                self.timer_events |= ON_LEADER_STEP_DOWN
 
     def answer_of(self, server: int, sender: int) -> int:
-        """Return how `sender` answered the current request: GRANTED, for example."""
+        """Return how `sender` answered the current request: ANSWER_GRANTED, for example."""
         word = server * BALLOT_WORDS + (sender >> 6)
         bit = bit_of(sender)
         if self.granted_by[word] & bit:
-            return GRANTED
-        return REFUSED if self.refused_by[word] & bit else SILENT
+            return ANSWER_GRANTED
+        return ANSWER_REFUSED if self.refused_by[word] & bit else ANSWER_SILENT
 
     def is_campaigning(self, server: int) -> int:
         """Return whether `server` is a candidate or pre-candidate."""
-        return self.role[server] == CANDIDATE or self.role[server] == PRE_CANDIDATE
+        return self.role[server] == ROLE_CANDIDATE or self.role[server] == ROLE_PRE_CANDIDATE
 
     def repoll(self, server: int, now: int) -> None:
         """Repeat the current vote or pre-vote request to voters that have not answered.
@@ -588,10 +588,10 @@ class RaftServers:
         With `repoll_denied`, the network sends it to those that refused as well.
         """
         self.clear_outputs(now)
-        kind = VOTE_REQUEST
+        kind = PACKET_VOTE_REQUEST
         term = self.term[server]
-        if self.role[server] == PRE_CANDIDATE:
-            kind = PRE_VOTE_REQUEST
+        if self.role[server] == ROLE_PRE_CANDIDATE:
+            kind = PACKET_PRE_VOTE_REQUEST
             term += self.term_step[server]
         log = self.log[server]
         if self.transfer_term[server] == term:
@@ -629,7 +629,7 @@ class RaftServers:
         """
         if self.checks_again and not self.missed_quorum[server]:
             self.missed_quorum[server] = 1
-            self.timer_events |= QUORUM_MISSED
+            self.timer_events |= ON_QUORUM_MISSED
             self.send_heartbeat(server)
         else:
             self.resign(server)
@@ -653,7 +653,7 @@ class RaftServers:
             self.append_entry(server)
             self.new_entries = 0
         self.transferring_in[server] = self.term[server]
-        self.send(TIMEOUT_NOW, server, transferee, self.term[server], self.log[server])
+        self.send(PACKET_TIMEOUT_NOW, server, transferee, self.term[server], self.log[server])
 
     def is_transferring(self, server: int) -> int:
         """Return whether `server` is handing over its leadership."""
@@ -667,17 +667,17 @@ class RaftServers:
 
     def resign(self, server: int) -> None:
         """Make a leader a follower in its current term."""
-        self.role[server] = FOLLOWER
+        self.role[server] = ROLE_FOLLOWER
         self.leader[server] = NONE
-        self.timer_events |= LEADER_STEP_DOWN
+        self.timer_events |= ON_LEADER_STEP_DOWN
 
     # Changes of role.
 
     def become_pre_candidate(self, server: int) -> None:
         """Ask the voters for pre-votes for the next term, without entering it."""
-        self.role[server] = PRE_CANDIDATE
+        self.role[server] = ROLE_PRE_CANDIDATE
         self.leader[server] = NONE
-        self.timer_events |= PRE_CAMPAIGN
+        self.timer_events |= ON_PRE_CAMPAIGN
         if unlikely(self.persists_pre_votes):
             self.to_persist |= PERSIST_CANDIDACY
         self.reset_votes(server)
@@ -685,25 +685,27 @@ class RaftServers:
             self.become_candidate(server)
         else:
             term = self.term[server] + self.term_step[server]
-            self.send(PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
+            self.send(PACKET_PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
 
     def become_candidate(self, server: int) -> None:
         """Enter the next term, vote for itself and ask the voters for their votes."""
-        self.role[server] = CANDIDATE
+        self.role[server] = ROLE_CANDIDATE
         self.term[server] += self.term_step[server]
         self.voted_for[server] = server
         self.leader[server] = NONE
         self.to_persist |= PERSIST_CANDIDACY
-        self.timer_events |= CAMPAIGN
+        self.timer_events |= ON_CAMPAIGN
         self.reset_votes(server)
         if self.has_vote_quorum(server):
             self.become_leader(server)
         else:
-            self.send(VOTE_REQUEST, server, self.vote_targets, self.term[server], self.log[server])
+            self.send(
+                PACKET_VOTE_REQUEST, server, self.vote_targets, self.term[server], self.log[server]
+            )
 
     def become_leader(self, server: int) -> None:
         """Become the leader of the current term and send the first heartbeat."""
-        self.role[server] = LEADER
+        self.role[server] = ROLE_LEADER
         self.leader[server] = server
         self.to_persist |= PERSIST_LEAD
         if unlikely(self.checks_quorum):
@@ -714,13 +716,13 @@ class RaftServers:
 
     def step_down(self, server: int, term: int) -> None:
         """Adopt a higher term, as a follower that has not voted and knows no leader."""
-        if self.role[server] == LEADER:
-            self.timer_events |= LEADER_STEP_DOWN
-        elif self.role[server] == FOLLOWER:
-            self.timer_events |= NEW_TERM
+        if self.role[server] == ROLE_LEADER:
+            self.timer_events |= ON_LEADER_STEP_DOWN
+        elif self.role[server] == ROLE_FOLLOWER:
+            self.timer_events |= ON_NEW_TERM
         else:
-            self.timer_events |= CANDIDATE_STEP_DOWN
-        self.role[server] = FOLLOWER
+            self.timer_events |= ON_CANDIDATE_STEP_DOWN
+        self.role[server] = ROLE_FOLLOWER
         self.term[server] = term
         self.voted_for[server] = NONE
         self.leader[server] = NONE
@@ -728,7 +730,7 @@ class RaftServers:
 
     def record_vote(self, server: int, candidate: int) -> None:
         """Vote for `candidate` in the current term."""
-        self.timer_events |= VOTE_GRANTED
+        self.timer_events |= ON_VOTE_GRANTED
         # A repeated request gets the same vote again, which is on disk already.
         if self.voted_for[server] != candidate:
             self.voted_for[server] = candidate
@@ -761,7 +763,7 @@ class RaftServers:
 
     def send_heartbeat(self, server: int) -> None:
         """Send a heartbeat, an append request, to the followers."""
-        self.timer_events |= HEARTBEAT_SENT
+        self.timer_events |= ON_HEARTBEAT_SENT
         self.send_append(server)
 
     def send_append(self, server: int) -> None:
@@ -772,7 +774,7 @@ class RaftServers:
                 self.append_entry(server)
                 self.new_entries = 0
             log = self.log[server]
-        self.send(APPEND_REQUEST, server, self.heartbeat_targets, self.term[server], log)
+        self.send(PACKET_APPEND_REQUEST, server, self.heartbeat_targets, self.term[server], log)
 
     def replicate(self, server: int, now: int) -> None:
         """Let a leader send a client's entry to its followers."""

@@ -193,20 +193,20 @@ class Timeouts(TimerSettings):
         if unlikely(self.tracks_contact):
             self.record_contact(server, timer_events, now)
 
-        if unlikely(timer_events & HEARTBEAT_SENT):
+        if unlikely(timer_events & ON_HEARTBEAT_SENT):
             self.draw_pending[server] = 0
             at = now + self.heartbeat_ns
             if unlikely(not self.fast_restart):
-                at = self.next_heartbeat(server, timer_events & TIMER_EXPIRED, now)
+                at = self.next_heartbeat(server, timer_events & ON_TIMER_EXPIRED, now)
             self.set_due(server, at)
         elif timer_events & self.redraw_on or (
             # A follower must not keep a timeout that it drew as a candidate.
             timer_events & self.restart_draws_on and self.timeout_kind[server] == DRAW_CANDIDACY
         ):
             low = self.election_low[server]
-            if timer_events & (CAMPAIGN | PRE_CAMPAIGN):
+            if timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN):
                 low = self.candidate_low[server]
-            self.request_draw(server, timer_events & (CAMPAIGN | PRE_CAMPAIGN))
+            self.request_draw(server, timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN))
             if unlikely(not self.fast_restart):
                 self.restart_by_clock(server, timer_events, now)
             else:
@@ -222,11 +222,11 @@ class Timeouts(TimerSettings):
         if self.dynatune.enabled:
             self.dynatune.on_timer_events(server, timer_events)
         elif self.free_running:
-            if timer_events & (CONTACT | VOTE_GRANTED):
+            if timer_events & (ON_CONTACT | ON_VOTE_GRANTED):
                 self.last_contact[server] = now
-            elif timer_events & (CAMPAIGN | PRE_CAMPAIGN):
+            elif timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN):
                 self.slow_until[server] = 0
-        elif timer_events & CONTACT and self.detector.kind > 0:
+        elif timer_events & ON_CONTACT and self.detector.kind > 0:
             self.detector.on_heartbeat(server, now)
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
@@ -255,7 +255,7 @@ class Timeouts(TimerSettings):
         """Start the timer of `server` again with the last timeout."""
         if self.jitter_window:
             self.redraw_jitter(server, timer_events, now)
-        elif timer_events & PRE_CAMPAIGN:
+        elif timer_events & ON_PRE_CAMPAIGN:
             # As a follower again, the server draws a new timeout: see `apply`.
             self.timeout_kind[server] = DRAW_CANDIDACY
         if not self.fast_restart:
@@ -271,7 +271,7 @@ class Timeouts(TimerSettings):
 
     def redraw_jitter(self, server: int, timer_events: int, now: int) -> None:
         """Draw a new timeout if the jitter window is over, or if another range applies now."""
-        campaigns = timer_events & (CAMPAIGN | PRE_CAMPAIGN)
+        campaigns = timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN)
         ranges_differ = self.has_backoff or (
             self.candidate_low[server] != self.election_low[server]
             or self.candidate_span[server] != self.election_span[server]
@@ -301,16 +301,16 @@ class Timeouts(TimerSettings):
             self.started_at[server] = now
             if self.timeout_kind[server] != DRAW_CANDIDACY:
                 self.lost[server] = 0
-            elif timer_events & TIMER_EXPIRED:
+            elif timer_events & ON_TIMER_EXPIRED:
                 self.lost[server] += 1
-        elif unlikely(timer_events & PRE_CAMPAIGN):
+        elif unlikely(timer_events & ON_PRE_CAMPAIGN):
             self.lost[server] += 1
         if self.bounds_formula and self.draw_pending[server]:
             self.set_due(server, now + self.strategy.shortest[self.frame_of(server)])
             return
         timeout = self.draw(server)
         self.set_due(
-            server, self.clock.expiry_seen_at(server, timeout, timer_events & TIMER_EXPIRED, now)
+            server, self.clock.expiry_seen_at(server, timeout, timer_events & ON_TIMER_EXPIRED, now)
         )
 
     def is_overdue(self, server: int, now: int) -> int:
@@ -324,7 +324,7 @@ class Timeouts(TimerSettings):
         if now >= self.clock.expires_at(server, age_min, 0, self.last_contact[server]):
             return 1
         self.request_draw(server, 0)
-        self.restart_by_clock(server, TIMER_EXPIRED, now)
+        self.restart_by_clock(server, ON_TIMER_EXPIRED, now)
         if now < self.slow_until[server]:
             self.set_due(server, self.slow_expiry(server, now))
         else:

@@ -87,7 +87,7 @@ class TimerSettings:
         self.own_candidate_range = options.own_candidate_range if self.single_draw else 1
         self.jitter_window = options.jitter_window
         # Events that restart a follower's timeout but replace a candidate's: see `apply`.
-        draws_on = self.restart_on & (CONTACT | VOTE_GRANTED | CAMPAIGN_SKIPPED)
+        draws_on = self.restart_on & (ON_CONTACT | ON_VOTE_GRANTED | ON_CAMPAIGN_SKIPPED)
         self.restart_draws_on = 0 if self.jitter_window else draws_on
         self.free_running = options.free_running
         self.each_tick = options.each_tick

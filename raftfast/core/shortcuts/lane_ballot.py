@@ -97,7 +97,7 @@ class LaneBallot:
         for i in range(self.slots - 1):
             slot = self.voter(rival, i)
             ordinal = self.earlier_responses(rivals, rival, slot)
-            if kind == PRE_VOTE_RESPONSE:
+            if kind == PACKET_PRE_VOTE_RESPONSE:
                 ordinal += self.servers.pre_vote_responses[slot]
             sender = self.servers.id[slot]
             self.links.address(i, DRAW_LATENCY, kind, sender, self.servers.id[rival], ordinal)

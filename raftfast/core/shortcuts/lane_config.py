@@ -55,8 +55,8 @@ _OFF = {
 }  # fmt: skip
 
 _TIMER_EVENTS = (
-    START | CONTACT | VOTE_GRANTED | NEW_TERM | CANDIDATE_STEP_DOWN | LEADER_STEP_DOWN
-    | FOLLOW_LEADER | PRE_CAMPAIGN | CAMPAIGN | CAMPAIGN_SKIPPED
+    ON_START | ON_CONTACT | ON_VOTE_GRANTED | ON_NEW_TERM | ON_CANDIDATE_STEP_DOWN | ON_LEADER_STEP_DOWN
+    | ON_FOLLOW_LEADER | ON_PRE_CAMPAIGN | ON_CAMPAIGN | ON_CAMPAIGN_SKIPPED
 )  # fmt: skip
 
 
@@ -84,10 +84,10 @@ _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
         blocked in (WRITES_BLOCK_EVERYTHING, WRITES_BLOCK_SENDING, WRITES_BLOCK_NOTHING)
     ),
     "timers.redraw_on": lambda events, config: (
-        not events & ~_TIMER_EVENTS and _restart_on(config, CAMPAIGN)
+        not events & ~_TIMER_EVENTS and _restart_on(config, ON_CAMPAIGN)
     ),
     "timers.restart_on": lambda events, config: (
-        not events & ~_TIMER_EVENTS and _restart_on(config, PRE_CAMPAIGN)
+        not events & ~_TIMER_EVENTS and _restart_on(config, ON_PRE_CAMPAIGN)
     ),
     "timers.free_running": lambda kind, config: kind == 0 or (kind <= 2 and not config.tick_ns),
     # These three apply only to servers that boot.
@@ -181,9 +181,9 @@ def lane_config(config: EngineConfig) -> LaneConfig:
         candidate_low=candidate_low,
         candidate_span=candidate_high - candidate_low,
         free_running=timers.free_running,
-        voting_restarts=int(_restart_on(config, VOTE_GRANTED) and not timers.free_running),
+        voting_restarts=int(_restart_on(config, ON_VOTE_GRANTED) and not timers.free_running),
         pre_vote=int(voting.pre_vote > 0),
-        pre_vote_redraws=int(timers.redraw_on & PRE_CAMPAIGN > 0),
+        pre_vote_redraws=int(timers.redraw_on & ON_PRE_CAMPAIGN > 0),
         knows_next_timeout=int(
             not (timers.single_draw or timers.jitter_window or config.repoll_ns)
         ),

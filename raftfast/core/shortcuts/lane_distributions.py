@@ -36,10 +36,10 @@ class LaneDistributions:
     def sample(self, row: int, count: int) -> None:
         """Draw `count` times from the distribution in `row`."""
         kind = self.table.kind[row]
-        if kind in (UNIFORM, CONSTANT):
+        if kind in (DIST_UNIFORM, DIST_CONSTANT):
             self.uniform(self.table.low_of(row), self.table.span_of(row), count)
         # For a single lane, the C library is as fast as an approximation.
-        elif WIDTH > 1 and kind in (LOGNORMAL, EXPONENTIAL) and self.table.c[row] == 0.0:
+        elif WIDTH > 1 and kind in (DIST_LOGNORMAL, DIST_EXPONENTIAL) and self.table.c[row] == 0.0:
             self.approximate(row, count)
         else:
             for i in range(count):
@@ -67,7 +67,7 @@ class LaneDistributions:
         for i in range(count):
             draw = to_signed(self.rng.words(self.keys[i], self.ordinals[i]) >> 12)
             self.u[i] = (to_floats(draw) + 0.5) * HALF_UNIT_SCALE
-        if self.table.kind[row] == LOGNORMAL:
+        if self.table.kind[row] == DIST_LOGNORMAL:
             sigma = self.table.b[row]
             least_tail = APPROXIMATED_TAIL
             # Each step has a loop of its own, so that the steps of several draws overlap.

@@ -113,12 +113,14 @@ class LaneElection:
 
         This assumes that no server has entered the new term; `count_pre_votes` checks that.
         """
-        self.pre_votes.start(PRE_VOTE_REQUEST)
+        self.pre_votes.start(PACKET_PRE_VOTE_REQUEST)
         for rival in range(rivals):
             ordinal = self.servers.pre_campaigns[rival]
-            self.pre_votes.send_requests(PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal)
+            self.pre_votes.send_requests(
+                PACKET_PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal
+            )
         for rival in range(rivals):
-            self.pre_votes.send_responses(PRE_VOTE_RESPONSE, rivals, rival)
+            self.pre_votes.send_responses(PACKET_PRE_VOTE_RESPONSE, rivals, rival)
             self.pre_votes.clear_votes()
             for slot in range(self.slots):
                 if slot != rival:
@@ -193,11 +195,11 @@ class LaneElection:
     @inline
     def request_votes(self, rivals: int) -> None:
         """Let the candidates send their requests, and find when each server enters the term."""
-        self.votes.start(VOTE_REQUEST)
+        self.votes.start(PACKET_VOTE_REQUEST)
         self.draw_writes()  # When each write starts is added below.
         for rival in range(rivals):
             sent_at = self.campaign_at[rival] + self.written_at[rival]
-            self.votes.send_requests(VOTE_REQUEST, rival, earlier(sent_at, LATE), every(0))
+            self.votes.send_requests(PACKET_VOTE_REQUEST, rival, earlier(sent_at, LATE), every(0))
         # A pre-candidate that is asked for its vote gives up its own campaign.
         for rival in range(rivals if rivals > 1 else 0):
             self.votes.cancel_requests(
@@ -236,7 +238,7 @@ class LaneElection:
         """Find the leader, and when it has a quorum. At most one candidate can have a majority."""
         self.won_at = every(LATE)
         for rival in range(rivals):
-            self.votes.send_responses(VOTE_RESPONSE, rivals, rival)
+            self.votes.send_responses(PACKET_VOTE_RESPONSE, rivals, rival)
             self.votes.clear_votes()
             for slot in range(self.slots):
                 if slot != rival:

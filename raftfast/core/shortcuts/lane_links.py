@@ -39,7 +39,7 @@ class LaneLinks:
                 self.spans[link] = self.batch.table.span_of(row)
             else:
                 self.are_uniform = 0
-            self.are_constant &= self.batch.table.kind[row] == CONSTANT
+            self.are_constant &= self.batch.table.kind[row] == DIST_CONSTANT
 
     @inline
     def address(

@@ -90,7 +90,7 @@ class LaneServers:
         """Add the latency of the last heartbeat to `heard`."""
         for slot in range(self.slots):
             self.links.address(
-                slot, DRAW_BROADCAST, APPEND_REQUEST, leader, self.id[slot], every(0)
+                slot, DRAW_BROADCAST, PACKET_APPEND_REQUEST, leader, self.id[slot], every(0)
             )
         self.links.draw_latencies(self.slots)
         for slot in range(self.slots):
@@ -189,7 +189,7 @@ class LaneServers:
         """
         heard = self.heard[slot]
         forgets_at = pick(self.pre_campaigns[slot] > 0, -LATE, self.due[slot])
-        if kind == VOTE_REQUEST:
+        if kind == PACKET_VOTE_REQUEST:
             return earlier(heard + self.sticky_ns, forgets_at)
         return later(heard + self.lease_ns, earlier(heard + self.pre_vote_sticky_ns, forgets_at))
 

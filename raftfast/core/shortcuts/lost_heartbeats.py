@@ -37,7 +37,7 @@ class LostHeartbeats:
     def find_links(self, leader: int) -> None:
         """Begin with the next heartbeat of `leader`."""
         self.size = 0
-        self.first = self.network.count_of(make_packet(APPEND_REQUEST, leader, 0, 0))
+        self.first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         self.add_links(leader, 1)
         self.running = self.size
         self.add_links(leader, 0)
@@ -52,8 +52,8 @@ class LostHeartbeats:
             if loss == 0.0 and (answer_loss == 0.0 or not alive):
                 continue
             if alive or self.network.can_restart(i):
-                request = make_packet(APPEND_REQUEST, leader, i, 0)
-                answer = make_packet(APPEND_RESPONSE, i, leader, 0)
+                request = make_packet(PACKET_APPEND_REQUEST, leader, i, 0)
+                answer = make_packet(PACKET_APPEND_RESPONSE, i, leader, 0)
                 self.server[self.size] = i
                 self.keys[self.size] = random_key(DRAW_LOSS, link_key(request))
                 self.answer_keys[self.size] = random_key(DRAW_LOSS, link_key(answer))

@@ -77,7 +77,7 @@ class QuietTime:
         heartbeat_ns = self.timeouts.heartbeat_ns
         if (
             end - now < 2 * heartbeat_ns
-            or self.raft.role[leader] != LEADER
+            or self.raft.role[leader] != ROLE_LEADER
             or self.network.trace_buffer.enabled
         ):
             return 0
@@ -143,7 +143,7 @@ class QuietTime:
                         return 0
                 continue
             if (
-                self.raft.role[i] != FOLLOWER
+                self.raft.role[i] != ROLE_FOLLOWER
                 or self.raft.leader[i] != leader
                 or self.raft.term[i] != self.raft.term[leader]
                 or not self.is_idle(i, now)
@@ -303,7 +303,7 @@ class QuietTime:
 
         The time of each such heartbeat matters, as the next window begins then.
         """
-        first = self.network.count_of(make_packet(APPEND_REQUEST, leader, 0, 0))
+        first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         for i in range(self.nodes):
             if i == leader or not self.network.alive[i]:
                 continue
@@ -312,7 +312,7 @@ class QuietTime:
             draws = 0
             heartbeat = 0
             while heartbeat < rounds:
-                packet = make_packet(APPEND_REQUEST, leader, i, 0)
+                packet = make_packet(PACKET_APPEND_REQUEST, leader, i, 0)
                 at = now + heartbeat * period + self.network.latency_of(packet, first + heartbeat)
                 if at >= drawn_at + window:
                     drawn_at = at
@@ -358,7 +358,7 @@ class QuietTime:
     def count_heartbeats(self, leader: int, rounds: int) -> None:
         """Count the messages of `rounds` heartbeats, and the timeouts that they draw."""
         self.events += rounds * self.events_each - 1  # the event loop counts this one
-        self.network.count_messages(make_packet(APPEND_REQUEST, leader, 0, 0), rounds)
+        self.network.count_messages(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0), rounds)
         self.network.sent += rounds * (self.nodes - 1)
         self.network.lost += rounds * (self.nodes - 1 - self.followers)
         for i in range(self.nodes):
@@ -371,9 +371,9 @@ class QuietTime:
 
     def count_answers(self, server: int, heartbeats: int) -> None:
         """Count heartbeats that reach `server`, and its answers; fewer than 0 are taken back."""
-        self.network.count_messages(make_packet(APPEND_RESPONSE, server, 0, 0), heartbeats)
+        self.network.count_messages(make_packet(PACKET_APPEND_RESPONSE, server, 0, 0), heartbeats)
         self.network.sent += heartbeats
-        if self.timeouts.redraw_on & CONTACT:
+        if self.timeouts.redraw_on & ON_CONTACT:
             self.timeouts.election_draws[server] = self.timeouts.election_draws[server] + heartbeats
 
     def count_lost(self, link: int, rounds: int) -> None:

@@ -88,7 +88,7 @@ class Undisturbed:
         # By a clock that ticks, a timeout can be shorter, but not by half.
         shortest_ns = shortest // 2 * max(config.tick_ns, 1)
         self.longest_ns = int(shortest_ns * (1.0 - 1e-6 * config.drift_ppm))
-        restarts = (self.timeouts.redraw_on | self.timeouts.restart_on) & VOTE_GRANTED
+        restarts = (self.timeouts.redraw_on | self.timeouts.restart_on) & ON_VOTE_GRANTED
         self.voting_restarts = int(restarts > 0 and not self.timeouts.free_running)
 
     def settle_first(self) -> int:
@@ -112,7 +112,7 @@ class Undisturbed:
         if self.queue.next_at != NEVER or not self.is_alone(server, now):
             return 0
         self.term = self.raft.out_term
-        self.has_pre_vote = kind_of(self.raft.out_packet) == PRE_VOTE_REQUEST
+        self.has_pre_vote = kind_of(self.raft.out_packet) == PACKET_PRE_VOTE_REQUEST
         return self.decide(server, now, 0)
 
     def is_alone(self, server: int, now: int) -> int:
@@ -133,7 +133,7 @@ class Undisturbed:
         """
         votes_at = now
         if self.has_pre_vote:
-            votes_at = self.ask(PRE_VOTE_REQUEST, server, now)
+            votes_at = self.ask(PACKET_PRE_VOTE_REQUEST, server, now)
             for i in range(self.nodes):
                 self.pre_asked_at[i] = self.asked_at[i]
                 self.pre_answered_at[i] = self.answered_at[i]
@@ -165,13 +165,13 @@ class Undisturbed:
             asked_at = at + self.network.latency_of(make_packet(kind, server, i, 0), ordinal)
             self.asked_at[i] = asked_at
             answer = self.answer_of(kind, i, server, asked_at)
-            if answer == SILENT:
+            if answer == ANSWER_SILENT:
                 self.answered_at[i] = NEVER
                 continue
             response = make_packet(kind + 1, i, server, 0)
             vote_at = asked_at + self.network.latency_of(response, self.network.count_of(response))
             self.answered_at[i] = vote_at
-            if answer == GRANTED:
+            if answer == ANSWER_GRANTED:
                 self.granted[i] = 1
                 for j in range(needed):
                     earlier = self.votes_at[j]
@@ -180,21 +180,25 @@ class Undisturbed:
         return self.votes_at[needed - 1]
 
     def answer_of(self, kind: int, server: int, sender: int, at: int) -> int:
-        """Return how `server` answers a request that arrives at `at`: GRANTED, for example."""
+        """Return how `server` answers a request that arrives at `at`: ANSWER_GRANTED, for example."""
         log = self.raft.log[sender]
         self.raft.now = at
-        if kind == PRE_VOTE_REQUEST:
+        if kind == PACKET_PRE_VOTE_REQUEST:
             return self.raft.answer_pre_vote(server, sender, self.term, log)
         if self.raft.sticky and self.raft.protects_leader(server, sender):
-            return SILENT if self.raft.silent_refusals else REFUSED
-        return GRANTED if self.raft.grants_vote(server, sender, self.term, log) else REFUSED
+            return ANSWER_SILENT if self.raft.silent_refusals else ANSWER_REFUSED
+        return (
+            ANSWER_GRANTED
+            if self.raft.grants_vote(server, sender, self.term, log)
+            else ANSWER_REFUSED
+        )
 
     def win(self, server: int, began_at: int, now: int, is_first: int) -> int:
         """Let `server` win the votes that it requests at `now`, if nothing disturbs its campaign.
 
         That began at `began_at`: earlier than `now` if there were pre-votes.
         """
-        won_at = self.ask(VOTE_REQUEST, server, now)
+        won_at = self.ask(PACKET_VOTE_REQUEST, server, now)
         if won_at < 0 or won_at - began_at > self.longest_ns or won_at >= self.stop.until:
             return 0
         self.sent = 0
@@ -210,9 +214,9 @@ class Undisturbed:
         if is_first:
             self.events += 1
             if self.has_pre_vote:
-                self.counters.record_campaign(server, PRE_CAMPAIGN, self.term, began_at)
+                self.counters.record_campaign(server, ON_PRE_CAMPAIGN, self.term, began_at)
         if is_first or self.has_pre_vote:
-            self.counters.record_campaign(server, CAMPAIGN, self.term, now)
+            self.counters.record_campaign(server, ON_CAMPAIGN, self.term, now)
         self.safety.set_votes(server, self.term, votes)
         first_of_term = self.safety.check_leader(server, self.term, self.raft.quorum)
         self.safety.set_votes(server, NO_TERM, 0)
@@ -295,7 +299,7 @@ class Undisturbed:
         for i in range(self.nodes):
             if self.timeouts.due[i] < end and self.timeouts.deadline(i) < end:
                 return 0
-        self.network.next_ordinal(make_packet(PRE_VOTE_REQUEST, server, 0, 0))
+        self.network.next_ordinal(make_packet(PACKET_PRE_VOTE_REQUEST, server, 0, 0))
         self.network.sent += self.nodes - 1
         for i in range(self.nodes):
             if i == server:
@@ -305,7 +309,7 @@ class Undisturbed:
                 continue
             self.events += 1
             if self.answered_at[i] != NEVER:
-                self.network.next_ordinal(make_packet(PRE_VOTE_RESPONSE, i, 0, 0))
+                self.network.next_ordinal(make_packet(PACKET_PRE_VOTE_RESPONSE, i, 0, 0))
                 self.network.sent += 1
                 self.events += 1
         return 1

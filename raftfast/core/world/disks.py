@@ -129,7 +129,7 @@ class Disks:
         if interval >= 0:
             key = random_key(DRAW_NEXT_WRITE, server)
             at = after + self.distributions.interval(interval, key, self.writes[server])
-            self.queue.schedule(at, make_packet(WRITE, 0, server, self.writes[server]), 0)
+            self.queue.schedule(at, make_packet(PACKET_WRITE, 0, server, self.writes[server]), 0)
 
     def stall_next_write(self, server: int, duration: int, now: int) -> None:
         """Let the next write of `server` after `now` take `duration` ns."""
@@ -156,7 +156,7 @@ class Disks:
         leader = self.raft.leader[server]
         return (
             leader != NONE
-            and self.raft.role[leader] == LEADER
+            and self.raft.role[leader] == ROLE_LEADER
             and not self.server_queue.paused[leader]
             and (leader == server or self.network.can_reach(leader, server))
         )

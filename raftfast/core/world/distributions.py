@@ -2,7 +2,7 @@
 
 Values are drawn by inversion: a larger random number gives a longer time. Under one seed, two
 scenarios with different distributions therefore get correlated times, and their difference is
-precise. MIXTURE and SAMPLES are exceptions: their values are in no such order.
+precise. DIST_MIXTURE and DIST_SAMPLES are exceptions: their values are in no such order.
 
 Only log, exp and sqrt come from the platform's C library. All other steps are IEEE arithmetic in a
 fixed order, so that they give the same result on every platform.
@@ -24,14 +24,14 @@ class Distributions:
 
     The kind of a row says what its other columns mean:
 
-        CONSTANT     `base`
-        UNIFORM      over [a, a + b)
-        NORMAL       mean a, standard deviation b; c is -1 if negative values become 0
-        EXPONENTIAL  mean a
-        LOGNORMAL    median a, sigma b
-        PARETO       scale a, shape b
-        MIXTURE      of the `count` rows from `first` on; `pool` has their cumulative weights
-        SAMPLES      one of `count` values in `pool`
+        DIST_CONSTANT     `base`
+        DIST_UNIFORM      over [a, a + b)
+        DIST_NORMAL       mean a, standard deviation b; c is -1 if negative values become 0
+        DIST_EXPONENTIAL  mean a
+        DIST_LOGNORMAL    median a, sigma b
+        DIST_PARETO       scale a, shape b
+        DIST_MIXTURE      of the `count` rows from `first` on; `pool` has their cumulative weights
+        DIST_SAMPLES      one of `count` values in `pool`
 
     If c is above 0, only the values above the quantile at c are drawn.
 
@@ -78,25 +78,25 @@ class Distributions:
         """
         kind = self.kind[row]
         longest = 0
-        if kind == MIXTURE:
+        if kind == DIST_MIXTURE:
             for i in range(self.first[row], self.first[row] + self.count[row]):
                 longest = max(longest, self.find_longest(i))
-        elif kind == UNIFORM:
+        elif kind == DIST_UNIFORM:
             longest = to_int(self.a[row]) + self.span_of(row)
-        elif kind == SAMPLES:
+        elif kind == DIST_SAMPLES:
             for i in range(self.start[row], self.start[row] + self.count[row]):
                 longest = max(longest, to_int(self.pool[i]))
         elif self.c[row] > 0.0:
             longest = DURATION_MAX_NS  # only of writes; `quantile` could round 1 - u to 0
-        elif kind != CONSTANT:
+        elif kind != DIST_CONSTANT:
             x = self.quantile(row, kind, (1 << 53) - 1)
             # Rounding may make a value slightly longer than that of the largest random number.
             longest = to_int(min(x * (1.0 + 1e-9) + 1.0, 1.0 * DURATION_MAX_NS))
         return self.base[row] + longest
 
     def is_uniform(self, row: int) -> int:
-        """Return whether a row is UNIFORM or CONSTANT, the kinds of `low_of` and `span_of`."""
-        return self.kind[row] in (CONSTANT, UNIFORM)
+        """Return whether a row is DIST_UNIFORM or DIST_CONSTANT, the kinds of `low_of` and `span_of`."""
+        return self.kind[row] in (DIST_CONSTANT, DIST_UNIFORM)
 
     @inline
     def low_of(self, row: int) -> int:
@@ -111,11 +111,11 @@ class Distributions:
     def sample(self, row: int, key: int, ordinal: int) -> int:
         """Return a random time in ns from the distribution in `row`.
 
-        Values of NORMAL, EXPONENTIAL, LOGNORMAL and PARETO are limited to DURATION_MAX_NS plus
+        Values of DIST_NORMAL, DIST_EXPONENTIAL, DIST_LOGNORMAL and DIST_PARETO are limited to DURATION_MAX_NS plus
         `base`.
         """
         base = 0
-        while self.kind[row] == MIXTURE:
+        while self.kind[row] == DIST_MIXTURE:
             base += self.base[row]
             u = self.rng.draw(key + NESTED, ordinal) * UNIT_SCALE
             i = self.start[row]
@@ -127,11 +127,11 @@ class Distributions:
             key += 2 * NESTED
         base += self.base[row]
         kind = self.kind[row]
-        if kind == CONSTANT:
+        if kind == DIST_CONSTANT:
             return base
-        if kind == UNIFORM:
+        if kind == DIST_UNIFORM:
             return base + to_int(self.a[row]) + self.rng.below(key, ordinal, self.span_of(row))
-        if kind == SAMPLES:
+        if kind == DIST_SAMPLES:
             i = self.start[row] + self.rng.below(key, ordinal, self.count[row])
             return base + to_int(self.pool[i])
         x = self.quantile(row, kind, self.rng.draw(key, ordinal))
@@ -144,7 +144,7 @@ class Distributions:
 
         What happens once in years needs longer times than `sample` returns.
         """
-        x = self.quantile(row, EXPONENTIAL, self.rng.draw(key, ordinal))
+        x = self.quantile(row, DIST_EXPONENTIAL, self.rng.draw(key, ordinal))
         return self.base[row] + (to_int(x) if x < DELAY_MAX else DELAY_MAX)
 
     def last_within(self, row: int, limit: int) -> int:
@@ -166,11 +166,11 @@ class Distributions:
         u = ((draw >> 1) + 0.5) * HALF_UNIT_SCALE  # in (0, 1)
         if self.c[row] > 0.0:
             u = self.c[row] + u * (1.0 - self.c[row])
-        if kind == EXPONENTIAL:
+        if kind == DIST_EXPONENTIAL:
             return -self.a[row] * log(1.0 - u)
-        if kind == PARETO:
+        if kind == DIST_PARETO:
             return self.a[row] * self.power(-log(1.0 - u) / self.b[row])
-        if kind == LOGNORMAL:
+        if kind == DIST_LOGNORMAL:
             return self.a[row] * self.power(self.b[row] * self.normal_quantile(u))
         x = self.a[row] + self.b[row] * self.normal_quantile(u)
         return x if x > 0.0 else 0.0

@@ -18,18 +18,18 @@ class Faults:
     The columns of a row are:
 
         fault            number of the [[scenario.event]] entry; its rows share their random numbers
-        do               CRASH, PAUSE, PARTITION, ...
+        do               FAULT_CRASH, FAULT_PAUSE, FAULT_PARTITION, ...
         at_low, at_span  when it happens: uniform over [at_low, at_low + at_span) ns
         every            if not NONE, it happens repeatedly, at intervals from this distribution
         who              a server, CURRENT_LEADER or RANDOM_SERVER (also a witness or learner); the
-                         sender of a link; of a PARTITION, a server that is chosen when it begins
-        to               the receiver of a link; for TRANSFER, the next leader, or RANDOM_SERVER;
-                         for PARTITION, the group of `who`. If both ends of a link are random,
+                         sender of a link; of a FAULT_PARTITION, a server that is chosen when it begins
+        to               the receiver of a link; for FAULT_TRANSFER, the next leader, or RANDOM_SERVER;
+                         for FAULT_PARTITION, the group of `who`. If both ends of a link are random,
                          they are RANDOM_SERVER and RANDOM_PEER
         duration         distribution of how long it lasts, or NONE if it does not end by itself
-        amount           for SLOW, the extra delay in ns; for PARTITION, the first index in `groups`
+        amount           for FAULT_SLOW, the extra delay in ns; for FAULT_PARTITION, the first index in `groups`
 
-    The payload of a FAULT packet is the row, or row + `rows` for the end of the fault. Its receiver
+    The payload of a PACKET_FAULT packet is the row, or row + `rows` for the end of the fault. Its receiver
     and sender are then the servers that `who` and `to` stood for.
     """
 
@@ -105,13 +105,13 @@ class Faults:
         If clients write, followers hear from the leader more often than by heartbeats. That matters
         only for the last time before a fault, so that append request is simulated, too.
         """
-        self.queue.schedule(at, make_packet(FAULT, 0, 0, row), 0)
+        self.queue.schedule(at, make_packet(PACKET_FAULT, 0, 0, row), 0)
         is_first_row = row == 0 or self.fault[row - 1] != self.fault[row]
         if self.disks.interval != NONE and is_first_row:
             key = random_key(DRAW_CLIENT_APPEND, self.fault[row])
             ago = self.distributions.interval(self.disks.interval, key, self.fire_count[row])
             if at - ago > now:
-                self.queue.schedule(at - ago, make_packet(CLIENT_APPEND, 0, 0, 0), 0)
+                self.queue.schedule(at - ago, make_packet(PACKET_CLIENT_APPEND, 0, 0, 0), 0)
 
     def fire(self, packet: int, now: int) -> int:
         """Begin or end a fault. Return the server that may now continue with its queue, or NONE."""
@@ -119,13 +119,13 @@ class Faults:
         if row >= self.rows:
             row -= self.rows
             server = receiver_of(packet)
-            if self.do[row] == PARTITION and self.who[row] == NONE:
+            if self.do[row] == FAULT_PARTITION and self.who[row] == NONE:
                 server = NONE
             self.apply(row, self.reverse(self.do[row]), server, sender_of(packet), now)
             return server
         do = self.do[row]
         to = self.to[row]
-        is_link = do in (BLOCK, SLOW)
+        is_link = do in (FAULT_BLOCK, FAULT_SLOW)
         if is_link and to != RANDOM_SERVER:
             to = self.target(row, to, NONE)
         chooses_other = is_link and self.has_one_end[row]
@@ -137,14 +137,14 @@ class Faults:
             if self.duration[row] != NONE:
                 key = random_key(DRAW_FAULT_DURATION, self.fault[row])
                 duration = self.distributions.sample(self.duration[row], key, self.fire_count[row])
-            if do == DISK_STALL:
+            if do == FAULT_DISK_STALL:
                 self.disks.stall_next_write(server, duration, now)
             else:
                 self.apply(row, do, server, to, now)
                 if self.duration[row] != NONE:
                     affected = server if server >= 0 else 0
                     other = to if to >= 0 else 0
-                    end = make_packet(FAULT, other, affected, row + self.rows)
+                    end = make_packet(PACKET_FAULT, other, affected, row + self.rows)
                     self.queue.schedule(now + duration, end, 0)
         self.fire_count[row] += 1
         if self.every[row] != NONE:
@@ -156,15 +156,15 @@ class Faults:
 
         Otherwise a pause of a server that is already paused would end the first pause early.
         """
-        if do in (PARTITION, HEAL):
+        if do in (FAULT_PARTITION, FAULT_HEAL):
             return 1
         if server == NONE:
             return 0
-        if do in (BLOCK, SLOW):
+        if do in (FAULT_BLOCK, FAULT_SLOW):
             return to != NONE and to != server
-        if do in (CRASH, PAUSE) and not self.network.alive[server]:
+        if do in (FAULT_CRASH, FAULT_PAUSE) and not self.network.alive[server]:
             return 0
-        if do == PAUSE and self.server_queue.paused[server]:
+        if do == FAULT_PAUSE and self.server_queue.paused[server]:
             return 0
         return 1
 
@@ -197,14 +197,14 @@ class Faults:
     def is_target(self, server: int, do: int) -> int:
         """Return whether a fault can affect `server` now.
 
-        RESTART requires a server that is down, RESUME a paused one, and all others a running one.
-        That of TRANSFER must be able to lead.
+        FAULT_RESTART requires a server that is down, FAULT_RESUME a paused one, and all others a running one.
+        That of FAULT_TRANSFER must be able to lead.
         """
-        if do == RESTART:
+        if do == FAULT_RESTART:
             return 1 if self.network.up[server] > self.network.alive[server] else 0
-        if do == TRANSFER and not self.eligible[server]:
+        if do == FAULT_TRANSFER and not self.eligible[server]:
             return 0
-        if do == RESUME and not self.server_queue.paused[server]:
+        if do == FAULT_RESUME and not self.server_queue.paused[server]:
             return 0
         return 1 if self.network.alive[server] else 0
 
@@ -212,7 +212,7 @@ class Faults:
         """Return the running leader with the highest term, or NONE."""
         leader = NONE
         for i in range(self.nodes):
-            if not self.network.alive[i] or self.raft.role[i] != LEADER:
+            if not self.network.alive[i] or self.raft.role[i] != ROLE_LEADER:
                 continue
             if leader == NONE or self.raft.term[i] > self.raft.term[leader]:
                 leader = i
@@ -220,23 +220,23 @@ class Faults:
 
     def reverse(self, do: int) -> int:
         """Return what ends the fault `do`. For links it is the negative of `do`."""
-        if do == CRASH:
-            return RESTART
-        if do == PAUSE:
-            return RESUME
+        if do == FAULT_CRASH:
+            return FAULT_RESTART
+        if do == FAULT_PAUSE:
+            return FAULT_RESUME
         return -do
 
     def apply(self, row: int, do: int, server: int, to: int, now: int) -> None:
         """Apply the fault `do`, or undo it if `do` is negative."""
-        if do == CRASH:
+        if do == FAULT_CRASH:
             self.crash(server, now)
-        elif do == RESTART:
+        elif do == FAULT_RESTART:
             self.restart(server, now)
-        elif do in (PAUSE, RESUME):
-            self.pause(server, 1 if do == PAUSE else 0, now)
-        elif do == TRANSFER:
+        elif do in (FAULT_PAUSE, FAULT_RESUME):
+            self.pause(server, 1 if do == FAULT_PAUSE else 0, now)
+        elif do == FAULT_TRANSFER:
             self.transfer(row, server, now)
-        elif do == -TRANSFER:
+        elif do == -FAULT_TRANSFER:
             self.raft.transferring_in[server] = NO_TERM
         else:
             if self.trace_buffer.enabled:
@@ -246,32 +246,32 @@ class Faults:
     def change_links(self, row: int, do: int, server: int, to: int) -> None:
         """Apply the fault `do` of links, or undo it if `do` is negative."""
         by = 1 if do > 0 else -1
-        if do == HEAL:
+        if do == FAULT_HEAL:
             self.network.heal()
             self.cancel_ends(do, NONE)
-        elif do == UNBLOCK:
+        elif do == FAULT_UNBLOCK:
             self.network.unblock_link(server, to)
-            self.cancel_ends(do, link_of(make_packet(FAULT, to, server, 0)))
-        elif do in (BLOCK, -BLOCK):
+            self.cancel_ends(do, link_of(make_packet(PACKET_FAULT, to, server, 0)))
+        elif do in (FAULT_BLOCK, -FAULT_BLOCK):
             self.network.block_link(server, to, by)
-        elif do in (SLOW, -SLOW):
+        elif do in (FAULT_SLOW, -FAULT_SLOW):
             self.network.slow_link(server, to, by * self.amount[row])
-        elif do in (ISOLATE, -ISOLATE):
+        elif do in (FAULT_ISOLATE, -FAULT_ISOLATE):
             self.isolate(server, by)
-        elif do in (PARTITION, -PARTITION):
+        elif do in (FAULT_PARTITION, -FAULT_PARTITION):
             self.partition(row, server, to, by)
         else:
             self.has_unknown = 1
 
     def cancel_ends(self, do: int, link: int) -> None:
-        """Cancel the ends of the faults that HEAL, or UNBLOCK of `link`, ended early.
+        """Cancel the ends of the faults that FAULT_HEAL, or FAULT_UNBLOCK of `link`, ended early.
 
         They would end a later fault, or speed up a link that is no longer slowed.
         """
         for row in range(self.rows):
-            ended = self.do[row] == BLOCK
-            if do == HEAL:
-                ended = self.do[row] in (PARTITION, BLOCK, SLOW, ISOLATE)
+            ended = self.do[row] == FAULT_BLOCK
+            if do == FAULT_HEAL:
+                ended = self.do[row] in (FAULT_PARTITION, FAULT_BLOCK, FAULT_SLOW, FAULT_ISOLATE)
             self.cancelled[self.rows + row] = ended
         self.queue.remove(NONE, self.cancelled, link)
 
@@ -294,7 +294,7 @@ class Faults:
         # The leader refuses entries until it has lost its office, or gives up after a timeout
         # (etcd, `abortLeaderTransfer`; hashicorp/raft, `leadershipTransfer`).
         until = self.timeouts.clock.expires_at(leader, self.timeouts.election_low[leader], 0, now)
-        self.queue.schedule(until, make_packet(FAULT, 0, leader, row + self.rows), 0)
+        self.queue.schedule(until, make_packet(PACKET_FAULT, 0, leader, row + self.rows), 0)
 
     def partition(self, row: int, server: int, group: int, by: int) -> None:
         """Block (`by` is 1) or unblock (-1) all links between servers of different groups.
@@ -313,10 +313,10 @@ class Faults:
         """Stop a running server. Its term, vote and log survive; everything else is lost."""
         self.trace(TRACE_CRASH, server, now)
         self.network.alive[server] = 0
-        if self.raft.role[server] == LEADER:
+        if self.raft.role[server] == ROLE_LEADER:
             self.remove_leader(server, now)
         self.raft.stop(server)
-        self.safety.role[server] = FOLLOWER
+        self.safety.role[server] = ROLE_FOLLOWER
         self.timeouts.stop(server)
         self.queue.remove(server, self.cancelled, NONE)
         if self.network.tcp:

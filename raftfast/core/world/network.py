@@ -291,7 +291,11 @@ class Network:
         if to == sender or not self.raft.voter[to]:
             return 0
         answer = self.raft.answer_of(sender, to)
-        return group == ALL_VOTERS or answer == SILENT or (answer == REFUSED and self.repoll_denied)
+        return (
+            group == ALL_VOTERS
+            or answer == ANSWER_SILENT
+            or (answer == ANSWER_REFUSED and self.repoll_denied)
+        )
 
     @inline
     def send(self, to: int, packet: int, term: int, at: int, ordinal: int) -> None:
@@ -425,7 +429,7 @@ class Network:
 
     def broadcast_delay(self, sender: int, to: int) -> int:
         """Return the latency of the last heartbeat before the trial, in ns."""
-        key = random_key(DRAW_BROADCAST, make_packet(APPEND_REQUEST, sender, to, 0))
+        key = random_key(DRAW_BROADCAST, make_packet(PACKET_APPEND_REQUEST, sender, to, 0))
         if self.uniform_latency:
             return self.low + self.rng.below_short(key, 0, self.span)
         return self.distributions.sample(self.latency_row(sender * self.nodes + to), key, 0)
@@ -444,7 +448,10 @@ class Network:
             latency = self.latency_row(sender * self.nodes + receiver)
             loss = self.loss_of(sender, receiver)
             link = make_packet(
-                APPEND_RESPONSE if is_response else APPEND_REQUEST, sender, receiver, 0
+                PACKET_APPEND_RESPONSE if is_response else PACKET_APPEND_REQUEST,
+                sender,
+                receiver,
+                0,
             )
             lossy = loss > 0.0 and (is_response or ago > 0)
             if (

@@ -149,14 +149,14 @@ class Queue:
         restarted.
         """
         if server == NONE:
-            if kind_of(packet) != FAULT or not cancelled[payload_of(packet)]:
+            if kind_of(packet) != PACKET_FAULT or not cancelled[payload_of(packet)]:
                 return 0
             return link == NONE or link_of(packet) == link
         if packet & TO_SEND:
             return sender_of(packet) == server
         if receiver_of(packet) != server:
             return 0
-        return packet & PROCESSED != 0 or kind_of(packet) == LEADER_READY
+        return packet & PROCESSED != 0 or kind_of(packet) == PACKET_LEADER_READY
 
     def has_messages(self) -> int:
         """Return whether anything is on its way but faults, and what clients write."""
@@ -171,14 +171,14 @@ class Queue:
     def is_message(self, packet: int) -> int:
         """Return whether `has_messages` is about a packet."""
         kind = kind_of(packet)
-        return kind != FAULT and kind != WRITE and kind != CLIENT_APPEND
+        return kind != PACKET_FAULT and kind != PACKET_WRITE and kind != PACKET_CLIENT_APPEND
 
     def is_leader_pending(self, server: int) -> int:
         """Return whether `server` has won an election, but is still persisting its own vote.
 
-        It becomes the leader when the write is done (LEADER_READY).
+        It becomes the leader when the write is done (PACKET_LEADER_READY).
         """
-        ready = make_packet(LEADER_READY, 0, server, 0)
+        ready = make_packet(PACKET_LEADER_READY, 0, server, 0)
         for i in range(self.window_size):
             if self.window_packet[i] == ready:
                 return 1

@@ -24,7 +24,7 @@ class ServerQueue:
 
     A queue is a linked list of slots, from `head` to `tail`. All queues share `capacity` slots;
     more waiting deliveries set `overflowed`. `candidacy_numbers[i]` changes whenever a candidacy of
-    server i begins or ends, so that a REPOLL packet of an earlier candidacy can be recognised.
+    server i begins or ends, so that a PACKET_REPOLL packet of an earlier candidacy can be recognised.
     """
 
     def __init__(self, distributions: Distributions, queue: Queue, config: EngineConfig) -> None:
@@ -116,15 +116,18 @@ class ServerQueue:
 
         The packet comes back from the event queue when its processing time is over, marked
         PROCESSED. Two kinds of packets are dropped instead: a timer that was restarted while it
-        waited (its payload differs from `timer_start`, the number of the last start), and a REPOLL
+        waited (its payload differs from `timer_start`, the number of the last start), and a PACKET_REPOLL
         of a candidacy that has ended.
         """
         while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
             slot = self.dequeue(server)
             packet = self.packets[slot]
-            if kind_of(packet) == TIMER and payload_of(packet) != timer_start:
+            if kind_of(packet) == PACKET_TIMER and payload_of(packet) != timer_start:
                 continue
-            if kind_of(packet) == REPOLL and payload_of(packet) != self.candidacy_numbers[server]:
+            if (
+                kind_of(packet) == PACKET_REPOLL
+                and payload_of(packet) != self.candidacy_numbers[server]
+            ):
                 continue
             self.processing[server] = 1
             at = max(now, self.free_at[server])

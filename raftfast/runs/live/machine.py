@@ -54,16 +54,16 @@ NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""
 
 _TIMER_EVENTS = (
-    constants.CONTACT
-    | constants.VOTE_GRANTED
-    | constants.NEW_TERM
-    | constants.CANDIDATE_STEP_DOWN
-    | constants.LEADER_STEP_DOWN
-    | constants.FOLLOW_LEADER
-    | constants.PRE_CAMPAIGN
-    | constants.CAMPAIGN
-    | constants.HEARTBEAT_SENT
-    | constants.TIMER_EXPIRED
+    constants.ON_CONTACT
+    | constants.ON_VOTE_GRANTED
+    | constants.ON_NEW_TERM
+    | constants.ON_CANDIDATE_STEP_DOWN
+    | constants.ON_LEADER_STEP_DOWN
+    | constants.ON_FOLLOW_LEADER
+    | constants.ON_PRE_CAMPAIGN
+    | constants.ON_CAMPAIGN
+    | constants.ON_HEARTBEAT_SENT
+    | constants.ON_TIMER_EXPIRED
 )
 """The others follow from options that `Raft` does not have."""
 
@@ -71,10 +71,10 @@ _TIMER_EVENTS = (
 class Role(IntEnum):
     """The role of a server (the paper, section 5.1). Pre-candidates are waiting for pre-votes."""
 
-    FOLLOWER = constants.FOLLOWER
-    PRE_CANDIDATE = constants.PRE_CANDIDATE
-    CANDIDATE = constants.CANDIDATE
-    LEADER = constants.LEADER
+    FOLLOWER = constants.ROLE_FOLLOWER
+    PRE_CANDIDATE = constants.ROLE_PRE_CANDIDATE
+    CANDIDATE = constants.ROLE_CANDIDATE
+    LEADER = constants.ROLE_LEADER
 
 
 class Ready(NamedTuple):

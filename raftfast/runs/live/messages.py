@@ -149,12 +149,12 @@ def bounds(name: str, value: object) -> tuple[float, float]:
 
 
 FORMATS: Mapping[type[Message], tuple[int, str, Callable[[str, object], int]]] = {
-    VoteRequest: (constants.VOTE_REQUEST, "log", count),
-    VoteResponse: (constants.VOTE_RESPONSE, "granted", flag),
-    AppendRequest: (constants.APPEND_REQUEST, "", count),
-    AppendResponse: (constants.APPEND_RESPONSE, "success", flag),
-    PreVoteRequest: (constants.PRE_VOTE_REQUEST, "log", count),
-    PreVoteResponse: (constants.PRE_VOTE_RESPONSE, "granted", count),
+    VoteRequest: (constants.PACKET_VOTE_REQUEST, "log", count),
+    VoteResponse: (constants.PACKET_VOTE_RESPONSE, "granted", flag),
+    AppendRequest: (constants.PACKET_APPEND_REQUEST, "", count),
+    AppendResponse: (constants.PACKET_APPEND_RESPONSE, "success", flag),
+    PreVoteRequest: (constants.PACKET_PRE_VOTE_REQUEST, "log", count),
+    PreVoteResponse: (constants.PACKET_PRE_VOTE_RESPONSE, "granted", count),
 }
 """Of each message: its kind for the engine, the field besides its term, if it has one, and the
 function that checks that field."""

@@ -16,7 +16,8 @@ PYTHON = "python"
 
 PORTABLE = "portable"
 VECTOR_WIDTHS = {"avx512": 8, "avx2": 4, PORTABLE: 1}
-"""The vector paths of lanes (core/shortcuts/lanes.py), fastest first, with their numbers of lanes."""
+"""The vector paths of lanes (core/shortcuts/lanes.py), fastest first, with their numbers of
+lanes."""
 
 
 @cache

@@ -1,6 +1,7 @@
 """Tests the statistics of `raftfast compare`: python validation/intervals.py [PART ...]
 
-coverage: coverage of the intervals, for samples with known differences (tests/support/known_pairs.py)
+coverage: coverage of the intervals, for samples with known differences
+(tests/support/known_pairs.py)
 alarms: how often p < 0.05 if a scenario is compared with itself
 power: how often a true change is found, and how much pairing narrows the intervals
 looks: false alarms with up to eight looks at more and more trials, as in --until decided

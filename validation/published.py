@@ -1,7 +1,8 @@
 """Prints published numbers next to simulated ones: python validation/published.py [SECTION ...]
 
-The numbers, sources and allowed deviations are those of the tests (tests/support/published_rows.py). A
-number in brackets is not printed in its source but follows from a formula there.
+The numbers, sources and allowed deviations are those of the tests
+(tests/support/published_rows.py). A number in brackets is not printed in its source but follows
+from a formula there.
 """
 
 from __future__ import annotations

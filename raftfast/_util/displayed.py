@@ -20,8 +20,8 @@ class Displayed:
     """The base of all results."""
 
     viewer: ClassVar[partial[ModuleType]]
-    """Returns `output.pages.notebook`. That imports all results, so the package's `__init__` sets this,
-    and no result imports what is above it."""
+    """Returns `output.pages.notebook`. That imports all results, so the package's `__init__` sets
+    this, and no result imports what is above it."""
 
     def __str__(self) -> str:
         """What the command prints; the `repr` if that is nothing, for example of a closed sweep."""

@@ -23,7 +23,7 @@ def without_commands(text: str) -> str:
 
 def printable(text: str) -> str:
     """The text with control characters escaped, except line ends."""
-    return _CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+    return _CONTROL.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def in_line(text: str) -> str:

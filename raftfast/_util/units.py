@@ -54,8 +54,8 @@ _RATE = re.compile(r"(.+?)\s*(?:/|\bper\b|\ban?\b)\s*([^\W\d_]+)", re.IGNORECASE
 
 def split(text: str) -> tuple[str, str] | None:
     """Return the number and the unit of a quantity as they are written; None for other texts."""
-    found = _QUANTITY.fullmatch(text.strip())
-    return None if found is None or value_of(found[1]) is None else (found[1], found[2])
+    match = _QUANTITY.fullmatch(text.strip())
+    return None if match is None or value_of(match[1]) is None else (match[1], match[2])
 
 
 def readings(number: str) -> tuple[str, str] | None:
@@ -81,8 +81,8 @@ def decimal_mark(number: str) -> str | None:
     """Return the decimal mark of the notation of a number; None if the number does not show it."""
     if readings(number):
         return None
-    if found := _GROUPED.fullmatch(number):
-        return (found["fraction"] or "")[:1] or {".": ",", ",": "."}.get(found["mark"])
+    if match := _GROUPED.fullmatch(number):
+        return (match["fraction"] or "")[:1] or {".": ",", ",": "."}.get(match["mark"])
     return next((mark for mark in ".," if mark in number), None)
 
 
@@ -93,19 +93,19 @@ def value_of(number: str, decimal: str = ".") -> float | None:
     """
     if _PLAIN.fullmatch(number) and (decimal in number or not readings(number)):
         return float(number.replace(",", "."))
-    if found := _GROUPED.fullmatch(number):
-        return float(found[1].replace(found["mark"], "") + "." + (found["fraction"] or "")[1:])
+    if match := _GROUPED.fullmatch(number):
+        return float(match[1].replace(match["mark"], "") + "." + (match["fraction"] or "")[1:])
     return None
 
 
 def compound_ms(text: str) -> float | None:
     """Return a time such as "1m1.5s" or "1 h 30 min", whose units must descend; else None."""
     total_ms, longer_ms, at = 0.0, float("inf"), 0
-    while found := _PART.match(text, at):
-        unit_ms = TIMES_MS.get(found[2].lower(), longer_ms)
+    while match := _PART.match(text, at):
+        unit_ms = TIMES_MS.get(match[2].lower(), longer_ms)
         if unit_ms >= longer_ms:
             return None
-        total_ms, longer_ms, at = total_ms + float(found[1]) * unit_ms, unit_ms, found.end()
+        total_ms, longer_ms, at = total_ms + float(match[1]) * unit_ms, unit_ms, match.end()
     return total_ms if at and not text[at:].strip() else None
 
 
@@ -134,9 +134,9 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
 
 def split_rate(text: str) -> tuple[str, float] | None:
     """Return the count of a rate such as "2/min" or "1 a day", and its period in ms; else None."""
-    found = _RATE.fullmatch(text.strip())
-    period_ms = TIMES_MS.get(found[2].lower()) if found else None
-    return (found[1], period_ms) if found and period_ms else None
+    match = _RATE.fullmatch(text.strip())
+    period_ms = TIMES_MS.get(match[2].lower()) if match else None
+    return (match[1], period_ms) if match and period_ms else None
 
 
 def whole(value: Any) -> Any:

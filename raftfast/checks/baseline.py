@@ -182,14 +182,14 @@ def save(
 ) -> None:
     """Write a baseline, completely or not at all. Raises InputError if that is impossible."""
     times = {
-        name: [ms if math.isfinite(ms) else None for ms in one.sample.by_trial.tolist()]
-        for name, one in measured.items()
+        name: [ms if math.isfinite(ms) else None for ms in times.sample.by_trial.tolist()]
+        for name, times in measured.items()
     }
     main = default_name([*measured])
     benchmarks = {
-        name: _Benchmark([] if name == main else times[name], one.are_means)
-        for name, one in measured.items()
-        if name or one.are_means or name != main
+        name: _Benchmark([] if name == main else times[name], series.are_means)
+        for name, series in measured.items()
+        if name or series.are_means or name != main
     }
     measured_ms = [] if main is None else times[main]
     file = _BaselineFile(
@@ -277,12 +277,12 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     def elections(self) -> dict[str, Elections]:
         """The measured elections by the name of their benchmark, which may be empty."""
-        found = {}
-        for name, one in (self.benchmarks or {"": _Benchmark()}).items():
-            times_ms = np.array(one.times_ms or self.measured_ms, dtype=np.float64)
+        by_name = {}
+        for name, benchmark in (self.benchmarks or {"": _Benchmark()}).items():
+            times_ms = np.array(benchmark.times_ms or self.measured_ms, dtype=np.float64)
             if not np.isnan(times_ms).all():
-                found[name] = Elections(elections(times_ms), one.are_means)
-        return found
+                by_name[name] = Elections(elections(times_ms), benchmark.are_means)
+        return by_name
 
     def measured(self, names: Sequence[str], *, changed: bool) -> dict[str, Elections]:
         """The elections that those with some names are compared with, by the same names.
@@ -326,11 +326,11 @@ def identity(scenario: Scenario) -> Identity:
 def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
     """The differences between a scenario and that of a record, one line each: first those that the
     user made, then those of a preset that raftfast has corrected since."""
-    found = _differences(scenario, record)
-    own = found
-    for earlier in scenario.with_earlier_presets() if found else ():
+    differing = _differences(scenario, record)
+    own = differing
+    for earlier in scenario.with_earlier_presets() if differing else ():
         own = min(own, _differences(earlier, record), key=len)
-    return own, [line for line in found if line not in own]
+    return own, [line for line in differing if line not in own]
 
 
 def _differences(scenario: Scenario, record: Record) -> list[str]:

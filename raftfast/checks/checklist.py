@@ -65,16 +65,18 @@ class Checklist:
         """
         tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
-        given = {"trials": trials, "seed": seed}
-        fixed = {key: value for key, value in given.items() if value is not None}
+        replaced = {"trials": trials, "seed": seed}
+        fixed = {key: value for key, value in replaced.items() if value is not None}
         reader = _ChecklistReader(tables, source, fixed)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         return cls(source, entries, reader.measured())
 
     def needs_baseline(self, *, is_measured: bool) -> bool:
         """Return whether all thresholds are relative, so that no check fails without a baseline."""
-        every = [one for entry in self.entries for one in entry.thresholds]
-        return all(one.is_relative for one in (*every, *(self.measured if is_measured else ())))
+        every = [threshold for entry in self.entries for threshold in entry.thresholds]
+        return all(
+            threshold.is_relative for threshold in (*every, *(self.measured if is_measured else ()))
+        )
 
     def with_strategy(self, strategy: object) -> Checklist:
         """Return the checklist with one strategy in all scenarios. Raises InputError."""
@@ -134,7 +136,9 @@ class _ChecklistReader:
                 raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
         # A threshold of a metric that the scenario does not have must not replace the defaults.
         common = {key: threshold for key, threshold in self.common.items() if _has(scenario, key)}
-        off = frozenset(metric for metric, found in {**common, **own}.items() if not found)
+        off = frozenset(
+            metric for metric, thresholds in {**common, **own}.items() if not thresholds
+        )
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:

@@ -196,7 +196,7 @@ def decimals(numbers: list[float], ends: list[float | None]) -> int:
 
 def comparisons(pending: Sequence[CheckResult]) -> int:
     """How many of the results depend on a confidence interval."""
-    return sum(not one.evidence.exact for one in pending)
+    return sum(not comparison.evidence.exact for comparison in pending)
 
 
 @dataclass
@@ -230,10 +230,10 @@ class _Evaluation(ABC):
         yield from ()
 
     def _values(
-        self, metric: str, found: Difference | Comparison
+        self, metric: str, difference: Difference | Comparison
     ) -> tuple[float | None, float | None]:
         """Both values, as exactly as they are known."""
-        return found.reference, found.value
+        return difference.reference, difference.value
 
     def results(self) -> Iterator[CheckResult]:
         """One result for every threshold except those of throughput, in their order, and then the
@@ -251,10 +251,10 @@ class _Evaluation(ABC):
                 yield self._value(threshold)
             elif self.same:
                 yield self._unchanged(threshold)
-            elif (found := self._find(threshold.metric)) is None:
+            elif (difference := self._find(threshold.metric)) is None:
                 yield self._pending(threshold, status=UNDECIDED, words="neither run has a value")
             else:
-                yield self._change(threshold, threshold.metric, found)
+                yield self._change(threshold, threshold.metric, difference)
         if self.is_compared and not self.same:
             yield from self._others()
 
@@ -268,12 +268,14 @@ class _Evaluation(ABC):
 
     def _value(self, threshold: Threshold) -> CheckResult:
         """A threshold of a value, which needs no baseline."""
-        found = self._estimate(threshold.metric)
+        estimated = self._estimate(threshold.metric)
         evidence = ThresholdEvidence(
-            found.value, found.ends, threshold.low, threshold.high, found.exact
+            estimated.value, estimated.ends, threshold.low, threshold.high, estimated.exact
         )
-        reason = _why_undecided(threshold, found, self.trials, self.counted)
-        return self._pending(threshold, evidence, value=found.value, ends=found.ends, words=reason)
+        reason = _why_undecided(threshold, estimated, self.trials, self.counted)
+        return self._pending(
+            threshold, evidence, value=estimated.value, ends=estimated.ends, words=reason
+        )
 
     def _unchanged(self, threshold: Threshold) -> CheckResult:
         """A relative threshold where nothing changed: it holds unless it demands a change."""
@@ -284,24 +286,26 @@ class _Evaluation(ABC):
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
 
     def _change(
-        self, threshold: Threshold, metric: str, found: Difference | Comparison
+        self, threshold: Threshold, metric: str, difference: Difference | Comparison
     ) -> CheckResult:
         """A relative threshold, given the difference from the baseline."""
-        low, high = threshold.bounds(found.reference)
+        low, high = threshold.bounds(difference.reference)
         if threshold.of == "value":  # The difference of a metric in AGAINST is from its reference.
             offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
-        unmoved = found.p == 1 and found.difference == 0
-        evidence = ThresholdEvidence(found.difference, found.ci95, low, high, exact=unmoved)
+        unmoved = difference.p == 1 and difference.difference == 0
+        evidence = ThresholdEvidence(
+            difference.difference, difference.ci95, low, high, exact=unmoved
+        )
         allows_no_change = threshold.of != "value" and (
             (threshold.low is None or threshold.low <= 0)
             and (threshold.high is None or threshold.high >= 0)
         )
-        reference, value = self._values(metric, found)
+        reference, value = self._values(metric, difference)
         return self._pending(
             threshold, evidence, metric=metric, status=OK if unmoved and allows_no_change else "",
-            reference=reference, value=value, ends=found.ci95,
-            words="" if found.reference is not None else "the baseline has no value",
+            reference=reference, value=value, ends=difference.ci95,
+            words="" if difference.reference is not None else "the baseline has no value",
         )  # fmt: skip
 
 
@@ -352,13 +356,13 @@ class Evaluation(_Evaluation):
                 )  # fmt: skip
 
     def _values(
-        self, metric: str, found: Difference | Comparison
+        self, metric: str, difference: Difference | Comparison
     ) -> tuple[float | None, float | None]:
         # The summaries are more exact than a histogram.
         assert self.reference is not None
         return (
-            _exact(self.reference, metric, found.reference),
-            _exact(self.record, metric, found.value),
+            _exact(self.reference, metric, difference.reference),
+            _exact(self.record, metric, difference.value),
         )
 
     def _estimate(self, metric: str) -> MetricEstimate:
@@ -403,14 +407,16 @@ class MeasuredEvaluation(_Evaluation):
         return MetricEstimate(*election_estimate(metric, self._sides[-1].sample))
 
 
-def _why_undecided(threshold: Threshold, found: MetricEstimate, trials: int, counted: str) -> str:
+def _why_undecided(
+    threshold: Threshold, estimated: MetricEstimate, trials: int, counted: str
+) -> str:
     """Why a threshold of a value may stay undecided, if not for want of precision; else ""."""
     column, _, statistic = threshold.metric.partition(".")
-    if found.value is None and found.ends == UNKNOWN:
+    if estimated.value is None and estimated.ends == UNKNOWN:
         return "there is no value"
-    if statistic == "mean" and found.value == threshold.high == 0:
+    if statistic == "mean" and estimated.value == threshold.high == 0:
         return f"no number of trials shows that a mean is 0; use {column}.max"
-    if statistic in PERCENTILES and None in found.ends:
+    if statistic in PERCENTILES and None in estimated.ends:
         needed = trials_for(PERCENTILES[statistic])
         return f"{statistic} needs at least {needed:,} {counted}" if trials < needed else ""
     return ""
@@ -473,8 +479,8 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
         return NOTHING
     # The interval is that of the difference from a sample in which every value is 0.
     zeros = np.zeros(time.values.size)
-    found = restricted_mean_difference(zeros, time.values, horizon_ms, paired=False)
-    return MetricEstimate(found.value, found.ci95)
+    difference = restricted_mean_difference(zeros, time.values, horizon_ms, paired=False)
+    return MetricEstimate(difference.value, difference.ci95)
 
 
 def throughput_result(

@@ -22,12 +22,12 @@ class Commit(NamedTuple):
     blob: str
 
 
-def _git(folder: str, *words: str, source: str, given: bytes = b"") -> bytes:
+def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
     """Return the output of git. Raises InputError with the first line of its error."""
     try:
         done = subprocess.run(
             ["git", "--literal-pathspecs", "-C", folder or ".", *words],
-            input=given, capture_output=True, check=False, env={**os.environ, "LC_ALL": "C"},
+            input=stdin, capture_output=True, check=False, env={**os.environ, "LC_ALL": "C"},
         )  # fmt: skip
     except OSError:
         raise InputError("needs git, which is not installed", source=source) from None
@@ -76,15 +76,15 @@ def commits(path: str) -> list[Commit]:
         if "not a git repository" not in error.problem and "any commits" not in error.problem:
             raise
         output = b""
-    found = []
+    listed = []
     for entry in output.decode(errors="replace").split("\1")[1:]:
         fields = entry.rstrip("\0\n").split("\0")
         if len(fields) > 4 and not (blob := fields[3].split()[3]).startswith(_NO_BLOB):
-            found.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
-    if not found:
+            listed.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
+    if not listed:
         remedy = "commit it, or give several files in their order"
         raise InputError(f"git does not track this file; {remedy}", source=path)
-    return found[::-1]
+    return listed[::-1]
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
@@ -92,7 +92,7 @@ def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
     folder = os.path.dirname(os.path.realpath(path))
     for start in range(0, len(versions), 100):
         blobs = [commit.blob for commit in versions[start : start + 100]]
-        output = _git(folder, "cat-file", "--batch", source=path, given="\n".join(blobs).encode())
+        output = _git(folder, "cat-file", "--batch", source=path, stdin="\n".join(blobs).encode())
         at = 0
         for _ in blobs:
             end = output.index(b"\n", at)

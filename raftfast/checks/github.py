@@ -36,7 +36,7 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
             row = {"name": f"{part.name}: {metric}", "unit": unit, "value": value}
             if ends is not None and None not in ends:
                 row["range"] = " to ".join(map(number_text, ends))
-            about = [str(one) for one in part.results if one.metric == metric]
+            about = [str(result) for result in part.results if result.metric == metric]
             rows.append({**row, "extra": "\n".join([*about, extra])})
     return rows
 
@@ -51,8 +51,8 @@ def _of_scenario(checked: CheckedScenario) -> _Values:
     record = checked.record
     wanted = [f"election_ms.{name}" for name in _STATISTICS] + ["messages.mean"]
     wanted += [
-        one.metric for one in checked.results
-        if one.has_own_threshold and one.metric.partition(".")[0] in record.metrics
+        result.metric for result in checked.results
+        if result.has_own_threshold and result.metric.partition(".")[0] in record.metrics
     ]  # fmt: skip
     for metric in dict.fromkeys(wanted):
         column, _, name = metric.partition(".")

@@ -162,13 +162,13 @@ def trends(
     By default, these are the metrics that the checklist gates, or else the main ones.
     """
     gated = {entry.name: entry.thresholds for entry in checklist.entries} if checklist else {}
-    found: list[Trend] = []
+    all_trends: list[Trend] = []
     for name in dict.fromkeys(name for version in versions for name in version.records):
         records = {i: x.records[name] for i, x in enumerate(versions) if name in x.records}
         is_lasting = records[max(records)].scenario.get("stop.on") == "duration"
         own = [x.metric for x in gated.get(name, ()) if x.metric not in _UNTRACKED]
         chosen = [*dict.fromkeys(metrics or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
-        found += _of_scenario(name, versions, records, chosen)
+        all_trends += _of_scenario(name, versions, records, chosen)
 
     measured = [version.measured for version in versions]
     if all(len(series) < 2 for series in measured):  # A single benchmark may have been renamed.
@@ -177,8 +177,8 @@ def trends(
     chosen = [x for x in dict.fromkeys(metrics or own or _OF_MEASURED) if x in MEASURED_METRICS]
     for name in dict.fromkeys(name for series in measured for name in series):
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
-        found += _of_measured(part_name(name), runs, chosen)
-    return found
+        all_trends += _of_measured(part_name(name), runs, chosen)
+    return all_trends
 
 
 _UNTRACKED = {ALL, DIGEST, THROUGHPUT, *AGAINST}

@@ -54,14 +54,14 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
     number = _number(tables, show(scenario.name))
     if number is None:
         return Place(source)
-    given: list[tuple[str, int | None, list[_Statement]]] = [(source, number, own)]
+    places: list[tuple[str, int | None, list[_Statement]]] = [(source, number, own)]
     if file := tables[_SCENARIO][number].get("file"):
         path = os.path.join(os.path.dirname(source), os.path.expanduser(file))
-        given.append((path, None, _read(path)[1]))
-    given.append((source, None, own))
-    behind = [name for name, one in scenario.declared_settings.items() if key in one.sets]
+        places.append((path, None, _read(path)[1]))
+    places.append((source, None, own))
+    behind = [name for name, setting in scenario.declared_settings.items() if key in setting.sets]
     for wanted in ((key, *(f"{SETTINGS}.{name}" for name in behind)), _SOURCES, ("name",)):
-        for path, inside, statements in given:
+        for path, inside, statements in places:
             if line := _line(statements, inside, wanted):
                 return Place(path, line)
     return Place(source)
@@ -73,13 +73,13 @@ def of_error(error: InputError) -> Place | None:
     path, measured, _ = path.partition(f": {_MEASURED}")
     if not os.path.isfile(path):
         return None
-    if found := _LINE.match(error.problem):
-        return Place(path, int(found[1]))
+    if match := _LINE.match(error.problem):
+        return Place(path, int(match[1]))
     tables, statements = _read(path)
     number = _number(tables, name) if name else None
     key = f"{_MEASURED}.{error.key}" if measured else error.key or ""
-    if found := _NUMBERED.match(key):
-        number, key = int(found[1]), key[found.end() :]
+    if match := _NUMBERED.match(key):
+        number, key = int(match[1]), key[match.end() :]
     while key:  # The value of network.latency_ms can have network.latency_ms.uniform[0].
         if line := _line(statements, number, (whole_key(key),)):
             return Place(path, line)
@@ -98,9 +98,9 @@ def _number(tables: Mapping[str, Any], shown: str) -> int | None:
 
 def _line(statements: list[_Statement], scenario: int | None, keys: Collection[str]) -> int | None:
     """The first line in a scenario, or at the top, that gives one of the keys."""
-    for one in statements:
-        if one.scenario == scenario and not one.keys.isdisjoint(keys):
-            return one.line
+    for statement in statements:
+        if statement.scenario == scenario and not statement.keys.isdisjoint(keys):
+            return statement.line
     return None
 
 

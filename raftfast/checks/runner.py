@@ -37,7 +37,7 @@ class CheckedPart:
     @property
     def breaches(self) -> list[CheckResult]:
         """The results of the breached thresholds."""
-        return [one for one in self.results if one.status == BREACHED]
+        return [result for result in self.results if result.status == BREACHED]
 
 
 @dataclass
@@ -63,7 +63,7 @@ class CheckedScenario(CheckedPart):
     @property
     def limits(self) -> list[Threshold]:
         """The thresholds of throughput."""
-        return [one for one in self.entry.thresholds if one.metric == THROUGHPUT]
+        return [threshold for threshold in self.entry.thresholds if threshold.metric == THROUGHPUT]
 
     @property
     def advice(self) -> list[CheckResult]:
@@ -123,7 +123,7 @@ class CheckRun:
     @property
     def results(self) -> list[CheckResult]:
         """The results of all scenarios, and of measured elections."""
-        return [one for part in self.parts for one in part.results]
+        return [result for part in self.parts for result in part.results]
 
     @property
     def missing(self) -> list[str]:
@@ -140,7 +140,7 @@ class CheckRun:
     @property
     def breaches(self) -> list[CheckResult]:
         """The results of all breached thresholds."""
-        return [one for one in self.results if one.status == BREACHED]
+        return [result for result in self.results if result.status == BREACHED]
 
     @property
     def exit_code(self) -> int:
@@ -189,21 +189,21 @@ def check(
 
     def of_all(done: int, _: int) -> None:
         if progress is not None:
-            progress(sum(one.record.trials for one in runs) + done, total)
+            progress(sum(x.record.trials for x in runs) + done, total)
 
     for entry, reference in zip(checklist.entries, references, strict=True):
         runs.append(_run(entry, reference, jobs, of_all))
     # Half of the turns were taken after each run. A moment in which the machine is slow affects
     # only one half.
-    for one in runs:
-        one.measure()
+    for checked in runs:
+        checked.measure()
     report = CheckRun(checklist, baseline, engines.name(), runs, measured)
-    speeds = sum(len(one.limits) for one in runs)
+    speeds = sum(len(checked.limits) for checked in runs)
     factor = interval_factor(evaluate.comparisons(report.results) + speeds)
     for part in report.parts:
         part.results = [result.settled(factor) for result in part.results]
-    for one in runs:
-        one.check_throughput(factor)
+    for checked in runs:
+        checked.check_throughput(factor)
     return report
 
 

@@ -110,13 +110,16 @@ more than the median, unless there are split votes."""
 def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
     """The thresholds of measured elections, by default DEFAULTS_MEASURED. The default for
     rate.censored holds unless the table names that metric. Raises InputError as `read` does."""
-    found = read(table, source)
-    for metric in found:
+    by_metric = read(table, source)
+    for metric in by_metric:
         if metric not in MEASURED_METRICS:
             problem = f"is not measured; use {', '.join(MEASURED_METRICS)}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
-    own = tuple(one for several in found.values() for one in several) or DEFAULTS_MEASURED[1:]
-    return own if CENSORED in found else (_NO_MORE_FAILURES, *own)
+    own = (
+        tuple(threshold for several in by_metric.values() for threshold in several)
+        or DEFAULTS_MEASURED[1:]
+    )
+    return own if CENSORED in by_metric else (_NO_MORE_FAILURES, *own)
 
 
 def part_name(benchmark: str) -> str:
@@ -137,7 +140,7 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
             continue
         texts = value if isinstance(value, list) and value else [value]
         parsed = [_parse(metric, text, source, alone=len(texts) == 1) for text in texts]
-        thresholds[metric] = tuple(one for one in parsed if one is not None)
+        thresholds[metric] = tuple(threshold for threshold in parsed if threshold is not None)
     return thresholds
 
 
@@ -227,8 +230,10 @@ def chosen(
     such as "<= 800" alone would let everything below it become worse.
     """
     both = {**common, **own}
-    thresholds = tuple(one for several in both.values() for one in several)
-    if ALL in both or any(one.is_relative and one.metric != THROUGHPUT for one in thresholds):
+    thresholds = tuple(threshold for several in both.values() for threshold in several)
+    if ALL in both or any(
+        threshold.is_relative and threshold.metric != THROUGHPUT for threshold in thresholds
+    ):
         return thresholds
     return (*thresholds, *DEFAULTS)
 

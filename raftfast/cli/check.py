@@ -257,18 +257,21 @@ def _report_exit_code(report: CheckRun, against: str | None) -> None:
     """Write on stderr the reason for the exit code, and which scenarios were not checked."""
     from ..checks.thresholds import MEASURED
 
-    for one in report.checked:
-        where = f"scenario {one.name}"
-        if one.record.violations:
-            tell(f"{where}: safety violated: {one.broken}; violations: {one.record.violations:,}")
-        metrics = list(dict.fromkeys(result.metric for result in one.breaches))
+    for checked in report.checked:
+        where = f"scenario {checked.name}"
+        if checked.record.violations:
+            tell(
+                f"{where}: safety violated: {checked.broken}; "
+                f"violations: {checked.record.violations:,}"
+            )
+        metrics = list(dict.fromkeys(result.metric for result in checked.breaches))
         if metrics:
             more = f" and {len(metrics) - _SHOWN} more" if metrics[_SHOWN:] else ""
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
     for part in (part for part in report.measured if part.breaches):
-        tell(f"{part.name}: breached: {', '.join(one.metric for one in part.breaches)}")
+        tell(f"{part.name}: breached: {', '.join(breach.metric for breach in part.breaches)}")
     if report.baseline is not None:
-        names = {one.name for one in report.checked}
+        names = {checked.name for checked in report.checked}
         left = [name for name in report.baseline.scenarios if name not in names]
         if report.baseline.elections() and not report.measured:
             advise(f"{against} has {MEASURED}; to check some, add --measured")

@@ -287,9 +287,9 @@ def _compare_scenarios(
             "longer; to compare timeouts, give all the same [[scenario.event]]"
         )
     sources = {side.name: side.source for side in sides}
-    for one in compared.sides:
-        if one.violations and one.result is not None:
-            report_violations(one.result, sources[one.name], one.name)
+    for compared_side in compared.sides:
+        if compared_side.violations and compared_side.result is not None:
+            report_violations(compared_side.result, sources[compared_side.name], compared_side.name)
     if interrupted:
         raise KeyboardInterrupt
     if compared.violations:
@@ -298,8 +298,8 @@ def _compare_scenarios(
 
 def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
     """Whether both the timeouts and the events differ."""
-    timeouts = {one.timeouts.election_ms[1] for one in scenarios}
-    return len(timeouts) > 1 and len({one.scenario.event for one in scenarios}) > 1
+    timeouts = {scenario.timeouts.election_ms[1] for scenario in scenarios}
+    return len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1
 
 
 def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:

@@ -65,10 +65,10 @@ def _built_with() -> str | None:
     from .. import engine
 
     binary = Path(str(engine.load(engine.COMPILED).__file__)).read_bytes()
-    found = []
+    tools = []
     for name, pattern in _BUILDERS.items():
         if match := re.search(pattern, binary):
-            found.append(f"{name} {match[1].decode()}")
+            tools.append(f"{name} {match[1].decode()}")
     if match := re.search(_CYTHON, binary):
-        found.append(f"Cython {match[1].decode().replace('_', '.')}")
-    return ", ".join(found) or None
+        tools.append(f"Cython {match[1].decode().replace('_', '.')}")
+    return ", ".join(tools) or None

@@ -62,7 +62,9 @@ def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, ElectionT
 
 def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
     """The same as elections."""
-    return {path: joined_elections([one]) for path, one in read_series(paths, key).items()}
+    return {
+        path: joined_elections([elections]) for path, elections in read_series(paths, key).items()
+    }
 
 
 def compare_files(paths: Sequence[str], band: float) -> None:
@@ -76,7 +78,9 @@ def compare_files(paths: Sequence[str], band: float) -> None:
 
     every = read_series(paths, "compare")
     files = {
-        path: joined_elections([{name: one for name, one in series.items() if one.has_times}])
+        path: joined_elections(
+            [{name: elections for name, elections in series.items() if elections.has_times}]
+        )
         for path, series in every.items()
     }
     first, *others = paths
@@ -107,9 +111,9 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     }
     unmatched = {
         path: [
-            name if one.has_times else f"{name} (every run failed)"
-            for name, one in series.items()
-            if name not in common or not one.has_times
+            name if elections.has_times else f"{name} (every run failed)"
+            for name, elections in series.items()
+            if name not in common or not elections.has_times
         ]
         for path, series in every.items()
     }
@@ -137,13 +141,13 @@ def compare_with_measured(
     results = [(side, _simulate(side, settings)) for side in sides]
     fits = []
     for path, times in measured.items():
-        found = [
+        by_scenario = [
             (side.name, result, compare_measured(
                 times, result.samples["election_ms"], limit_ms=result.scenario.stop.limit_ms
             ))
             for side, result in results
         ]  # fmt: skip
-        fits.append(Fit(path, sorted(found, key=lambda one: one[2].statistic)))
+        fits.append(Fit(path, sorted(by_scenario, key=lambda fit: fit[2].statistic)))
     best = fits[0].found[0][1]
     show(FitReport(fits), best.trials, best.seed)
     unsafe = [(side, result) for side, result in results if result.violations]

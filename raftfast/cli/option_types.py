@@ -42,8 +42,8 @@ def rate_or_zero(text: str) -> float:
 
 def lengths_ms(text: str) -> tuple[float, float]:
     """The type of an option for a range of times such as 200..2000 or 0.2s..2s, in milliseconds."""
-    found = _RANGE.fullmatch(text.strip())
-    ends = [*(found.groups() if found else (text, text))]
+    match = _RANGE.fullmatch(text.strip())
+    ends = [*(match.groups() if match else (text, text))]
     first, last = (split(end) or ("", "") for end in ends)
     if first[0] and not first[1]:  # "1..5s" is in seconds.
         ends[0] += last[1]

@@ -323,8 +323,8 @@ def together(*options: Decorator) -> Decorator:
     """Several options as one decorator; --help has them in this order."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
-        for one in reversed(options):
-            command = one(command)
+        for option in reversed(options):
+            command = option(command)
         return command
 
     return add
@@ -337,9 +337,9 @@ def combined(
 
     def add(command: Command) -> Command:
         @functools.wraps(command)
-        def with_options(**given: Any) -> Any:
-            own = {field.name: given.pop(field.name) for field in fields(kind)}
-            return command(**{name: kind(**own)}, **given)
+        def with_options(**arguments: Any) -> Any:
+            own = {field.name: arguments.pop(field.name) for field in fields(kind)}
+            return command(**{name: kind(**own)}, **arguments)
 
         return together(*options)(with_options)  # type: ignore[return-value]
 

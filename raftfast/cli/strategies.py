@@ -65,23 +65,23 @@ def command(name: str | None) -> None:
 
     from ..scenarios import strategy_catalog
 
-    named, found = strategy_catalog.find_all(name)
+    named, entries = strategy_catalog.find_all(name)
 
     def items(width: int | None) -> list[Item]:
         if name is not None and width:
-            return [_toml(named, found)]
+            return [_toml(named, entries)]
         if name is not None:
-            return [*chain(*map(_named_page, named.items())), *chain(*map(_page, found))]
+            return [*chain(*map(_named_page, named.items())), *chain(*map(_page, entries))]
         if width:
-            return [*_named_list(named), *_list(found)]
-        return [_named_table(named), _table(found), *_best()]
+            return [*_named_list(named), *_list(entries)]
+        return [_named_table(named), _table(entries), *_best()]
 
     described = [{"name": name, **asdict(strategy)} for name, strategy in named.items()]
     rows = [["strategy", name, x.what, x.source, "", _selection(name)] for name, x in named.items()]
     report = Listing(
         items,
-        {"named": described, "strategies": [entry._asdict() for entry in found]},
-        (_FIELDS, [*([entry.key, entry.label, *entry[2:]] for entry in found), *rows]),
+        {"named": described, "strategies": [entry._asdict() for entry in entries]},
+        (_FIELDS, [*([entry.key, entry.label, *entry[2:]] for entry in entries), *rows]),
     )
     show(report)
 
@@ -138,16 +138,16 @@ def _named_page(item: tuple[str, NamedStrategy]) -> list[Item]:
     return [Heading(CodeText(f"--strategy {name}")), _plain(strategy.what), *details, toml]
 
 
-def _table(found: Sequence[CatalogEntry]) -> Table:
+def _table(entries: Sequence[CatalogEntry]) -> Table:
     header = ["strategy", "what it does", "who uses it", "when it hurts"]
-    return Table(header, [[CodeText(x.name), x.what, x.who, x.hurts] for x in found], range(4))
+    return Table(header, [[CodeText(x.name), x.what, x.who, x.hurts] for x in entries], range(4))
 
 
-def _list(found: Sequence[CatalogEntry]) -> list[Item]:
+def _list(entries: Sequence[CatalogEntry]) -> list[Item]:
     """Every value and what it does, grouped by key."""
     indent = " " * (_LABEL_WIDTH + 4)
     items: list[Item] = []
-    for key, group in groupby(found, key=lambda entry: entry.key):
+    for key, group in groupby(entries, key=lambda entry: entry.key):
         lines: list[str] = []
         for entry in group:
             label = textwrap.shorten(entry.label, _LABEL_WIDTH, placeholder=" ...")
@@ -207,14 +207,14 @@ def _costs(entry: CatalogEntry) -> str:
     return f"{'; '.join(parts) or 'not simulated yet'}. {_CONDITIONS}"
 
 
-def _toml(named: Named, found: Sequence[CatalogEntry]) -> Lines:
+def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
     """Valid scenario files: the TOML of each strategy, with the texts as comments."""
     lines: list[str] = []
     parts = [
         (f"--strategy {name}: {_plain(x.what)}", _named_details(x), _selection(name))
         for name, x in named.items()
     ]
-    parts += ((f"{entry.name}: {entry.what}", _details(entry), entry.toml) for entry in found)
+    parts += ((f"{entry.name}: {entry.what}", _details(entry), entry.toml) for entry in entries)
     for title, details, toml in parts:
         texts = [title, *map(": ".join, details)]
         lines += [""] if lines else []

@@ -66,7 +66,7 @@ def load_all(sides: Sequence[Variant]) -> list[Scenario]:
     """
     scenarios = [side.load() for side in sides]
     plain = (x for x, side in zip(scenarios, sides, strict=True) if side.source.builtin is None)
-    errors = Counter((x.key or "", str(x)) for one in plain for x in one.without_effect())
+    errors = Counter((x.key or "", str(x)) for scenario in plain for x in scenario.without_effect())
     for (key, message), count in errors.items():
         if not is_parameter(key) or count == len(sides):
             advise(message)
@@ -160,7 +160,7 @@ def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -
     if sum(map(len, axes)) == len(axes):
         raise InputError("has one value; must have at least two, such as A,B", key=keys[0],
                          source=axes[0].source)  # fmt: skip
-    given = {text.partition("=")[0].strip() for text in common.overrides}
+    overridden = {text.partition("=")[0].strip() for text in common.overrides}
     for axis in axes:
         (key,) = axis.keys
         problem = ""
@@ -168,7 +168,7 @@ def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -
             problem = "must be the same for all scenarios; set it with -s"
         elif keys.count(key) > 1:
             problem = "given twice"
-        elif key in given:
+        elif key in overridden:
             problem = "cannot be combined with -p for the same key"
         if problem:
             raise InputError(problem, key=key, source=axis.source)

@@ -105,17 +105,18 @@ def compare(
         labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
         reference = labels[_reference_index(labels, reference)]
         samples = {
-            name: sample_of(one, name, "compare") for name, one in zip(labels, times, strict=True)
+            name: sample_of(sample, name, "compare")
+            for name, sample in zip(labels, times, strict=True)
         }
         return compare_samples(samples, reference, band)
-    found: list[Any] = [
+    loaded: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
     ]
-    given = [side for side in found if isinstance(side, Scenario | Result)]
-    if len(given) < len(found) or by is not None:
+    simulated = [side for side in loaded if isinstance(side, Scenario | Result)]
+    if len(simulated) < len(loaded) or by is not None:
         from .sweep_points import compare_points
 
-        if len(found) != 1 or by is None or isinstance(found[0], Scenario | Result):
+        if len(loaded) != 1 or by is None or isinstance(loaded[0], Scenario | Result):
             raise InputError("needs the results of exactly one sweep", key="by")
         if names or (trials, seed, jobs, until, max_trials, stalls) != (None,) * 6:
             problem = (
@@ -123,26 +124,26 @@ def compare(
             )
             raise InputError(problem, key="by")
         return compare_points(
-            found[0], by, reference=reference, band=band, correction=correction,
+            loaded[0], by, reference=reference, band=band, correction=correction,
             metrics=metrics, progress=progress,
         )  # fmt: skip
     own = [
-        os.fspath(side) if isinstance(side, str | os.PathLike) else _scenario(one).name
-        for side, one in zip(sides, given, strict=True)
+        os.fspath(side) if isinstance(side, str | os.PathLike) else _scenario(run).name
+        for side, run in zip(sides, simulated, strict=True)
     ]
     if len({*own}) < len(own):
-        own = [_scenario(side).strategy or name for side, name in zip(given, own, strict=True)]
+        own = [_scenario(side).strategy or name for side, name in zip(simulated, own, strict=True)]
     labels = _labels(own, names)
     first = _reference_index(labels, reference)
-    given.insert(0, given.pop(first))
+    simulated.insert(0, simulated.pop(first))
     labels.insert(0, labels.pop(first))
-    check_stops(labels, [_scenario(side) for side in given])
-    begin = trials or _scenario(given[0]).trials
+    check_stops(labels, [_scenario(side) for side in simulated])
+    begin = trials or _scenario(simulated[0]).trials
     most = max(MAX_TRIALS, begin) if max_trials is None else max_trials
     sizes = looks(begin, most) if until == DECIDED else [begin]
-    check_memory(sizes[-1], len(given), _TRIAL_BYTES)
-    seed = _scenario(given[0]).seed if seed is None else seed
-    runs = _Runs(labels, given, seed, jobs, progress or (lambda done, total: None))
+    check_memory(sizes[-1], len(simulated), _TRIAL_BYTES)
+    seed = _scenario(simulated[0]).seed if seed is None else seed
+    runs = _Runs(labels, simulated, seed, jobs, progress or (lambda done, total: None))
     compared = _run_looks(runs, sizes, band, correction, metrics)
     return compared if stalls is None else with_prices(compared, stalls, jobs)
 
@@ -188,13 +189,17 @@ def _run_looks(
         for look, size in enumerate(sizes, 1):
             more = runs.extend_to(size)
             trials = [Trials.of(result) for result in more]
-            found = interruptible(partial(compare_with_first, trials, chosen, ALPHA / planned))
+            comparisons = interruptible(
+                partial(compare_with_first, trials, chosen, ALPHA / planned)
+            )
             first, *others = runs.names
-            named: list[Unjudged] = [(name, {}, x) for name, x in zip(others, found, strict=True)]
+            named: list[Unjudged] = [
+                (name, {}, x) for name, x in zip(others, comparisons, strict=True)
+            ]
             pairs = judged(named, band, correction, planned)
             if not any(pair.rows for pair in pairs):
                 raise known.no_metrics_error(metrics)
-            tests = sum(one.tests for one in found)
+            tests = sum(comparison.tests for comparison in comparisons)
             settings = (band, correction, tests, look, planned, tuple(metrics))
             compared, results = Compared(first, (), pairs, *settings), more
             if compared.is_settled:

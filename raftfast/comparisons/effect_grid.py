@@ -107,7 +107,7 @@ class EffectGrid:
             for axis, levels in zip(axes, self.levels, strict=True)
             if len(axis.keys) > 1 and levels is not None and _varies(levels)
         ]
-        self.scattered = {one.axis: one for one in scattered if any(one.levels)}
+        self.scattered = {sample.axis: sample for sample in scattered if any(sample.levels)}
 
     def effects(self) -> Iterator[Effect]:
         """The effect of each key, or of keys together if they cannot be told apart."""
@@ -176,7 +176,11 @@ class EffectGrid:
         }
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = [*combinations(order, 2)]
-        found = [one for sample in self.scattered.values() for one in sample.interactions()]
+        interactions = [
+            interaction
+            for sample in self.scattered.values()
+            for interaction in sample.interactions()
+        ]
         for i, k in pairs:
             best, worst, *_ = spreads[i]
             values, errors = (
@@ -188,14 +192,14 @@ class EffectGrid:
                 continue
             least, most, _, ends = levels.spread(len(pairs))
             axis, other = self.axes[i], self.axes[k]
-            one = Interaction(
+            interaction = Interaction(
                 axis.values(best), axis.values(worst),
                 other.values(least), float(levels.means[least]),
                 other.values(most), float(levels.means[most]), ends,
             )  # fmt: skip
-            found.append(one)
-        certain = [one for one in found if one.ci95[0]]
-        return sorted(certain, key=lambda one: one.least - one.most)
+            interactions.append(interaction)
+        certain = [interaction for interaction in interactions if interaction.ci95[0]]
+        return sorted(certain, key=lambda interaction: interaction.least - interaction.most)
 
 
 class _Scattered:
@@ -246,12 +250,14 @@ class _Scattered:
 
     def interactions(self) -> Iterator[Interaction]:
         """Those of each two keys, if the effect of one changes evenly with that of the other."""
-        spreads = {i: one.spread() for i, one in enumerate(self.levels) if one is not None}
+        spreads = {i: levels.spread() for i, levels in enumerate(self.levels) if levels is not None}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = [*combinations(order, 2)]
         z = z_of(ALPHA / max(1, len(pairs)))
         mean = float(self.means.mean())
-        at_knots = {i: one.means - mean for i, one in enumerate(self.levels) if one is not None}
+        at_knots = {
+            i: levels.means - mean for i, levels in enumerate(self.levels) if levels is not None
+        }
         parts = {i: np.interp(*self.settings[i], at_knots[i]) for i in order}
         for i, k in pairs:
             factor, error = product_of_scattered(self.means, self.settings, (parts[i], parts[k]))

@@ -145,10 +145,10 @@ def elections(times_ms: Sequence[float] | Floats) -> Sample:
     return Sample.of(np.where(seen, times, np.nan), float(times[seen].max()))
 
 
-def sample_of(given: object, name: str, key: str) -> Sample:
+def sample_of(raw: object, name: str, key: str) -> Sample:
     """Return the sample of times from a program. Raises InputError if they are invalid."""
     try:
-        times_ms = np.asarray(given, dtype=np.float64)
+        times_ms = np.asarray(raw, dtype=np.float64)
     except (TypeError, ValueError):
         times_ms = np.empty(0)
     if times_ms.ndim != 1 or not np.isfinite(times_ms).any() or not (times_ms >= 0).all():
@@ -171,9 +171,9 @@ def compare_benchmarks(
     decides: a clear change in the share without a leader, else the median.
     """
     pairs = [
-        (i, name, sides[reference], one)
+        (i, name, sides[reference], elections)
         for i, (sides, reference) in enumerate(zip(benchmarks, references, strict=True))
-        for name, one in sides.items()
+        for name, elections in sides.items()
         if name != reference
     ]
     correction = "holm" if len(benchmarks) > 1 else "none"
@@ -217,7 +217,7 @@ def _compare_pairs(
 ) -> list[list[Comparison]]:
     rows: list[list[Comparison]] = [[] for _ in pairs]
     for metric in (*(f"election_ms.{name}" for name in (*QUANTILES, "mean")), CENSORED):
-        found = {}
+        differences = {}
         for i, (before, after) in enumerate(pairs):
             samples = before.sample, after.sample
             if metric == CENSORED and all(sample.seen == sample.size for sample in samples):
@@ -225,11 +225,11 @@ def _compare_pairs(
             # The median of the runs is shown beside their mean, if both sides have such runs.
             is_shown = metric == "election_ms.p50" and before.are_means and after.are_means
             is_shown = is_shown or is_known(metric, before, after)
-            if is_shown and (one := election_difference(metric, *samples)):
+            if is_shown and (difference := election_difference(metric, *samples)):
                 size = min(sample.size for sample in samples)
-                found[i] = Differences(size, paired=False, metrics=((metric, one),))
-        judged = judge([*found.values()], band=band, correction=correction)
-        for i, row in zip(found, judged, strict=True):
+                differences[i] = Differences(size, paired=False, metrics=((metric, difference),))
+        judged = judge([*differences.values()], band=band, correction=correction)
+        for i, row in zip(differences, judged, strict=True):
             rows[i] += row
     return rows
 
@@ -247,8 +247,8 @@ def election_difference(metric: str, before: Sample, after: Sample) -> Differenc
     if statistic in PERCENTILES:
         return quantile_difference(before, after, PERCENTILES[statistic], paired=False)
     if statistic == "mean":
-        longest = max(one.ascending[one.seen - 1] for one in (before, after))
-        both = (np.minimum(one.by_trial, longest) for one in (before, after))
+        longest = max(sample.ascending[sample.seen - 1] for sample in (before, after))
+        both = (np.minimum(sample.by_trial, longest) for sample in (before, after))
         return mean_difference(*both, paired=False)
     return _failures_difference(before, after)
 
@@ -258,17 +258,19 @@ def _failures_difference(before: Sample, after: Sample) -> Difference:
 
     Newcombe's interval alone is too sure of a single failure in the smaller sample.
     """
-    found = rate_difference(*(np.isinf(one.by_trial) for one in (before, after)), paired=False)
-    if found.p >= SIGNIFICANT:
-        return found
+    difference = rate_difference(
+        *(np.isinf(sample.by_trial) for sample in (before, after)), paired=False
+    )
+    if difference.p >= SIGNIFICANT:
+        return difference
     from scipy import stats
 
-    failures = [one.size - one.seen for one in (before, after)]
+    failures = [sample.size - sample.seen for sample in (before, after)]
     chances = stats.hypergeom(before.size + after.size, sum(failures), after.size)
     p = min(1.0, 2 * float(min(chances.cdf(failures[1]), chances.sf(failures[1] - 1))))
-    low, high = (end or 0.0 for end in found.ci95)
-    ends = found.ci95 if p < SIGNIFICANT else (min(low, 0.0), max(high, 0.0))
-    return replace(found, ci95=ends, p=max(p, found.p))
+    low, high = (end or 0.0 for end in difference.ci95)
+    ends = difference.ci95 if p < SIGNIFICANT else (min(low, 0.0), max(high, 0.0))
+    return replace(difference, ci95=ends, p=max(p, difference.p))
 
 
 def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
@@ -299,12 +301,12 @@ def compare_measured(
     simulated = Sample.of(_upto(simulated_ms, limit_ms), limit_ms)
     if not measured.size or not simulated.size:
         raise ValueError("nothing to compare")
-    found = stats.ks_2samp(measured.ascending, simulated.ascending)
+    test = stats.ks_2samp(measured.ascending, simulated.ascending)
     quantiles = tuple(_side_by_side(name, measured, simulated) for name in QUANTILES)
-    p = float(found.pvalue)
+    p = float(test.pvalue)
     sentences = tuple(_words(measured, simulated, quantiles, p))
     return MeasuredComparison(
-        measured.size, simulated.size, float(found.statistic), p, quantiles, sentences
+        measured.size, simulated.size, float(test.statistic), p, quantiles, sentences
     )
 
 

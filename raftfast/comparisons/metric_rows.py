@@ -126,7 +126,7 @@ def find(
 
 
 def judge(
-    found: Sequence[Differences], *, band: float = BAND, correction: str = "holm", looks: int = 1
+    unjudged: Sequence[Differences], *, band: float = BAND, correction: str = "holm", looks: int = 1
 ) -> list[list[Comparison]]:
     """The verdicts on the differences of one or more comparisons that are read together.
 
@@ -140,7 +140,7 @@ def judge(
     """
     if correction not in CORRECTIONS or not band >= 0:
         raise ValueError(f"correction {correction!r} with band {band}")
-    tests = [d.p for one in found for _, d in one.metrics if d.testable]
+    tests = [d.p for differences in unjudged for _, d in differences.metrics if d.testable]
     corrected = [min(1.0, looks * p) for p in CORRECTIONS[correction](tests)]
     needed = level(corrected, correction) / looks
     place = iter(corrected)
@@ -155,4 +155,7 @@ def judge(
             name, more, words(metric, d, name, band, more),
         )  # fmt: skip
 
-    return [[comparison(metric, d, one.trials) for metric, d in one.metrics] for one in found]
+    return [
+        [comparison(metric, d, differences.trials) for metric, d in differences.metrics]
+        for differences in unjudged
+    ]

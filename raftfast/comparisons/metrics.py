@@ -48,12 +48,12 @@ _FIRST = (
 @cache
 def names() -> Sequence[str]:
     """Every metric that two sides may have, in the order of a comparison."""
-    found: list[str] = []
+    listed: list[str] = []
     for name in TIMES:
-        found += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
-        found += AGAINST if name == "election_ms" else ()
-    found += (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
-    return (*found, *(f"rate.{name}" for name in RATES), "rate.availability")
+        listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
+        listed += AGAINST if name == "election_ms" else ()
+    listed += (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
+    return (*listed, *(f"rate.{name}" for name in RATES), "rate.availability")
 
 
 def is_rate(metric: str) -> bool:
@@ -81,12 +81,12 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     known = names()
     chosen: set[str] = set()
     for name in asked:
-        found = [metric for metric in known if _is_asked(metric, name)]
-        if not found:
+        matching = [metric for metric in known if _is_asked(metric, name)]
+        if not matching:
             groups = (metric.partition(".")[0] for metric in known)
             meant = hint(name, [*known, *groups], "use one like election_ms.p99, rate or all")
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
-        chosen.update(found)
+        chosen.update(matching)
     return chosen.__contains__
 
 

@@ -46,10 +46,10 @@ def prices_of(
     stalls: by default, the repeated stalls of the leader in each scenario. Raises InputError if
     there are none. progress(done, sides) also gets the estimated share of the current side.
     """
-    found: dict[str, Expectation] = {}
+    expected: dict[str, Expectation] = {}
 
     def report(share: float) -> None:
-        done = TrialsDone(len(found))
+        done = TrialsDone(len(expected))
         done.exact = done + share
         if progress is not None:
             progress(done, len(sides))
@@ -61,26 +61,28 @@ def prices_of(
             else [of_distribution("pause", stalls[0], Distribution("uniform", stalls[1]))]
         )
         stalling = Stalling(scenario, rates, jobs=jobs, progress=report)
-        found[name] = expect(scenario, stalling, CRASHES_PER_MONTH)
-    return tuple(Price(name, one, _winner(name, found)) for name, one in found.items())
+        expected[name] = expect(scenario, stalling, CRASHES_PER_MONTH)
+    return tuple(
+        Price(name, expectation, _winner(name, expected)) for name, expectation in expected.items()
+    )
 
 
-def _winner(name: str, found: dict[str, Expectation]) -> str | None:
+def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
     """The side that beats this one, the fastest if they are several.
 
     A side that never replaces a crashed leader has no needless elections, but beats nothing.
     """
     costs = {
         side: (math.inf, math.inf) if x.leaderless == 1 else (x.failover_ms, x.needless_per_month)
-        for side, x in found.items()
+        for side, x in expected.items()
     }
     winners = [side for side, cost in costs.items() if beats(cost, costs[name])]
     return min(winners, key=costs.__getitem__, default=None)
 
 
-def beats(one: Sequence[float], other: Sequence[float]) -> bool:
+def beats(first: Sequence[float], other: Sequence[float]) -> bool:
     """Whether one is clearly better in failover or needless elections, and not worse in both."""
-    pairs = [*zip(one, other, _SAME, strict=True)]
+    pairs = [*zip(first, other, _SAME, strict=True)]
     return all(a <= b * (1 + same) for a, b, same in pairs) and any(
         a < b * (1 - same) for a, b, same in pairs
     )

@@ -107,9 +107,9 @@ class Compared(Displayed):
         pair, *others = self.pairs
         row = (self.shown_rows(pair) or pair.rows)[0]
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
-        found = f"{row.metric} {row.words.partition(':')[0]}"
+        finding = f"{row.metric} {row.words.partition(':')[0]}"
         more = f", and {len(others)} more" if others else ""
-        return f"<Compared {self.by or ''}{' ' * bool(self.by)}{names}: {found}{more}>"
+        return f"<Compared {self.by or ''}{' ' * bool(self.by)}{names}: {finding}{more}>"
 
     @property
     def paired(self) -> bool:
@@ -216,13 +216,22 @@ Unjudged = tuple[str, Mapping[str, Any], Differences]
 
 
 def judged(
-    found: Sequence[Unjudged], band: float, correction: str, looks: int = 1
+    pairs: Sequence[Unjudged], band: float, correction: str, looks: int = 1
 ) -> tuple[PairwiseResult, ...]:
     """The results of sides that are read together; `judge` describes the arguments."""
-    rows_of_each = judge([one for *_, one in found], band=band, correction=correction, looks=looks)
+    rows_of_each = judge(
+        [differences for *_, differences in pairs], band=band, correction=correction, looks=looks
+    )
     return tuple(
-        PairwiseResult(name, group, one.trials, one.paired, tuple(rows), one.have_leaders)
-        for (name, group, one), rows in zip(found, rows_of_each, strict=True)
+        PairwiseResult(
+            name,
+            group,
+            differences.trials,
+            differences.paired,
+            tuple(rows),
+            differences.have_leaders,
+        )
+        for (name, group, differences), rows in zip(pairs, rows_of_each, strict=True)
     )
 
 
@@ -244,7 +253,7 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
             mine, other = getattr(first, key), getattr(scenario.stop, key)
             if mine != other:
                 # The events of the longer trials may be later than the end of the shorter ones.
-                values = (getattr(one.stop, key) for one in scenarios)
+                values = (getattr(scenario.stop, key) for scenario in scenarios)
                 same = _plain(mine if isinstance(mine, str) else max(values))
                 problem = (
                     f"{_plain(mine)} in {names[0]} but {_plain(other)} in {name}; must be equal to "

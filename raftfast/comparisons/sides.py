@@ -102,8 +102,8 @@ class TwoSides:
                 is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
             if not is_chosen or (column == "unavailable_ms" and self._repeats_elections):
                 continue
-            if (found := self._difference(metric)) is not None:
-                yield metric, found
+            if (difference := self._difference(metric)) is not None:
+                yield metric, difference
 
     def find(self, metric: str) -> Difference | None:
         """The difference of one metric, which may also be one that `metrics` leaves out, such as
@@ -111,10 +111,10 @@ class TwoSides:
 
         Returns None if these sides do not have the metric or neither has a value.
         """
-        found = self._difference(plain(metric))
-        if found is None and metric.endswith("mean"):
+        difference = self._difference(plain(metric))
+        if difference is None and metric.endswith("mean"):
             return self._difference(f"{metric.partition('.')[0]}.restricted_mean")
-        return found
+        return difference
 
     def column(self, i: int, name: str) -> SideColumn:
         """A column of one side; one of TIMES up to the horizon."""

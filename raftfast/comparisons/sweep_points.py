@@ -139,18 +139,18 @@ def compare_points(
     is_reduced = only_shown and is_many and chosen is None
     work = partial(_compare_block, known.is_headline if is_reduced else chosen)
     sides: dict[int | None, Side] = {}
-    found: list[Unjudged] = []
+    unjudged: list[Unjudged] = []
     blocks = map_in_processes(work, _blocks(result, comparable, first), jobs if is_many else 1)
     with closing(blocks):
-        for one, other, differences in chain.from_iterable(blocks):
-            sides |= {one.point: one, other.point: other}
-            found.append((other.name, commons[len(found)], differences))
-            if progress is not None and len(found) in ends:
-                progress(ends[len(found)], len(comparable))
-    pairs = judged(found, band, correction)
+        for base, other, differences in chain.from_iterable(blocks):
+            sides |= {base.point: base, other.point: other}
+            unjudged.append((other.name, commons[len(unjudged)], differences))
+            if progress is not None and len(unjudged) in ends:
+                progress(ends[len(unjudged)], len(comparable))
+    pairs = judged(unjudged, band, correction)
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
-    tests = sum(one.tests for *_, one in found)
+    tests = sum(compared.tests for *_, compared in unjudged)
     compared = Compared(
         first, (*sides.values(),), pairs, band, correction, tests, asked=tuple(metrics)
     )
@@ -164,7 +164,7 @@ def text_of(value: object) -> str:
 
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
     """Finished points that meet `where`, grouped by their other keys, in the order of the spec."""
-    found: dict[str, _PointGroup] = {}
+    by_key: dict[str, _PointGroup] = {}
     spec = result.spec
     failed = result.failures
     for row in result.rows(["point"], where):
@@ -173,9 +173,9 @@ def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGr
         if by not in values or point in failed:
             continue
         name = text_of(values.pop(by))
-        group = found.setdefault(canonical(values), _PointGroup(values, {}))
+        group = by_key.setdefault(canonical(values), _PointGroup(values, {}))
         group.points.setdefault(name, point)
-    return list(found.values())
+    return list(by_key.values())
 
 
 def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str:
@@ -278,12 +278,12 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     by_name: dict[str, list[PairwiseResult]] = {}
     for pair in compared.pairs:
         by_name.setdefault(pair.name, []).append(pair)
-    found: list[Unjudged] = []
+    unjudged: list[Unjudged] = []
     for name, pairs in by_name.items():
         trials = min(pair.trials for pair in pairs)
         means = tuple(_means([row for pair in pairs for row in pair.rows]))
-        found.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))
-    return judged(found, compared.band, compared.correction)
+        unjudged.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))
+    return judged(unjudged, compared.band, compared.correction)
 
 
 def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:

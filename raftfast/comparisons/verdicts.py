@@ -29,15 +29,15 @@ _WAYS = {
 """The words for lower, for higher, and after "times as", of columns that are not counted."""
 
 
-def verdict(found: Difference, p_corrected: float, band: float) -> str:
+def verdict(difference: Difference, p_corrected: float, band: float) -> str:
     """ "same", "lower", "higher" or "undecided".
 
     It is "same" if the interval lies within +- `band` of the reference, even if the difference is
     significant. The interval tells lower from higher, as the estimate may be unknown.
     """
-    low, high = found.ci95
-    if low is not None and high is not None and found.reference is not None:
-        reach = band * abs(found.reference)
+    low, high = difference.ci95
+    if low is not None and high is not None and difference.reference is not None:
+        reach = band * abs(difference.reference)
         if -reach <= low and high <= reach:
             return "same"
     if p_corrected >= SIGNIFICANT:
@@ -54,7 +54,7 @@ def level(ps_corrected: Sequence[float], correction: str) -> float:
 
 
 def more_trials(
-    found: Difference, trials: int, band: float, p_needed: float, alpha: float = ALPHA
+    difference: Difference, trials: int, band: float, p_needed: float, alpha: float = ALPHA
 ) -> int | None:
     """How many more trials per side would settle an undecided difference; None if no number would.
 
@@ -63,27 +63,27 @@ def more_trials(
     how often the interval may miss.
     """
     # An interval narrows with the square root of the number of trials.
-    factors = [_to_differ(found, p_needed), _to_fit(found, band, z_of(alpha))]
+    factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]
     known = [factor for factor in factors if factor is not None]
     if not known:
         return None
     return max(1, math.ceil(trials * min(known) ** 2) - trials)
 
 
-def _to_differ(found: Difference, p_needed: float) -> float | None:
+def _to_differ(difference: Difference, p_needed: float) -> float | None:
     """How many times narrower the interval must be for p to fall below `p_needed`."""
-    if not 0 < found.p < 1:
+    if not 0 < difference.p < 1:
         return None
-    seen = -NormalDist().inv_cdf(found.p / 2)
+    seen = -NormalDist().inv_cdf(difference.p / 2)
     return (POWER - NormalDist().inv_cdf(p_needed / 2)) / seen
 
 
-def _to_fit(found: Difference, band: float, z: float) -> float | None:
+def _to_fit(difference: Difference, band: float, z: float) -> float | None:
     """How many times narrower the interval, of z standard errors, must be to fit into the band."""
-    (low, high), middle = found.ci95, found.difference
-    if low is None or high is None or middle is None or found.reference is None:
+    (low, high), middle = difference.ci95, difference.difference
+    if low is None or high is None or middle is None or difference.reference is None:
         return None
-    reach = band * abs(found.reference)
+    reach = band * abs(difference.reference)
     if abs(middle) >= reach:
         return None
     return (
@@ -91,23 +91,29 @@ def _to_fit(found: Difference, band: float, z: float) -> float | None:
     )
 
 
-def words(metric: str, found: Difference, verdict_name: str, band: float, more: int | None) -> str:
+def words(
+    metric: str, difference: Difference, verdict_name: str, band: float, more: int | None
+) -> str:
     """The verdict as a phrase, such as "7.3 % faster"."""
     if verdict_name == "same":
-        return "no difference" if found.ci95 == (0, 0) else f"no difference beyond {_percent(band)}"
+        return (
+            "no difference"
+            if difference.ci95 == (0, 0)
+            else f"no difference beyond {_percent(band)}"
+        )
     if verdict_name == "undecided":
-        return _undecided(metric, found, more)
+        return _undecided(metric, difference, more)
     column, _, statistic = metric.partition(".")
     if statistic in _SPECIAL:
-        return _SPECIAL[statistic](found, verdict_name)
+        return _SPECIAL[statistic](difference, verdict_name)
     lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
-    if found.ratio is not None and found.ratio >= _DOUBLE:
-        return f"{number(found.ratio, 2)} times as {times_as}"
-    return f"{_size(metric, found)} {higher if verdict_name == 'higher' else lower}"
+    if difference.ratio is not None and difference.ratio >= _DOUBLE:
+        return f"{number(difference.ratio, 2)} times as {times_as}"
+    return f"{_size(metric, difference)} {higher if verdict_name == 'higher' else lower}"
 
 
-def _faster(found: Difference, verdict_name: str) -> str:
-    chance = found.value or 0.0
+def _faster(difference: Difference, verdict_name: str) -> str:
+    chance = difference.value or 0.0
     faster = verdict_name == "higher"
     share = chance if faster else 1 - chance
     # It is rounded to 100 % only if it is 1.
@@ -115,45 +121,45 @@ def _faster(found: Difference, verdict_name: str) -> str:
     return f"{'faster' if faster else 'slower'} in {cases} of cases"
 
 
-def _likelier(found: Difference, verdict_name: str) -> str:
-    ratio = found.ratio or 1.0
+def _likelier(difference: Difference, verdict_name: str) -> str:
+    ratio = difference.ratio or 1.0
     if ratio >= _DOUBLE:
         return f"at any moment {number(ratio, 2)} times as likely to end"
     way = "more" if verdict_name == "higher" else "less"
     return f"at any moment {_apart(ratio)} {way} likely to end"
 
 
-def _available(found: Difference, verdict_name: str) -> str:
-    return f"{number(100 * abs(found.difference or 0.0), 2)} points {verdict_name}"
+def _available(difference: Difference, verdict_name: str) -> str:
+    return f"{number(100 * abs(difference.difference or 0.0), 2)} points {verdict_name}"
 
 
 _SPECIAL = {"faster": _faster, "hazard_ratio": _likelier, "availability": _available}
 
 
-def _undecided(metric: str, found: Difference, more: int | None) -> str:
+def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     if more is not None:
         return f"undecided: about {int(float(f'{more:.1e}')):,} more trials would settle it"
-    if is_rate(metric) and found.value == found.reference == 0:
-        return f"undecided: none on either side, at most {_percent(found.ci95[1])} apart"
+    if is_rate(metric) and difference.value == difference.reference == 0:
+        return f"undecided: none on either side, at most {_percent(difference.ci95[1])} apart"
     statistic = metric.partition(".")[2]
-    if statistic == "hazard_ratio" and not found.testable:
+    if statistic == "hazard_ratio" and not difference.testable:
         return "undecided: no trial ends before the limit"
-    if None in found.ci95:
+    if None in difference.ci95:
         which = " for this quantile" if statistic in PERCENTILES else ""
         return f"undecided: too few trials{which}"
     return "undecided: no number of trials would settle it"
 
 
-def _size(metric: str, found: Difference) -> str:
+def _size(metric: str, difference: Difference) -> str:
     """The size of a difference, relative to the reference if possible."""
-    if found.ratio is not None:
-        return _apart(found.ratio)
+    if difference.ratio is not None:
+        return _apart(difference.ratio)
     unit = " ms" if metric.partition(".")[0] in TIMES else ""
-    if found.difference is not None:
+    if difference.difference is not None:
         if is_rate(metric):
-            return f"{number(100 * abs(found.difference), 2)} points"
-        return f"{number(abs(found.difference), 2)}{unit}"
-    nearest = min(abs(end) for end in found.ci95 if end is not None)
+            return f"{number(100 * abs(difference.difference), 2)} points"
+        return f"{number(abs(difference.difference), 2)}{unit}"
+    nearest = min(abs(end) for end in difference.ci95 if end is not None)
     return f"at least {number(nearest, 2)}{unit}"
 
 

@@ -15,7 +15,7 @@ DistributionRow = tuple[int, int, float, float, float, int, int, int]
 
 
 class VotingConfig(Struct, frozen=True):
-    """How servers vote, for `core.protocol.raft.RaftServers` and `core.protocol.leases.Leases`.
+    """How servers vote, for `RaftServers` and `Leases`.
 
     The defaults are the rules of the paper. Lists have one number per server, or none if their
     option is off; `voters` is 1 for those that vote. `lease` is how long a server refuses pre-votes
@@ -58,7 +58,7 @@ class VotingConfig(Struct, frozen=True):
 
 
 class TimersConfig(Struct, frozen=True):
-    """The timer policy and its options, for `core.protocol.timeouts.Timeouts`. Times are in ns or ticks.
+    """The timer policy and its options, for `Timeouts`. Times are in ns or ticks.
 
     - `redraw_on`, `restart_on`: the events, as bits, that draw a new timeout and those that restart
       the last one.
@@ -96,7 +96,7 @@ class TimersConfig(Struct, frozen=True):
 
 
 class WritesConfig(Struct, frozen=True):
-    """The writes of clients' entries, for `core.world.disks.Disks`: rows of `distributions`, or -1.
+    """The writes of clients' entries, for `Disks`: rows of `distributions`, or -1.
 
     `blocks` is one of the WRITES_BLOCK_ constants.
     """
@@ -108,7 +108,7 @@ class WritesConfig(Struct, frozen=True):
 
 
 class BackoffConfig(Struct, frozen=True):
-    """How long a server waits before it campaigns again, for `core.protocol.backoff.Backoff`.
+    """How long a server waits before it campaigns again, for `Backoff`.
 
     `step` is in the unit of the timeouts; `passive` is 1 for servers that never campaign;
     `top_priority` is the highest priority of a voter; `outdated_wait_ns` is the additional wait of
@@ -127,7 +127,7 @@ class BackoffConfig(Struct, frozen=True):
 
 
 class LeaseConfig(Struct, frozen=True):
-    """The lease of [clients], for `core.world.lease_holder.LeaseHolder`; zeros if there is none.
+    """The lease of [clients], for `LeaseHolder`; zeros if there is none.
 
     `holder` is one of the HOLDER_ constants. `deadline_ns` counts from the beginning of a renewal;
     `retries` is 1 if a request without an answer is repeated before. A new leader lets the lease
@@ -148,7 +148,7 @@ class LeaseConfig(Struct, frozen=True):
 
 
 class FormulaConfig(Struct, frozen=True):
-    """The program of a formula, for `core.protocol.formula.Formula`.
+    """The program of a formula, for `Formula`.
 
     `registers` are their first values, and the last instruction gives the timeout. The
     instructions before the position `varying` use only constants and the inputs `server`,
@@ -163,7 +163,7 @@ class FormulaConfig(Struct, frozen=True):
 
 
 class StrategyConfig(Struct, frozen=True):
-    """A custom strategy, for `core.protocol.custom_timeouts.CustomTimeouts`. `kind` is a STRATEGY_ constant, or 0.
+    """A custom strategy, for `CustomTimeouts`. `kind` is a STRATEGY_ constant, or 0.
 
     `name` is for errors. `has_history` is 1 if the strategy needs the time, the term or what a
     server has seen. For STRATEGY_C, `function` is the address. For STRATEGY_PYTHON, it returns a
@@ -251,7 +251,7 @@ class EngineConfig(Struct, frozen=True):
 
 
 class LaneConfig(Struct, frozen=True):
-    """What `core.shortcuts.lanes.Lanes` needs to know about a scenario; `lane_config.py` derives it.
+    """What `Lanes` needs to know about a scenario; `lane_config.py` derives it.
 
     All servers have the same settings. Ranges of timeouts are [low, low + span), in ticks or ns.
 

@@ -269,7 +269,8 @@ PRIORITY_DECAY = 1
 PRIORITY_DECAY_FIXED = 2
 PRIORITY_DECAY_AFTER_SKIP = 3
 
-# Faults (faults.py): of servers, and from FAULT_PARTITION on of links. The last three stand for a server.
+# Faults (faults.py): of servers, and from FAULT_PARTITION on of links. The last three stand for a
+# server.
 FAULT_CRASH = 1
 FAULT_RESTART = 2
 FAULT_PAUSE = 3

@@ -18,8 +18,8 @@ from .trial_start import TrialStart
 class Ensemble(TrialStart):
     """The servers of one scenario, which run trial after trial. Ensembles share no state.
 
-    A trial that exceeds one of the capacities (see `Parts`) ends with STATUS_QUEUE_FULL, STATUS_TERMS_FULL or
-    STATUS_TRACE_FULL and has no result.
+    A trial that exceeds one of the capacities (see `Parts`) ends with STATUS_QUEUE_FULL,
+    STATUS_TERMS_FULL or STATUS_TRACE_FULL and has no result.
     """
 
     def cancel(self) -> None:
@@ -79,8 +79,8 @@ class Ensemble(TrialStart):
     def replay(self, seed: uint64, trial: int, row: int, events: int) -> int:
         """Run a trial that lanes have settled, event by event, and return its status.
 
-        The status is STATUS_LANES_DIFFER if a column or the number of `events` differs from that of lanes.
-        `row` then has the results of the event loop, and `lanes_row` has those of lanes.
+        The status is STATUS_LANES_DIFFER if a column or the number of `events` differs from that of
+        lanes. `row` then has the results of the event loop, and `lanes_row` has those of lanes.
         """
         for column in range(COLUMNS_SIZE):
             self.lanes_row[column] = self.columns[column * self.stride + row]

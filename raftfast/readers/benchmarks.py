@@ -153,19 +153,19 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
     for line in lines:
         if line.startswith("pkg: "):
             package = line[5:].strip()
-        if found := _GO_NAME.match(line):
-            name, failed = found[1], ""
-        if found := _GO_FAILED.search(line):
+        if match := _GO_NAME.match(line):
+            name, failed = match[1], ""
+        if match := _GO_FAILED.search(line):
             # Go reports a failed run twice: without and with the number of processors.
-            is_repeated = failed and failed in (found[1], _GO_PROCESSORS.sub("", found[1]))
-            is_own = _GO_PROCESSORS.sub("", name) == found[1]
-            results += [] if is_repeated else [(package, name if is_own else found[1], None)]
-            failed = "" if is_repeated else found[1]
+            is_repeated = failed and failed in (match[1], _GO_PROCESSORS.sub("", match[1]))
+            is_own = _GO_PROCESSORS.sub("", name) == match[1]
+            results += [] if is_repeated else [(package, name if is_own else match[1], None)]
+            failed = "" if is_repeated else match[1]
         elif name and _GO_PANIC.search(line):
             results.append((package, name, None))
             name = ""
-        elif name and "/" in line and len(line) < 2000 and (found := _GO_RESULT.search(line)):
-            results.append((package, name, found))
+        elif name and "/" in line and len(line) < 2000 and (match := _GO_RESULT.search(line)):
+            results.append((package, name, match))
     if not any(result for *_, result in results):
         return None
     names = _go_names(results)
@@ -191,9 +191,9 @@ def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str
     keys = dict.fromkeys((package, name) for package, name, _ in results)
     timed = {name for _, name, result in results if result}
     # The suffix is the number of processors only if all names have the same.
-    suffixes = {found[0] if (found := _GO_PROCESSORS.search(name)) else "" for name in timed}
+    suffixes = {match[0] if (match := _GO_PROCESSORS.search(name)) else "" for name in timed}
     suffix = suffixes.pop() if len(suffixes) == 1 else ""
-    parents = {name[: found.start()] for _, name in keys for found in re.finditer("/", name)}
+    parents = {name[: match.start()] for _, name in keys for match in re.finditer("/", name)}
     short = {
         key: key[1].removesuffix(suffix) for key in keys if key[1] in timed or key[1] not in parents
     }

@@ -105,8 +105,8 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
     return tuple(word for word in words if _factor(word) and word not in _ALSO_WORDS)
 
 
-def _lower(found: re.Match[str]) -> str:
-    return found[0].lower()
+def _lower(match: re.Match[str]) -> str:
+    return match[0].lower()
 
 
 def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str) -> Unit | None:
@@ -136,8 +136,8 @@ def _parts(cell: str) -> tuple[str, str]:
     text = cell.strip(_DECORATION)
     if "_" in text or _ADDRESS.fullmatch(text):
         return "", ""
-    if found := _CLOCK.fullmatch(text):  # As Python and spreadsheets write a duration.
-        text = f"{found[1]}h{found[2]}m{found[3].replace(',', '.')}s"
+    if match := _CLOCK.fullmatch(text):  # As Python and spreadsheets write a duration.
+        text = f"{match[1]}h{match[2]}m{match[3].replace(',', '.')}s"
     if (parts := units.split(text)) and (not parts[1] or parts[1].lower() in TIMES_MS):
         return parts
     duration_ms = units.compound_ms(text)
@@ -153,12 +153,12 @@ def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
     """Return the number in each cell, without its unit, and its decimals; None for other cells."""
     numbers = [_parts(cell)[0] for cell in cells]
     marks = {*map(units.decimal_mark, numbers)} - {None}
-    found = []
+    parsed = []
     for number in numbers:
         mark = units.decimal_mark(number) or ("," if marks == {","} else ".")
         value = units.value_of(number, mark)
-        found.append(None if value is None else (value, len(number.partition(mark)[2])))
-    return found
+        parsed.append(None if value is None else (value, len(number.partition(mark)[2])))
+    return parsed
 
 
 def has_unit(cell: str) -> bool:

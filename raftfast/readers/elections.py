@@ -75,8 +75,8 @@ def read_elections(
 def default_name(names: Sequence[str]) -> str | None:
     """Return the only name, or the only one that speaks of elections; None if there is none."""
     words = [heading.removesuffix("_ms") for heading in ELECTIONS]
-    found = [name for name in names if len(names) == 1 or any(x in name.lower() for x in words)]
-    return found[0] if len(found) == 1 else None
+    fitting = [name for name in names if len(names) == 1 or any(x in name.lower() for x in words)]
+    return fitting[0] if len(fitting) == 1 else None
 
 
 def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
@@ -154,7 +154,7 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         units.add(unit_ms)
         others |= dict.fromkeys(other for other in benchmark.values if other != name)
 
-    times_ms = [time_ms for one in series.values() for time_ms in one.times_ms]
+    times_ms = [time_ms for sery in series.values() for time_ms in sery.times_ms]
     failures = times_ms.count(math.inf)
     if failures == len(times_ms):
         raise output.file.fail(f"every run of {', '.join(series)[:200]} failed")

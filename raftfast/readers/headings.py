@@ -175,15 +175,15 @@ def _named(names: Sequence[str], wanted: Wanted) -> list[int]:
     sought = wanted.names if wanted.column is None else (wanted.column.lower(),)
     lower = [name.lower() for name in names]
     kinds = {*map(_kind, sought)} - {""}
-    found = [i for i, name in enumerate(lower) if name in sought]
+    matching = [i for i, name in enumerate(lower) if name in sought]
     if wanted.column is not None:
-        found = found or [i for i, name in enumerate(lower) if name.endswith(f".{sought[0]}")]
-        if not found and sought[0].isdecimal():
+        matching = matching or [i for i, name in enumerate(lower) if name.endswith(f".{sought[0]}")]
+        if not matching and sought[0].isdecimal():
             return [i for i in range(len(names)) if str(i + 1) == sought[0]]
-    found = found or [i for i, name in enumerate(names) if _kind(name) in kinds]
+    matching = matching or [i for i, name in enumerate(names) if _kind(name) in kinds]
     if wanted.is_latency and wanted.column is None:
-        found = found or [i for i, name in enumerate(names) if ROUND_TRIP.search(name)]
-    return found
+        matching = matching or [i for i, name in enumerate(names) if ROUND_TRIP.search(name)]
+    return matching
 
 
 def _cells(table: TextTable, column: int) -> list[str]:
@@ -198,14 +198,14 @@ def _counts_rows(rows: Sequence[Row]) -> bool:
 
 def _candidates(table: TextTable, names: Sequence[str]) -> list[int]:
     """Return the columns of numbers that count nothing."""
-    found = []
+    candidates = []
     for i, name in enumerate(names):
         cells = _cells(table, i)
         numbers = [cell for cell in cells if is_number(cell)]
         # A few other cells may be mistakes, which are errors later.
         if 2 * len(numbers) > len(cells) and not COUNTER.fullmatch(name) and not counts_up(numbers):
-            found.append(i)
-    return found
+            candidates.append(i)
+    return candidates
 
 
 def _is_constant(table: TextTable, column: int) -> bool:

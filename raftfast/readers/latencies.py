@@ -75,11 +75,11 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
     names, and a heading that says that these are not the latencies that are asked for.
     """
     tables = tables_in(path, at, folder, spaces=True)
-    found = readable(tables, lambda table: _read(table, round_trip))
-    if len(found) > 1:
-        names = ", ".join(table.name for table, _ in found)[:200]
+    matrices = readable(tables, lambda table: _read(table, round_trip))
+    if len(matrices) > 1:
+        names = ", ".join(table.name for table, _ in matrices)[:200]
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
-    table, (latencies, reading) = found[0]
+    table, (latencies, reading) = matrices[0]
     others = [x.name for x in tables if x is not table and x.file.counts != "item"]
     announce(reading._replace(left_out={**reading.left_out, "table": others}))
     return latencies
@@ -202,20 +202,20 @@ def _latency_column(
     table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
 ) -> int:
     """Return which of the columns of pairs has the latencies, and count the others as left out."""
-    found = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
-    if not found:
+    numeric = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
+    if not numeric:
         raise table.file.fail("has pairs of places, but no column with their latencies")
-    if len(found) > 1 and heading:
-        timed = [i for i in found if _LATENCY.search(heading[i]) or unit_words(heading[i])]
-        found = [i for i in timed if not _NO_LATENCY.search(heading[i])] or found
-    if len(found) > 1:
-        some = joined([heading[i] if heading else f"column {i + 1}" for i in found], "or")
+    if len(numeric) > 1 and heading:
+        timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
+        numeric = [i for i in timed if not _NO_LATENCY.search(heading[i])] or numeric
+    if len(numeric) > 1:
+        some = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
         raise table.file.fail(f"the latencies of its pairs could be in {some}; keep one of them")
     if heading:
-        table.notes.append(f"the pairs have their latencies in column {heading[found[0]]}")
-    others = [i for i in columns if i != found[0]]
+        table.notes.append(f"the pairs have their latencies in column {heading[numeric[0]]}")
+    others = [i for i in columns if i != numeric[0]]
     table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
-    return found[0]
+    return numeric[0]
 
 
 def _move_names(rows: Sequence[Row]) -> None:

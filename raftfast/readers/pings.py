@@ -190,8 +190,8 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
             if is_opened and name not in addresses.values():
                 addresses.setdefault(name, host)
             host, is_opened = addresses.get(name, name), False
-        elif found := _STATISTICS.search(line):
-            host = addresses.get(found[1], host)
+        elif match := _STATISTICS.search(line):
+            host = addresses.get(match[1], host)
         yield host, number, line
 
 
@@ -209,9 +209,9 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Pinged
 
 def _parts(line: str) -> list[str]:
     """Return a line for each ping: `fping -C` has all of a host in one, "10.0.0.2 : 0.4 - 0.5"."""
-    if not (found := _FPING_ROW.match(line.rstrip())):
+    if not (match := _FPING_ROW.match(line.rstrip())):
         return [line]
-    times = enumerate(found[1].split())
+    times = enumerate(match[1].split())
     return [
         f"a : [{i}], " + ("timed out" if ms == "-" else f"64 bytes, {ms} ms") for i, ms in times
     ]
@@ -221,13 +221,13 @@ def _opens_or_closes(runs: list[_Run], line: str) -> bool:
     """Record the opening line of a run of ping, or its summary; return whether it was either."""
     if _HEADER.search(line):
         runs.append(_Run(first=0 if _FROM_ZERO.search(line) else 1))
-    elif found := _SUMMARY.search(line):
-        sent, received = filter(None, found.groups())
+    elif match := _SUMMARY.search(line):
+        sent, received = filter(None, match.groups())
         runs[-1].summary = (int(sent), int(received))
         runs[-1].closed = True
-    elif found := _WINDOWS_SUMMARY.search(line):
+    elif match := _WINDOWS_SUMMARY.search(line):
         # The run may continue: Windows also prints a summary at Control-Break.
-        runs[-1].summary = (int(found[1]), int(found[2]))
+        runs[-1].summary = (int(match[1]), int(match[2]))
     else:
         return False
     return True
@@ -239,9 +239,9 @@ def _note(runs: list[_Run], line: str) -> float | None:
     A new run begins after a summary, and at a second reply to one request that is not marked as a
     duplicate: then the file has several outputs without their opening lines.
     """
-    if found := _FPING.match(line):
-        answer = f"ttl=0 time={found[2]} ms" if found[2] else "no answer"
-        line = f"icmp_seq={found[1]} {answer}"
+    if match := _FPING.match(line):
+        answer = f"ttl=0 time={match[2]} ms" if match[2] else "no answer"
+        line = f"icmp_seq={match[1]} {answer}"
     reply_from = _WINDOWS_REPLY.search(line) is not None
     heard = reply_from or _REPLY.search(line) is not None
     time = _TIME.search(line) if heard else None
@@ -274,7 +274,7 @@ def _note(runs: list[_Run], line: str) -> float | None:
 
 def _mtr_problem(file: TextFile) -> str | None:
     """Return the problem of a report of mtr, which has no single round trips."""
-    hops = [found for line in file.lines if (found := _MTR_HOP.match(line))]
+    hops = [match for line in file.lines if (match := _MTR_HOP.match(line))]
     if not hops or not any(map(_MTR.search, file.lines)):
         return None
     half_ms = float(hops[-1][1]) / 2

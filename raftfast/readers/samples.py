@@ -101,12 +101,12 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
                 tables = [table]
                 wanted = wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
                 break
-    found = readable(tables, lambda table: find_column(table, wanted))
-    found = [(table, column) for table, column in found if column.is_named] or found
-    if len(found) > 1:
-        some = ", ".join(table.name for table, _ in found)[:200]
+    columns = readable(tables, lambda table: find_column(table, wanted))
+    columns = [(table, column) for table, column in columns if column.is_named] or columns
+    if len(columns) > 1:
+        some = ", ".join(table.name for table, _ in columns)[:200]
         raise file.fail(f"has several tables; choose one with {wanted.option('column')}: {some}")
-    table, column = found[0]
+    table, column = columns[0]
     if table.file.counts != "item":
         table.left_out["table"] += [name for name in names if name != table.name]
     if table.name and table.name != column.name:

@@ -91,27 +91,27 @@ class _Rows:
 
     def summaries(self) -> set[int]:
         """Return the rows that summarise others. An election without a leader is never one."""
-        found = self._labelled()
+        summary_rows = self._labelled()
         numbered = self._unnumbered()
-        found |= self._last_block(found) if numbered is None else numbered
-        return {i for i in found if not NEVER.fullmatch(self._cells[i])}
+        summary_rows |= self._last_block(summary_rows) if numbered is None else numbered
+        return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
 
     def _labelled(self) -> set[int]:
         """Return the rows with the name of a statistic."""
         statistics = {label for label in self._counts if STATISTIC.fullmatch(label)}
-        found: set[int] = set()
+        labelled: set[int] = set()
         start = 0
         for i, label in enumerate(self._labels):
             if label in statistics:
                 # A word in several rows may be a value, such as an "average" load.
                 is_sure = self._counts[label] == 1 and label != "average"
-                follows = i - 1 in found and self._labels[i - 1] != label
+                follows = i - 1 in labelled and self._labels[i - 1] != label
                 if is_sure or follows or self._fits(i, range(start, i)):
-                    found.add(i)
+                    labelled.add(i)
                 start = i + 1
         # Either every row with a label is a summary, or none is.
-        others = {label for i, label in enumerate(self._labels) if i not in found}
-        return {i for i in found if self._labels[i] not in others}
+        others = {label for i, label in enumerate(self._labels) if i not in labelled}
+        return {i for i in labelled if self._labels[i] not in others}
 
     def _unnumbered(self) -> set[int] | None:
         """Return the rows that lack the count or the date of the others; None without either."""

@@ -168,14 +168,14 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     lines: list[tuple[int, str]] = []
     separators = _SEPARATORS
     for number, line in enumerate(_unboxed(file), 1):
-        if not lines and (found := _SEPARATOR_LINE.fullmatch(line.strip())):
-            separators = found[1] if found[1] not in '"\r\n' else separators
+        if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
+            separators = match[1] if match[1] not in '"\r\n' else separators
             continue
-        if "#" in line and (found := _COMMENT.search(line)) and not _NUMBER_HEADING.match(line):
-            comment = found[0].strip("# \t,;")
+        if "#" in line and (match := _COMMENT.search(line)) and not _NUMBER_HEADING.match(line):
+            comment = match[0].strip("# \t,;")
             table.left_out["comment"].append(comment)
             table.comments += [] if lines else [comment]
-            line = line[: found.start()]  # noqa: PLW2901
+            line = line[: match.start()]  # noqa: PLW2901
         if line.strip() and not _is_rule(line):
             lines.append((number, line))
     if not lines:
@@ -327,5 +327,5 @@ def plain(cell: str) -> str:
     cell = " ".join(cell.split())
     if cell[:1] in ('"', "'") and cell[-1:] == cell[:1]:
         cell = cell[1:-1].strip()
-    found = _EMPHASIS.fullmatch(cell)
-    return found[2].strip() if found else cell
+    match = _EMPHASIS.fullmatch(cell)
+    return match[2].strip() if match else cell

@@ -44,13 +44,13 @@ def sheets(file: TextFile) -> list[TextTable]:
     try:
         with open(file.name, "rb") as stream:
             book = library.CalamineWorkbook.from_filelike(stream)
-        found = {name: book.get_sheet_by_name(name) for name in book.sheet_names}
+        by_name = {name: book.get_sheet_by_name(name) for name in book.sheet_names}
     except library.CalamineError as error:
         raise file.fail(f"is no workbook that can be read ({error}); save it as CSV") from None
-    if sum(sheet.height * sheet.width for sheet in found.values()) > CELLS_MAX:
+    if sum(sheet.height * sheet.width for sheet in by_name.values()) > CELLS_MAX:
         raise file.fail(f"has over {CELLS_MAX:,} cells")
     tables = []
-    for name, sheet in found.items():
+    for name, sheet in by_name.items():
         lines = enumerate(sheet.to_python(), sheet.start[0] + 1) if sheet.start else ()
         rows = [Row(number, [*map(_text, cells)]) for number, cells in lines]
         if any(row.filled for row in rows):
@@ -82,10 +82,10 @@ def _check_size(file: TextFile) -> None:
 
 
 def _cells_in(start: bytes) -> int:
-    if not (found := _DIMENSION.search(start)):
+    if not (match := _DIMENSION.search(start)):
         return 0
-    columns = sum((letter - 64) * 26**i for i, letter in enumerate(reversed(found[1])))
-    return columns * int(found[2])
+    columns = sum((letter - 64) * 26**i for i, letter in enumerate(reversed(match[1])))
+    return columns * int(match[2])
 
 
 def _text(value: Any) -> str:

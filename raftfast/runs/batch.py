@@ -15,7 +15,7 @@ from .._util.interrupts import in_threads
 from ..core import constants
 from ..core.config import EngineConfig
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
-from .worker import Chunks, Worker
+from .worker import ChunkResults, Worker
 
 Progress = Callable[[int, int], None]
 """Called now and then, in the caller's thread, with the numbers of trials done and requested. The
@@ -116,7 +116,7 @@ class Chunks:
             return first, count
 
 
-def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> Chunks:
+def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
     """Run chunks on one worker until none is left; yield (first, values, events) of each."""
     # The first trial of a cluster that runs for long may take minutes.
     lasts = worker.config.stop_on == constants.STOP_ON_DURATION

@@ -1,4 +1,4 @@
-"""Converts the distributions of a scenario to rows for the engine (`core.world.distributions`), in ns."""
+"""Converts the distributions of a scenario to rows for the engine, in ns."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
 
 @dataclass
 class DistributionTable:
-    """The rows and pool of `core.world.distributions.Distributions`. Equal distributions share a row."""
+    """The rows and pool of `core.world.distributions.Distributions`. Equal distributions share a
+    row."""
 
     rows: list[DistributionRow] = field(default_factory=list)
     pool: list[float] = field(default_factory=list)

@@ -45,19 +45,19 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
 """Keys that have an effect only with some values of another key."""
 
 
-def _check_ids(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_ids(merged: Given, structs: Mapping[str, Any]) -> None:
     cluster: Cluster = structs["cluster"]
     nodes = cluster.nodes
     for name in ("down", "witnesses", "learners"):
         ids = getattr(cluster, name)
         if ids and max(ids) >= nodes:
             problem = f"{name} must have ids below cluster.nodes ({nodes}), not {max(ids)}"
-            raise given.error(problem, f"cluster.{name}", "cluster.nodes")
+            raise merged.error(problem, f"cluster.{name}", "cluster.nodes")
         if len(set(ids)) < len(ids):
-            raise given.error("must have each id only once", f"cluster.{name}")
+            raise merged.error("must have each id only once", f"cluster.{name}")
 
 
-def _check_leaders(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_leaders(merged: Given, structs: Mapping[str, Any]) -> None:
     """At least one running server must be able to lead."""
     cluster: Cluster = structs["cluster"]
     if not (cluster.down or cluster.witnesses or cluster.learners):
@@ -65,22 +65,22 @@ def _check_leaders(given: Given, structs: Mapping[str, Any]) -> None:
     running, voters = {*cluster.running}, {*cluster.voters}
     down = ("cluster.down", "cluster.nodes")
     if not running:
-        raise given.error(f"all {cluster.nodes} servers are down; one must run", *down)
+        raise merged.error(f"all {cluster.nodes} servers are down; one must run", *down)
     if both := {*cluster.witnesses} & {*cluster.learners}:
         problem = f"server {min(both)} cannot be both a witness and a learner: learners do not vote"
-        raise given.error(problem, "cluster.learners", "cluster.witnesses")
+        raise merged.error(problem, "cluster.learners", "cluster.witnesses")
     if not voters:
         problem = f"all {cluster.nodes} servers are learners; one must vote"
-        raise given.error(problem, "cluster.learners", "cluster.nodes")
+        raise merged.error(problem, "cluster.learners", "cluster.nodes")
     if not running & voters:
         problem = "all running servers are learners; one must vote"
-        raise given.error(problem, "cluster.learners", *down)
+        raise merged.error(problem, "cluster.learners", *down)
     if running & voters <= {*cluster.witnesses}:
         problem = "all running voters are witnesses; one must be able to lead"
-        raise given.error(problem, "cluster.witnesses", "cluster.learners", *down)
+        raise merged.error(problem, "cluster.witnesses", "cluster.learners", *down)
 
 
-def _check_quorum(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_quorum(merged: Given, structs: Mapping[str, Any]) -> None:
     cluster: Cluster = structs["cluster"]
     voters = len(cluster.voters)
     if isinstance(cluster.quorum, str) or cluster.quorum <= voters:
@@ -89,55 +89,55 @@ def _check_quorum(given: Given, structs: Mapping[str, Any]) -> None:
     if voters < cluster.nodes:
         most = f"the number of voters ({voters}: cluster.nodes less the learners)"
     problem = f"quorum must be at most {most}, not {cluster.quorum}"
-    raise given.error(problem, "cluster.quorum", "cluster.nodes", "cluster.learners")
+    raise merged.error(problem, "cluster.quorum", "cluster.nodes", "cluster.learners")
 
 
-def _check_lengths(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
     """Lists with one entry per server must have `cluster.nodes` entries."""
     cluster, protocol = structs["cluster"], structs["protocol"]
     nodes = cluster.nodes
     if isinstance(cluster.log, tuple) and len(cluster.log) != nodes:
         problem = f"log must have one length per server, {nodes} in all, not {len(cluster.log)}"
-        raise given.error(problem, "cluster.log", "cluster.nodes")
+        raise merged.error(problem, "cluster.log", "cluster.nodes")
     priorities = protocol.priorities
     if priorities and len(priorities) != nodes:
         problem = f"priorities must have one per server, {nodes} in all, not {len(priorities)}"
-        raise given.error(problem, "protocol.priorities", "cluster.nodes")
+        raise merged.error(problem, "protocol.priorities", "cluster.nodes")
     if protocol.priority == "escape" and (
         max(priorities, default=nodes) > nodes or min(priorities, default=1) < 1
     ):
         problem = f'with priority "escape", priorities must be from 1 to cluster.nodes ({nodes})'
-        raise given.error(problem, "protocol.priorities", "cluster.nodes", "protocol.priority")
+        raise merged.error(problem, "protocol.priorities", "cluster.nodes", "protocol.priority")
 
 
-def _check_start(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_start(merged: Given, structs: Mapping[str, Any]) -> None:
     """The leader and the terms at the start must be a state that Raft can reach."""
     cluster: Cluster = structs["cluster"]
     leader, terms, nodes = cluster.leader, cluster.terms, cluster.nodes
     if terms is not None and len(terms) != nodes:
         problem = f"terms must have one term per server, {nodes} in all, not {len(terms)}"
-        raise given.error(problem, "cluster.terms", "cluster.nodes")
+        raise merged.error(problem, "cluster.terms", "cluster.nodes")
     if leader is not None and leader >= nodes:
         problem = f"leader must be an id below cluster.nodes ({nodes}), not {leader}"
-        raise given.error(problem, "cluster.leader", "cluster.nodes")
+        raise merged.error(problem, "cluster.leader", "cluster.nodes")
     if leader is not None and leader not in cluster.possible_leaders:
         lists = [x for x in ("down", "witnesses", "learners") if leader in getattr(cluster, x)]
         why = f"it is in cluster.{lists[0]}" if lists else "another server has a longer log"
         keys = "cluster.leader", f"cluster.{lists[0] if lists else 'log'}"
-        raise given.error(f"server {leader} cannot lead at the start, because {why}", *keys)
+        raise merged.error(f"server {leader} cannot lead at the start, because {why}", *keys)
     if terms is None or structs["scenario"].kind == "cold-start":
         return
     if leader is None and len({*terms}) > 1:
         problem = "terms that differ need cluster.leader, if a trial begins with a leader"
-        raise given.error(problem, "cluster.terms", "scenario.kind")
+        raise merged.error(problem, "cluster.terms", "scenario.kind")
     term = terms[leader or 0]
     if term < 1 or sum(terms[i] >= term for i in cluster.voters) < cluster.votes_needed:
         needed = "a term of 1 or more, which a quorum has reached"
         problem = f"no leader can have been elected in term {term}; it needs {needed}"
-        raise given.error(problem, "cluster.terms", "cluster.leader", "scenario.kind")
+        raise merged.error(problem, "cluster.terms", "cluster.leader", "scenario.kind")
 
 
-def _check_formula(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_formula(merged: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
     if timeouts.formula is None:
         return
@@ -146,7 +146,7 @@ def _check_formula(given: Given, structs: Mapping[str, Any]) -> None:
     try:
         program(timeouts.formula, dict(timeouts.parameters or ()))
     except InputError as error:
-        raise given.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
+        raise merged.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
 
 
 def uses_parameter(timeouts: Timeouts, name: str) -> bool:
@@ -161,62 +161,62 @@ def uses_parameter(timeouts: Timeouts, name: str) -> bool:
     return timeouts.formula is not None and name in names_in(timeouts.formula)
 
 
-def _check_matrix(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_matrix(merged: Given, structs: Mapping[str, Any]) -> None:
     matrix, nodes = structs["network"].matrix, structs["cluster"].nodes
     if matrix is not None and len(matrix) != nodes:
-        key = next(key for key in ("network.matrix_ms", "network.matrix_rtt_ms") if key in given)
+        key = next(key for key in ("network.matrix_ms", "network.matrix_rtt_ms") if key in merged)
         problem = f"the file must be for cluster.nodes ({nodes}) servers, not {len(matrix)}"
-        raise given.error(problem, key, "cluster.nodes")
+        raise merged.error(problem, key, "cluster.nodes")
 
 
-def _check_links(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_links(merged: Given, structs: Mapping[str, Any]) -> None:
     nodes = structs["cluster"].nodes
     for i, link in enumerate(structs["network"].link):
         for end, ids in (("from", link.from_), ("to", link.to)):
             if max(ids) >= nodes:
                 problem = f"ids must be below cluster.nodes ({nodes}), not {max(ids)}"
                 part = (f"[{i}].{end}", short_ids(ids))
-                raise given.error(problem, LINKS, "cluster.nodes", part=part)
+                raise merged.error(problem, LINKS, "cluster.nodes", part=part)
         if len({*link.from_, *link.to}) == 1:
             part = (f"[{i}].to", short_ids(link.to))
-            raise given.error("must be another server than from", LINKS, part=part)
+            raise merged.error("must be another server than from", LINKS, part=part)
 
 
-def _check_servers(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_servers(merged: Given, structs: Mapping[str, Any]) -> None:
     nodes = structs["cluster"].nodes
     seen: set[int] = set()
     for i, entry in enumerate(structs["timeouts"].server):
         part = (f"[{i}].id", entry.id)
         if entry.id >= nodes:
             problem = f"id must be below cluster.nodes ({nodes}), not {entry.id}"
-            raise given.error(problem, SERVERS, "cluster.nodes", part=part)
+            raise merged.error(problem, SERVERS, "cluster.nodes", part=part)
         if entry.id in seen:
-            raise given.error("an earlier entry has the same id", SERVERS, part=part)
+            raise merged.error("an earlier entry has the same id", SERVERS, part=part)
         seen.add(entry.id)
 
 
-def _check_timer(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
     policy, has_ticks = POLICIES[timeouts.timer], timeouts.tick_ms > 0
     both = ("timeouts.timer", "timeouts.tick_ms")
     if policy.each_tick and not has_ticks:
-        raise given.error(f'timer "{timeouts.timer}" needs a tick_ms above 0', *both)
+        raise merged.error(f'timer "{timeouts.timer}" needs a tick_ms above 0', *both)
     if (policy.free_running or policy.jitter_window) and has_ticks:
-        raise given.error(f'timer "{timeouts.timer}" needs tick_ms = 0', *both)
+        raise merged.error(f'timer "{timeouts.timer}" needs tick_ms = 0', *both)
     for name in ("rank_ms", "escape_ms", "fast_forward_ms", "backoff_ms"):
         is_used = name != "backoff_ms" or timeouts.backoff == "lost-elections"
         if is_used and 0 < getattr(timeouts, name) < timeouts.tick_ms:
             problem = f"{name} must be 0 or at least tick_ms ({_number(timeouts.tick_ms)})"
-            raise given.error(problem, f"timeouts.{name}", "timeouts.tick_ms", "timeouts.backoff")
+            raise merged.error(problem, f"timeouts.{name}", "timeouts.tick_ms", "timeouts.backoff")
     if timeouts.detector != "none" and (timeouts.timer != "redraw" or has_ticks):
         problem = f'detector "{timeouts.detector}" needs timer "redraw" and tick_ms = 0'
-        raise given.error(problem, "timeouts.detector", *both)
+        raise merged.error(problem, "timeouts.detector", *both)
     low_ms, high_ms = timeouts.poll_ms
     if high_ms > 0 and low_ms < NANOSECOND_MS:
-        raise given.error("must be 0 or a range that begins above 0", "timeouts.poll_ms")
+        raise merged.error("must be 0 or a range that begins above 0", "timeouts.poll_ms")
     if high_ms > 0 and has_ticks:
         problem = "poll_ms and tick_ms cannot be combined; one must be 0"
-        raise given.error(problem, "timeouts.poll_ms", "timeouts.tick_ms")
+        raise merged.error(problem, "timeouts.poll_ms", "timeouts.tick_ms")
     longest_ms = max(timeouts.heartbeat_ms, *(high for _, (_, high) in _timeout_ranges(timeouts)))
     if timeouts.backoff != "none":
         longest_ms = max(longest_ms, timeouts.backoff_max_ms)
@@ -225,7 +225,7 @@ def _check_timer(given: Given, structs: Mapping[str, Any]) -> None:
         problem = (
             f"must be at least {longest_ms / _POLLS_MAX:g}, a 100,000th of the longest timeout"
         )
-        raise given.error(problem, "timeouts.poll_ms")
+        raise merged.error(problem, "timeouts.poll_ms")
 
 
 def _timeout_ranges(timeouts: Timeouts) -> Iterator[tuple[str, tuple[float, float]]]:
@@ -239,7 +239,7 @@ def _timeout_ranges(timeouts: Timeouts) -> Iterator[tuple[str, tuple[float, floa
                 yield SERVERS, getattr(entry, name)
 
 
-def _check_ticks(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_ticks(merged: Given, structs: Mapping[str, Any]) -> None:
     """With ticks, a timeout is one tick or more, so each range must contain a multiple of them."""
     timeouts: Timeouts = structs["timeouts"]
     if not timeouts.tick_ms:
@@ -250,7 +250,7 @@ def _check_ticks(given: Given, structs: Mapping[str, Any]) -> None:
             ends = _number(low) if low == high else f"[{_number(low)}, {_number(high)})"
             tick_ms = _number(timeouts.tick_ms)
             problem = f"{name} {ends} must contain a multiple of tick_ms ({tick_ms})"
-            raise given.error(problem, key, "timeouts.tick_ms")
+            raise merged.error(problem, key, "timeouts.tick_ms")
 
 
 @lru_cache  # Fractions are slow, and the points of a sweep mostly have the same timeouts.
@@ -262,7 +262,7 @@ def _contains_tick(low_ms: float, high_ms: float, tick_ms: float) -> bool:
     return first < high or first == low == high
 
 
-def _check_heartbeat(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
     """If a trial begins with a leader, no timeout may expire before its next heartbeat.
 
     A timeout of k ticks can expire after k - 1 of them, and a fast clock shortens every timeout.
@@ -297,10 +297,10 @@ def _check_heartbeat(given: Given, structs: Mapping[str, Any]) -> None:
         )
     else:
         problem += ", or followers time out between two heartbeats and no leader lasts"
-    raise given.error(problem, *keys)
+    raise merged.error(problem, *keys)
 
 
-def _check_limit(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_limit(merged: Given, structs: Mapping[str, Any]) -> None:
     """No trial could end before a limit that is too short."""
     stop: Stop = structs["stop"]
     if stop.on == "duration" and stop.limit_ms < stop.duration_ms:
@@ -311,10 +311,10 @@ def _check_limit(given: Given, structs: Mapping[str, Any]) -> None:
         return
     problem = f"limit_ms ({_number(stop.limit_ms)}) must be {bound} {stop.on}_ms "
     problem += f"({_number(needed_ms)}), or no trial could end"
-    raise given.error(problem, "stop.limit_ms", f"stop.{stop.on}_ms", "stop.on")
+    raise merged.error(problem, "stop.limit_ms", f"stop.{stop.on}_ms", "stop.on")
 
 
-def without_effect(given: Given, structs: Mapping[str, Any]) -> Iterator[InputError]:
+def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputError]:
     """Yield an error, to be raised or shown, for each key that was given and has no effect, such as
     stop.duration_ms if trials end with a leader.
 
@@ -323,22 +323,22 @@ def without_effect(given: Given, structs: Mapping[str, Any]) -> Iterator[InputEr
 
     This is not one of CHECKS: later layers can still give the key an effect.
     """
-    for key in NEEDS.keys() & given.rank.keys():
+    for key in NEEDS.keys() & merged.rank.keys():
         other, values = NEEDS[key]
         table, _, name = other.partition(".")
         value = getattr(structs[table], name)
-        if value not in values and given.rank[key] > given.rank.get(other, 0):
+        if value not in values and merged.rank[key] > merged.rank.get(other, 0):
             needed = " or ".join(show(needed) for needed in values)
             problem = f"has no effect with {other} = {show(value)}; it needs {needed}"
-            yield given.error(problem, key)
+            yield merged.error(problem, key)
     timeouts: Timeouts = structs["timeouts"]
     for name, _ in timeouts.parameters or ():
         key = f"{PARAMETERS}.{name}"
-        if not uses_parameter(timeouts, name) and given.rank[key] >= given.rank.get(FORMULA, 0):
-            yield given.error(f"has no effect, because no formula or class uses {name}", key)
+        if not uses_parameter(timeouts, name) and merged.rank[key] >= merged.rank.get(FORMULA, 0):
+            yield merged.error(f"has no effect, because no formula or class uses {name}", key)
 
 
-def _check_persistence(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_persistence(merged: Given, structs: Mapping[str, Any]) -> None:
     """Without persistence there are no writes that could take time or overlap with requests."""
     node: Node = structs["node"]
     if node.persistence == "durable":
@@ -350,13 +350,13 @@ def _check_persistence(given: Given, structs: Mapping[str, Any]) -> None:
         costs = {f"persist.{name}": getattr(node.persist, name) for name in names}
     for name, cost in costs.items():
         if cost is not None and not cost.is_nothing:
-            raise given.error(f'{name} must be 0 with persistence "none"', f"node.{name}", key)
+            raise merged.error(f'{name} must be 0 with persistence "none"', f"node.{name}", key)
     if node.candidacy != "before":
         problem = f'candidacy "{node.candidacy}" needs persistence "durable"'
-        raise given.error(problem, "node.candidacy", key)
+        raise merged.error(problem, "node.candidacy", key)
 
 
-def _check_lease(given: Given, structs: Mapping[str, Any]) -> None:
+def _check_lease(merged: Given, structs: Mapping[str, Any]) -> None:
     """A holder must not give up before it has tried to renew its lease."""
     clients: Clients = structs["clients"]
     if clients.lease == "none":
@@ -366,7 +366,7 @@ def _check_lease(given: Given, structs: Mapping[str, Any]) -> None:
         name = "expires_ms" if lease.deadline_ms is None else "deadline_ms"
         least = f"renew_ms ({lease.renew_ms:g})" if lease.deadline_from == "success" else "0"
         problem = f"{name} must be above {least}, or no renewal is in time"
-        raise given.error(problem, f"clients.{name}", "clients.renew_ms", "clients.deadline_from")
+        raise merged.error(problem, f"clients.{name}", "clients.renew_ms", "clients.deadline_from")
 
 
 def _number(value: float) -> str:

@@ -35,7 +35,7 @@ FaultRow = tuple[int, int, int, int, int, int, int, int, int]
 `for_ms` are rows of distributions; `amount` is add_ms in ns, or the index of the groups."""
 
 
-def check_events(given: Given, structs: Mapping[str, Any]) -> None:
+def check_events(merged: Given, structs: Mapping[str, Any]) -> None:
     """Raise InputError for an event with missing, unused or wrong keys."""
     cluster = structs["cluster"]
     for i, event in enumerate(structs["scenario"].event):
@@ -46,14 +46,14 @@ def check_events(given: Given, structs: Mapping[str, Any]) -> None:
             or _transferee_problem(event, cluster)
         )
         if problem:
-            raise given.error(problem, EVENTS, part=(f"[{i}]", event.do))
+            raise merged.error(problem, EVENTS, part=(f"[{i}]", event.do))
     start = structs["scenario"]
     if start.writes_per_s == 0 and any(event.do == "disk-stall" for event in start.event):
         problem = "must be above 0 for a disk-stall, which is the next write that takes long"
-        raise given.error(problem, "scenario.writes_per_s", EVENTS)
+        raise merged.error(problem, "scenario.writes_per_s", EVENTS)
     if start.kind == "steady" and structs["stop"].on != "duration":
         problem = f'kind "steady" needs stop.on = "duration", not {show(structs["stop"].on)}'
-        raise given.error(problem, "stop.on", "scenario.kind")
+        raise merged.error(problem, "stop.on", "scenario.kind")
 
 
 def _key_problem(event: Event) -> str:
@@ -108,7 +108,8 @@ def _transferee_problem(event: Event, cluster: Cluster) -> str:
 def rows(
     events: tuple[Event, ...], nodes: int, add_distribution: Callable[[Distribution], int]
 ) -> tuple[list[FaultRow], list[int]]:
-    """Return the rows for `core.world.faults.Faults`, and the group of each server for every partition.
+    """Return the rows for `core.world.faults.Faults`, and the group of each server for every
+    partition.
 
     `add_distribution` adds a distribution to the engine's table and returns its row.
     """

@@ -57,9 +57,9 @@ def parse(text: str) -> ast.expr:
     if len(text) > CHARACTERS_MAX:
         raise InputError(f"has {len(text):,} characters; at most {CHARACTERS_MAX:,} are allowed")
     line = re.sub(r"[\t\r\n]", " ", text)
-    if found := _FORBIDDEN.search(line):
-        advice = _ADVICE.get(found[0], _ALLOWED)
-        raise _error(found.start(), f"{show(found[0])} is not allowed; {advice}")
+    if match := _FORBIDDEN.search(line):
+        advice = _ADVICE.get(match[0], _ALLOWED)
+        raise _error(match.start(), f"{show(match[0])} is not allowed; {advice}")
     indent = len(line) - len(line.lstrip())
     try:
         with warnings.catch_warnings(action="ignore"):

@@ -128,9 +128,9 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
     return _over(_merged(tuple(below)), last)
 
 
-def with_derived_keys(given: Given) -> Given:
+def with_derived_keys(merged: Given) -> Given:
     """Return the values with those that follow from settings, parts of ranges and strategies."""
-    return named_strategies.apply(range_parts.apply(settings.apply(given)))
+    return named_strategies.apply(range_parts.apply(settings.apply(merged)))
 
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
@@ -138,14 +138,14 @@ def _merged(layers: tuple[Layer, ...]) -> Given:
     return reduce(_over, layers, Given((), {}, {}))
 
 
-def _over(given: Given, layer: Layer) -> Given:
-    values, rank = dict(given.values), dict(given.rank)
+def _over(merged: Given, layer: Layer) -> Given:
+    values, rank = dict(merged.values), dict(merged.rank)
     for replaced in _replaced_by(layer):
         values.pop(replaced, None)
         rank.pop(replaced, None)
     values |= layer.values
-    rank |= dict.fromkeys(layer.values, len(given.layers))
-    return Given((*given.layers, layer), values, rank)
+    rank |= dict.fromkeys(layer.values, len(merged.layers))
+    return Given((*merged.layers, layer), values, rank)
 
 
 def _replaced_by(layer: Layer) -> list[str]:
@@ -327,12 +327,12 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
         if key in PART_KEYS or (key in KEYS and not _has_parts(key, value)):
             values[key] = in_numbers(key, plain(value))
             continue
-        for name, given in flatten({key: value}, source).items():
+        for name, leaf in flatten({key: value}, source).items():
             before = values.get(name) if key.startswith(f"{name}.") else None
-            if isinstance(before, dict) and isinstance(given, dict):
-                values[name] = before | given
+            if isinstance(before, dict) and isinstance(leaf, dict):
+                values[name] = before | leaf
             else:
-                values[name] = given
+                values[name] = leaf
     return values
 
 
@@ -444,15 +444,15 @@ def _parsed(text: str, what: str, source: str) -> dict[str, object]:
 
 def _syntax(text: str, message: str) -> str:
     """Return the message of tomllib, with the line and column first."""
-    found = _POSITION.search(message)
-    if not found:
+    match = _POSITION.search(message)
+    if not match:
         return f"is not valid TOML: {message}"
     lines = text.splitlines() or [""]
-    line, column = int(found[1] or len(lines)), int(found[2] or len(lines[-1]) + 1)
+    line, column = int(match[1] or len(lines)), int(match[2] or len(lines[-1]) + 1)
     where = f"line {line}, column {column}"
     wrong = lines[line - 1][column - 1 : column]
     if wrong and wrong in _CURLY:
         return f"{where}: has a curly quote ({wrong}); write \" or '"
     if wrong == "\u00a0":
         return f"{where}: has a no-break space, as web pages have; write a space"
-    return f"{where}: is not valid TOML: {message[: found.start()]}"
+    return f"{where}: is not valid TOML: {message[: match.start()]}"

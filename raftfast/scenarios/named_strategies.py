@@ -80,51 +80,51 @@ def name_of(timeouts: Timeouts) -> str | None:
     return text and " ".join((text.rpartition("@")[0] or text).split())
 
 
-def apply(given: Given) -> Given:
+def apply(merged: Given) -> Given:
     """Return the values with the keys that the strategy and the detector set, and with all
     parameters in one value. Raises InputError for an invalid strategy or parameter."""
-    if given.values.get(STRATEGY) is not None:
-        given = _with_strategy(given)
-    if given.values.get(_DETECTOR, "none") != "none":
-        given = _with_keys(given, {_TIMER: "redraw", _TICK: 0}, given.rank[_DETECTOR])
-    keys = sorted(filter(is_parameter, given.values))
+    if merged.values.get(STRATEGY) is not None:
+        merged = _with_strategy(merged)
+    if merged.values.get(_DETECTOR, "none") != "none":
+        merged = _with_keys(merged, {_TIMER: "redraw", _TICK: 0}, merged.rank[_DETECTOR])
+    keys = sorted(filter(is_parameter, merged.values))
     if not keys:
-        return given
-    pairs = [_parameter(key, given) for key in keys]
-    values = {key: value for key, value in given.values.items() if key not in keys}
-    rank = {**given.rank, PARAMETERS: max(map(given.rank.__getitem__, keys))}
-    return replace(given, values={**values, PARAMETERS: pairs}, rank=rank)
+        return merged
+    pairs = [_parameter(key, merged) for key in keys]
+    values = {key: value for key, value in merged.values.items() if key not in keys}
+    rank = {**merged.rank, PARAMETERS: max(map(merged.rank.__getitem__, keys))}
+    return replace(merged, values={**values, PARAMETERS: pairs}, rank=rank)
 
 
-def changes(given: Given) -> str | None:
+def changes(merged: Given) -> str | None:
     """Return a sentence about the keys that the strategy or the detector had to change, or None."""
-    if not given.replaced:
+    if not merged.replaced:
         return None
-    cause = STRATEGY if given.values.get(STRATEGY) is not None else _DETECTOR
+    cause = STRATEGY if merged.values.get(STRATEGY) is not None else _DETECTOR
     parts = [
-        f"{key} = {_shown(given.values[key])} instead of {_shown(before)}"
-        for key, before in given.replaced.items()
+        f"{key} = {_shown(merged.values[key])} instead of {_shown(before)}"
+        for key, before in merged.replaced.items()
     ]
-    return f"The {cause.partition('.')[2]} {given.values[cause]} runs with {joined(parts)}."
+    return f"The {cause.partition('.')[2]} {merged.values[cause]} runs with {joined(parts)}."
 
 
 def _shown(value: object) -> str:
     return "unset" if value is None else show(value)
 
 
-def _with_strategy(given: Given) -> Given:
-    rank = given.rank[STRATEGY]
-    if given.rank.get(FORMULA, 0) > rank:
-        return replace(given, values={**given.values, STRATEGY: None})
-    at = Origin(STRATEGY, given.layer(STRATEGY).source)
-    text = checked(STRATEGY, given.values[STRATEGY], at.source)
+def _with_strategy(merged: Given) -> Given:
+    rank = merged.rank[STRATEGY]
+    if merged.rank.get(FORMULA, 0) > rank:
+        return replace(merged, values={**merged.values, STRATEGY: None})
+    at = Origin(STRATEGY, merged.layer(STRATEGY).source)
+    text = checked(STRATEGY, merged.values[STRATEGY], at.source)
     strategy = named().get(text)
     formula = strategy.formula if strategy else None if is_code(text) else _formula(text, at)
-    if given.rank.get(FORMULA) == rank and given.values[FORMULA] not in (formula, None):
+    if merged.rank.get(FORMULA) == rank and merged.values[FORMULA] not in (formula, None):
         raise at.wrong(text, f"cannot be combined with {FORMULA}; give one of the two")
-    values, ranks = {**given.values, FORMULA: formula}, {**given.rank, FORMULA: rank}
-    given = replace(given, values=values, rank=ranks)
-    return _with_named(given, strategy, rank) if strategy else given
+    values, ranks = {**merged.values, FORMULA: formula}, {**merged.rank, FORMULA: rank}
+    merged = replace(merged, values=values, rank=ranks)
+    return _with_named(merged, strategy, rank) if strategy else merged
 
 
 def _formula(text: str, at: Origin) -> str:
@@ -143,12 +143,12 @@ def _formula(text: str, at: Origin) -> str:
     return text
 
 
-def _with_named(given: Given, strategy: NamedStrategy, rank: int) -> Given:
+def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
     """Return the values with those of a named strategy, which the layer `rank` gives."""
-    low, high = checked(_ELECTION, _value(given, _ELECTION), given.layer(_ELECTION).source)
-    tick_ms = checked(_TICK, _value(given, _TICK), given.layer(_TICK).source)
+    low, high = checked(_ELECTION, _value(merged, _ELECTION), merged.layer(_ELECTION).source)
+    tick_ms = checked(_TICK, _value(merged, _TICK), merged.layer(_TICK).source)
     keys: dict[str, Any] = {}
-    if _value(given, _TIMER) not in strategy.timers:
+    if _value(merged, _TIMER) not in strategy.timers:
         keys[_TIMER] = strategy.timers[0]
     if low == high and strategy.timers != ["fixed"]:
         # A single timeout T leaves no choice. Raft's usual range is from T to 2 T.
@@ -157,37 +157,37 @@ def _with_named(given: Given, strategy: NamedStrategy, rank: int) -> Given:
     keys |= {key: _default(key) for key in _RIVAL_RULES} | strategy.keys
     for key, widths in strategy.widths.items():
         keys[key] = _tidy(min(max(widths * (high - low), tick_ms), MS_MAX))
-    given = _with_keys(given, keys, rank)
+    merged = _with_keys(merged, keys, rank)
 
     # Parameters of a formula or a strategy in a lower layer have another meaning.
-    layers = enumerate(given.layers[:rank])
+    layers = enumerate(merged.layers[:rank])
     below = max((i for i, x in layers if not x.values.keys().isdisjoint((STRATEGY, FORMULA))),
                 default=0)  # fmt: skip
     values = {f"{PARAMETERS}.{name}": value for name, value in strategy.parameters.items()}
     ranks = dict.fromkeys(values, rank)
-    kept = [key for key in given.values if not is_parameter(key) or given.rank[key] > below]
+    kept = [key for key in merged.values if not is_parameter(key) or merged.rank[key] > below]
     return replace(
-        given,
-        values=values | {key: given.values[key] for key in kept},
-        rank=ranks | {key: given.rank[key] for key in kept},
+        merged,
+        values=values | {key: merged.values[key] for key in kept},
+        rank=ranks | {key: merged.rank[key] for key in kept},
     )
 
 
-def _with_keys(given: Given, keys: Mapping[str, object], rank: int) -> Given:
+def _with_keys(merged: Given, keys: Mapping[str, object], rank: int) -> Given:
     """Return the values with some others, unless the layer `rank` or a higher one names the key."""
-    values, ranks, replaced = dict(given.values), dict(given.rank), dict(given.replaced)
+    values, ranks, replaced = dict(merged.values), dict(merged.rank), dict(merged.replaced)
     for key, value in keys.items():
-        before = _value(given, key)
-        if before == value or (given.rank.get(key, 0) >= rank and key in given.layer(key).values):
+        before = _value(merged, key)
+        if before == value or (merged.rank.get(key, 0) >= rank and key in merged.layer(key).values):
             continue
         values[key], ranks[key] = value, rank
         if key == _TIMER or before != _default(key):
             replaced[key] = before
-    return replace(given, values=values, rank=ranks, replaced=replaced)
+    return replace(merged, values=values, rank=ranks, replaced=replaced)
 
 
-def _value(given: Given, key: str) -> Any:
-    return given.values.get(key, _default(key))
+def _value(merged: Given, key: str) -> Any:
+    return merged.values.get(key, _default(key))
 
 
 def _default(key: str) -> Any:
@@ -200,12 +200,12 @@ def _tidy(time_ms: float) -> float:
     return int(rounded) if rounded == int(rounded) else rounded
 
 
-def _parameter(key: str, given: Given) -> tuple[str, float]:
+def _parameter(key: str, merged: Given) -> tuple[str, float]:
     """Return the name and the value of a parameter. Raises InputError for an invalid one."""
     from .formulas import FUNCTIONS, INPUTS
 
-    name, value = key.removeprefix(f"{PARAMETERS}."), given.values[key]
-    at = Origin(key, given.layer(key).source)
+    name, value = key.removeprefix(f"{PARAMETERS}."), merged.values[key]
+    at = Origin(key, merged.layer(key).source)
     if not (name.isidentifier() and name.isascii()):
         raise at.error("must have a name of letters, digits and _, such as step_ms")
     if name in INPUTS or name in FUNCTIONS:

@@ -47,42 +47,46 @@ def part_of(ends: tuple[float, float], part: str) -> float | None:
     return _tidy({"low": low, "high": high, "width": high - low}[part])
 
 
-def apply(given: Given) -> Given:
+def apply(merged: Given) -> Given:
     """Return the values with the ranges that their parts describe, and without the parts.
 
     Of three parts, the two from the highest layers count. Raises InputError if they are not two,
     and for parts that no range has.
     """
-    if given.values.keys().isdisjoint(PART_KEYS):
-        return given
-    values = {key: value for key, value in given.values.items() if key not in PART_KEYS}
-    rank = {key: given.rank[key] for key in values}
+    if merged.values.keys().isdisjoint(PART_KEYS):
+        return merged
+    values = {key: value for key, value in merged.values.items() if key not in PART_KEYS}
+    rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
         # A setting of a higher layer, which is not merged like a key, may have replaced the range.
         keys = [f"{key}.{part}" for part in PARTS]
-        keys = [one for one in keys if given.rank.get(one, -1) >= given.rank.get(key, 0)]
-        keys.sort(key=lambda one: -given.rank[one])
-        if len(keys) > 2 and given.rank[keys[1]] == given.rank[keys[2]]:
-            names = joined([PART_KEYS[one][1] for one in keys])
-            raise given.error(f"{names} are given; two parts determine a range", keys[2])
+        keys = [
+            part_key
+            for part_key in keys
+            if merged.rank.get(part_key, -1) >= merged.rank.get(key, 0)
+        ]
+        keys.sort(key=lambda part_key: -merged.rank[part_key])
+        if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
+            names = joined([PART_KEYS[key][1] for key in keys])
+            raise merged.error(f"{names} are given; two parts determine a range", keys[2])
         if keys:
-            ends = range_of(_timeouts(values, given), key)
-            values[key], rank[key] = _changed(ends, keys[:2], given), given.rank[keys[0]]
-    return replace(given, values=values, rank=rank)
+            ends = range_of(_timeouts(values, merged), key)
+            values[key], rank[key] = _changed(ends, keys[:2], merged), merged.rank[keys[0]]
+    return replace(merged, values=values, rank=rank)
 
 
-def _timeouts(values: Mapping[str, object], given: Given) -> Timeouts:
+def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
     """Return the default timeouts with the ranges among some values."""
     keys = [key for key in RANGES if key in values]
     ranges = {
-        key.partition(".")[2]: checked(key, values[key], given.layer(key).source) for key in keys
+        key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys
     }
     return Timeouts(**ranges)
 
 
-def _changed(ends: tuple[float, float], keys: list[str], given: Given) -> list[float]:
+def _changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
     """Return a range after one or two of its parts were changed."""
-    parts = {PART_KEYS[key][1]: _number(key, given) for key in keys}
+    parts = {PART_KEYS[key][1]: _number(key, merged) for key in keys}
     if len(parts) == 1 and "low" in parts:
         parts["ratio"] = ends[1] / ends[0] if ends[0] else 1.0
     elif len(parts) == 1:
@@ -94,18 +98,18 @@ def _changed(ends: tuple[float, float], keys: list[str], given: Given) -> list[f
     elif parts["ratio"] > 1:
         low = parts["width"] / (parts["ratio"] - 1)
     else:
-        raise given.error("a width and a ratio of 1 do not determine a range; give low", *keys)
+        raise merged.error("a width and a ratio of 1 do not determine a range; give low", *keys)
     high = parts.get(
         "high", low + parts["width"] if "width" in parts else low * parts.get("ratio", 1)
     )
     if not 0 <= low <= high:
         problem = f"gives the range [{low:.12g}, {high:.12g}]; it must have 0 <= low <= high"
-        raise given.error(problem, *keys)
+        raise merged.error(problem, *keys)
     return [_tidy(low), _tidy(high)]
 
 
-def _number(key: str, given: Given) -> float:
-    value, is_ratio = given.values[key], PART_KEYS[key][1] == "ratio"
+def _number(key: str, merged: Given) -> float:
+    value, is_ratio = merged.values[key], PART_KEYS[key][1] == "ratio"
     if (
         isinstance(value, int | float)
         and not isinstance(value, bool)
@@ -115,7 +119,7 @@ def _number(key: str, given: Given) -> float:
     expected = "a number from 0 to 1e9 milliseconds"
     if is_ratio:
         expected = "a number from 1 to 1e9, the high end divided by the low end"
-    raise Origin(key, given.layer(key).source).mismatch(value, expected)
+    raise Origin(key, merged.layer(key).source).mismatch(value, expected)
 
 
 def _tidy(number: float) -> float:

@@ -70,63 +70,63 @@ def resolve(
     is not parsed, built and checked again, and its `codes` are the default. Raises InputError,
     naming the layer and the key, for an invalid value or combination of values.
     """
-    given = with_derived_keys(merge_layers(layers))
+    merged = with_derived_keys(merge_layers(layers))
     try:
-        return _resolve(given, parsed_files, like, codes)
+        return _resolve(merged, parsed_files, like, codes)
     except InputError as error:
         # The user has never given such a key, so name the setting that they did give.
-        if (setting := given.set_by.get(error.key or "")) is None:
+        if (setting := merged.set_by.get(error.key or "")) is None:
             raise
-        value = given.values[error.key or ""]
+        value = merged.values[error.key or ""]
         problem = error.problem.removeprefix(f"value {show(value)}: ")
-        raise given.error(f"gives {error.key} = {show(value)}; {problem}", setting) from None
+        raise merged.error(f"gives {error.key} = {show(value)}; {problem}", setting) from None
 
 
 def _resolve(
-    given: Given,
+    merged: Given,
     parsed_files: ParsedFiles | None,
     like: Resolved | None,
     codes: Mapping[str, Code] | None,
 ) -> Resolved:
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
-    changed = _changes(given, before.given)
+    changed = _changes(merged, before.given)
     parsed = dict(before.parsed)
     for key in changed:
         parsed.pop(key, None)
     files = dict(parsed_files or {})
     for key in sorted(ORDER.keys() & changed, key=ORDER.__getitem__):
-        if key in given.values:
-            parsed[key] = parse_value(key, given.values[key], given.layer(key), files)
+        if key in merged.values:
+            parsed[key] = parse_value(key, merged.values[key], merged.layer(key), files)
     stale = {*changed, *(_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys())}
-    if given.rank != before.given.rank:
+    if merged.rank != before.given.rank:
         stale |= {"network", "stop"}  # The loss and the limit depend on which layers give values.
     stale |= {DEPENDENT[table] for table in stale & DEPENDENT.keys()}
     structs = dict(before.structs)
     for table in _BUILD_ORDER:
         if like is None or table in stale:
-            structs[table] = _struct(table, given, parsed, structs)
+            structs[table] = _struct(table, merged, parsed, structs)
     codes = before.codes if codes is None else codes
     if (code := codes.get(structs["timeouts"].strategy)) is not structs["timeouts"].code:
         structs["timeouts"] = replace(structs["timeouts"], code=code)
     for check, names in CHECKS.items():
         if like is None or not stale.isdisjoint(names):
-            check(given, structs)
-    return Resolved(given, parsed, structs, codes)
+            check(merged, structs)
+    return Resolved(merged, parsed, structs, codes)
 
 
-def _changes(given: Given, before: Given) -> set[str]:
+def _changes(merged: Given, before: Given) -> set[str]:
     """Return the keys that only one of the two has, or with another value or another file."""
-    values, others = given.values, before.values
+    values, others = merged.values, before.values
     changed = others.keys() - values.keys()
     for key, value in values.items():
         other = others.get(key, _ABSENT)
         if value is not other and repr(value) != repr(other):
             changed.add(key)
-    if [layer.folder for layer in given.layers] != [layer.folder for layer in before.layers]:
+    if [layer.folder for layer in merged.layers] != [layer.folder for layer in before.layers]:
         changed |= {
             key
             for key in values.keys() - changed
-            if names_file(key, values[key]) and given.layer(key).folder != before.layer(key).folder
+            if names_file(key, values[key]) and merged.layer(key).folder != before.layer(key).folder
         }
     return changed
 
@@ -231,7 +231,9 @@ def _share_lost(distribution: Distribution) -> float:
     )
 
 
-def _struct(table: str, given: Given, parsed: Mapping[str, Any], structs: Mapping[str, Any]) -> Any:
+def _struct(
+    table: str, merged: Given, parsed: Mapping[str, Any], structs: Mapping[str, Any]
+) -> Any:
     """Build the struct of a table, with the defaults that depend on other keys."""
     fields = {_TABLE_AND_NAME[key][1]: parsed[key] for key in _KEYS_OF[table] if key in parsed}
     if table == "node.persist":
@@ -241,26 +243,26 @@ def _struct(table: str, given: Given, parsed: Mapping[str, Any], structs: Mappin
     if table == "node":
         fields["persist"] = structs["node.persist"]
     elif table == "network":
-        _default_loss(fields, given)
-        _place_servers(fields, given, structs["cluster"].nodes)
+        _default_loss(fields, merged)
+        _place_servers(fields, merged, structs["cluster"].nodes)
     elif table == "stop":
-        _default_stop(fields, given, structs["scenario"])
+        _default_stop(fields, merged, structs["scenario"])
     return TABLES[table](**fields)
 
 
-def _place_servers(network: dict[str, Any], given: Given, nodes: int) -> None:
+def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
     """Replace a table of latencies by the name of its file and the matrix of the servers."""
-    key = next((key for key in _MATRICES if key in given), "")
+    key = next((key for key in _MATRICES if key in merged), "")
     places = network.get("places")
     if not key:
         if places is not None:
-            if given.rank[_PLACES] > given.rank.get("network.latency_ms", 0):
-                raise given.error("needs a table, network.matrix_rtt_ms", _PLACES)
+            if merged.rank[_PLACES] > merged.rank.get("network.latency_ms", 0):
+                raise merged.error("needs a table, network.matrix_rtt_ms", _PLACES)
             network["places"] = None  # A higher layer has replaced the table.
         return
     name = _TABLE_AND_NAME[key][1]
     table: Latencies = network[name]
-    network[name] = _absolute(str(given.values[key]), given.layer(key).folder)
+    network[name] = _absolute(str(merged.values[key]), merged.layer(key).folder)
     network["matrix"] = table.matrix
     if places is None:
         if len(table.matrix) > nodes and table.names:
@@ -268,11 +270,11 @@ def _place_servers(network: dict[str, Any], given: Given, nodes: int) -> None:
             problem = (
                 f"has {len(table.names)} places for {nodes} servers; say where these are, such as"
             )
-            raise given.error(f"{problem} network.places = [{shown}]", key, "cluster.nodes")
+            raise merged.error(f"{problem} network.places = [{shown}]", key, "cluster.nodes")
         return
     if len(places) != nodes:
         problem = f"must have a place for each of {nodes} servers, not {len(places)}"
-        raise given.error(problem, _PLACES, "cluster.nodes")
+        raise merged.error(problem, _PLACES, "cluster.nodes")
     try:
         network["matrix"] = table.between(places)
     except ValueError as error:
@@ -280,22 +282,22 @@ def _place_servers(network: dict[str, Any], given: Given, nodes: int) -> None:
         near = suggestion(error.args[0], table.names)
         names = ", ".join(table.names)[:200] or "no names"
         meant = f"did you mean {show(near)}?" if near else f"it has {names}"
-        raise given.error(f"{problem}; {meant}", _PLACES) from None
+        raise merged.error(f"{problem}; {meant}", _PLACES) from None
 
 
-def _default_loss(network: dict[str, Any], given: Given) -> None:
+def _default_loss(network: dict[str, Any], merged: Given) -> None:
     """Set the loss measured by a ping file, unless its layer or a higher one sets the loss."""
-    latency, rank = network.get("latency_ms"), given.rank
+    latency, rank = network.get("latency_ms"), merged.rank
     lost = 0.0 if latency is None else _share_lost(latency)
     if lost and rank.get("network.loss", 0) < rank["network.latency_ms"]:
         network["loss"] = lost
 
 
-def _default_stop(fields: dict[str, Any], given: Given, start: schema.Start) -> None:
+def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) -> None:
     """Set the stop rule of a steady cluster, and a limit that is long enough for the stop rule."""
     if start.kind == "steady":
         fields.setdefault("on", "duration")
-    if "stop.limit_ms" not in given or is_preset(given.layer("stop.limit_ms").source):
+    if "stop.limit_ms" not in merged or is_preset(merged.layer("stop.limit_ms").source):
         stop = schema.Stop(**fields)  # With the default limit, or with the preset's.
         needed = stop.lasting_ms or 0.0
         if stop.on == "stable" and stop.stable_ms >= stop.limit_ms:
@@ -317,9 +319,9 @@ def written_value(resolved: Resolved, key: str) -> Any:
         return None
     if key == PARAMETERS:
         return dict(value)
-    given, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
+    written, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
     if key not in RECORDS:
-        return _as_written(KEYS[key], value, given, folder)
+        return _as_written(KEYS[key], value, written, folder)
     # Links have what is derived for them, too.
     return [
         {
@@ -328,15 +330,15 @@ def written_value(resolved: Resolved, key: str) -> Any:
             if (part := getattr(struct, _FIELDS.get(name, name))) is not None
             and (name in entry or key == LINKS)
         }
-        for struct, entry in zip(value, given, strict=True)  # type: ignore[call-overload]
+        for struct, entry in zip(value, written, strict=True)  # type: ignore[call-overload]
     ]
 
 
-def _as_written(shape: Key, value: Any, given: object, folder: PurePath) -> Any:
+def _as_written(shape: Key, value: Any, written: object, folder: PurePath) -> Any:
     """Return a value as a file would have it: a distribution as given, a fixed range as one
     number, and a single id without a list."""
     if shape.is_distribution:
-        return _tidy(given, folder)
+        return _tidy(written, folder)
     value = _tidy(short_ids(value) if shape.is_ids else value)
     return value[0] if shape.is_range and value[0] == value[1] else value
 

@@ -210,8 +210,8 @@ class Scenario(Simulated):
     @property
     def parameters(self) -> dict[str, float]:
         """The values of those timeouts.parameters that the strategy uses."""
-        given = self.timeouts.parameters or ()
-        return {name: x for name, x in given if consistency.uses_parameter(self.timeouts, name)}
+        pairs = self.timeouts.parameters or ()
+        return {name: x for name, x in pairs if consistency.uses_parameter(self.timeouts, name)}
 
     @property
     def strategy_note(self) -> str | None:
@@ -338,12 +338,12 @@ class Scenario(Simulated):
         depends_on_layers = not keys_given.isdisjoint((SETTINGS, STRATEGY, *PART_KEYS))
         if not is_preset(base.source) or depends_on_layers:
             return self.to_toml()
-        given = merge_layers(others)
+        merged = merge_layers(others)
         own: dict[str, Any] = {}
         keys: dict[str, Any] = {"preset": name}
-        for key in sorted(given.values, key=lambda key: rules.ORDER.get(key, -1)):
-            if key in given:
-                value = rules.with_absolute_paths(key, given.values[key], given.layer(key).folder)
+        for key in sorted(merged.values, key=lambda key: rules.ORDER.get(key, -1)):
+            if key in merged:
+                value = rules.with_absolute_paths(key, merged.values[key], merged.layer(key).folder)
                 if settings.is_setting(key):
                     own[key.partition(".")[2]] = value
                 else:

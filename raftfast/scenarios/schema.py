@@ -1,8 +1,8 @@
 """The tables and keys of a scenario: the type, the limits, the default and the effect of each.
 
 All else that is said of a key comes from here: the messages about wrong values, the preset
-"default", and the tables of docs/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest tests/project/test_docs.py`
-writes the last two, with the entries of the docstrings in their order.
+"default", and the tables of docs/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest
+tests/project/test_docs.py` writes the last two, with the entries of the docstrings in their order.
 """
 
 # No `from __future__ import annotations` here: msgspec would compile each of them at every start.
@@ -130,7 +130,8 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
         """The votes a candidate needs to win, its own included.
 
         "gist" is half of the other voters, rounded down, plus its own, as in the program of
-        scenarios/presets/gist-2015.toml: a majority of an odd number of voters, one vote less of an even one.
+        scenarios/presets/gist-2015.toml: a majority of an odd number of voters, one vote less of an
+        even one.
         """
         voters = len(self.voters)
         if self.quorum == "majority":

@@ -126,8 +126,8 @@ def is_setting(key: str) -> bool:
 def known() -> Mapping[str, tuple[str, ...]]:
     """Return the names of all settings, each with the presets that declare it."""
     presets: dict[str, tuple[str, ...]] = {}
-    for one, name, _ in _declarations():
-        presets[name] = (*presets.get(name, ()), one)
+    for system, name, _ in _declarations():
+        presets[name] = (*presets.get(name, ()), system)
     return presets
 
 
@@ -144,9 +144,11 @@ def _own_names() -> Mapping[str, str]:
 
 def _declarations() -> Iterator[tuple[str, str, str]]:
     """Yield the preset, the name and the lines of every declaration."""
-    for one in preset.names():
-        for name, lines in _DECLARATION.findall(preset.text(one)):  # Much faster than to parse it.
-            yield one, name.strip('"'), lines
+    for system in preset.names():
+        for name, lines in _DECLARATION.findall(
+            preset.text(system)
+        ):  # Much faster than to parse it.
+            yield system, name.strip('"'), lines
 
 
 def whole_key(key: str) -> str:
@@ -190,55 +192,55 @@ def _is_valid(key: str, factor: float | tuple[float, float]) -> bool:
     return key in _TIMES and all(0 < part <= _VALUE_MAX for part in _parts(factor))
 
 
-def apply(given: Given) -> Given:
+def apply(merged: Given) -> Given:
     """Return the values with the keys behind the settings.
 
     As soon as one setting is given, all of the system determine their keys; those not given have
     the value that the preset implies. A key from a higher layer than the setting's stays. Raises
     InputError for what the system refuses, and for a layer with a setting and a key behind it.
     """
-    used = [*filter(is_setting, given.values.keys() - _KEYS)]
+    used = [*filter(is_setting, merged.values.keys() - _KEYS)]
     if not used:
-        return given
-    declared = given.declared
+        return merged
+    declared = merged.declared
     for key in sorted(used):
-        value = given.values[key]
+        value = merged.values[key]
         if key.removeprefix(_DOT) not in declared:
-            raise given.error(_not_declared(key.removeprefix(_DOT), declared), key)
+            raise merged.error(_not_declared(key.removeprefix(_DOT), declared), key)
         least = 0 if declared[key.removeprefix(_DOT)].zero else 1
         if type(value) is not int or not least <= value <= _VALUE_MAX:
-            raise Origin(key, given.layer(key).source).mismatch(value, _EXPECTED)
-    values, rank = dict(given.values), dict(given.rank)
-    numbers = _numbers(given)
+            raise Origin(key, merged.layer(key).source).mismatch(value, _EXPECTED)
+    values, rank = dict(merged.values), dict(merged.rank)
+    numbers = _numbers(merged)
     set_by: dict[str, str] = {}
     for name, setting in declared.items():
-        at = _rank(given, name)
-        keys = [key for key in setting.sets if given.rank.get(key, 0) <= at]
+        at = _rank(merged, name)
+        keys = [key for key in setting.sets if merged.rank.get(key, 0) <= at]
         if keys:
-            _check(given, name, setting, numbers)
+            _check(merged, name, setting, numbers)
         number = numbers[name] * numbers.get(setting.unit, 1)
         if setting.whole:
             number -= number % numbers[setting.whole]
         for key in keys:
-            if _DOT + name in given.values and given.rank.get(key) == at:
-                raise given.error(f"cannot be combined with {name}, which sets it", key)
-            values[key] = _value(given, name, key, number, values.get(key))
+            if _DOT + name in merged.values and merged.rank.get(key) == at:
+                raise merged.error(f"cannot be combined with {name}, which sets it", key)
+            values[key] = _value(merged, name, key, number, values.get(key))
             rank[key] = at
-            if _DOT + name in given.values:
+            if _DOT + name in merged.values:
                 set_by[key] = _DOT + name
         for key, factor in setting.caps.items():
-            is_open = given.rank.get(key, 0) < max(at, given.rank[SETTINGS] + 1)
+            is_open = merged.rank.get(key, 0) < max(at, merged.rank[SETTINGS] + 1)
             if is_open and key in values and number * factor < checked(key, values[key]):
                 values[key] = _tidy(number * factor)
-    return replace(given, values=values, rank=rank, set_by=set_by)
+    return replace(merged, values=values, rank=rank, set_by=set_by)
 
 
-def _value(given: Given, name: str, key: str, number: float, before: object) -> object:
+def _value(merged: Given, name: str, key: str, number: float, before: object) -> object:
     """Return the value of a key if its setting is `number`. `before` is its value so far."""
-    setting = given.declared[name]
+    setting = merged.declared[name]
     factors, added = _parts(setting.sets[key]), _added(setting, key)
     if len(added) != len(factors):
-        plus = Origin(f"{_DOT}{name}.plus", given.layer(SETTINGS).source)
+        plus = Origin(f"{_DOT}{name}.plus", merged.layer(SETTINGS).source)
         raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
     ends = [_tidy(number * part + ms) for part, ms in zip(factors, added, strict=True)]
     if setting.part:
@@ -246,27 +248,27 @@ def _value(given: Given, name: str, key: str, number: float, before: object) -> 
         ends = [low, _tidy(low + ends[0]) if setting.part == "width" else ends[0]]
     if ends[-1] > MS_MAX:
         problem = f"raises {key} to {ends[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
-        raise given.error(problem, _DOT + name, _DOT + setting.unit)
+        raise merged.error(problem, _DOT + name, _DOT + setting.unit)
     return ends if len(ends) > 1 else ends[0]
 
 
-def beyond_documentation(given: Given) -> Iterator[str]:
+def beyond_documentation(merged: Given) -> Iterator[str]:
     """Yield a sentence for each setting whose value its system's documentation does not permit."""
-    for name, value in in_force(given).items():
-        if value > (limit := given.declared[name].documented_max):
+    for name, value in in_force(merged).items():
+        if value > (limit := merged.declared[name].documented_max):
             yield (
                 f"The documentation permits a {name} of at most {limit}. The system does not check "
                 f"that limit, so {value:g} is simulated as given."
             )
 
 
-def in_force(given: Given) -> dict[str, float]:
+def in_force(merged: Given) -> dict[str, float]:
     """Return the values of a system's settings, given or implied by the preset, without those whose
     keys a higher layer gives. Empty without a preset that declares any."""
     return {
         name: number
-        for name, number in _numbers(given).items()
-        if all(given.rank.get(key, 0) <= _rank(given, name) for key in given.declared[name].sets)
+        for name, number in _numbers(merged).items()
+        if all(merged.rank.get(key, 0) <= _rank(merged, name) for key in merged.declared[name].sets)
     }
 
 
@@ -323,7 +325,7 @@ def is_time(name: str) -> bool:
     """Return whether a setting is in ms, in the presets that have it."""
     return any(
         not setting.unit and any(1 in _parts(factor) for factor in setting.sets.values())
-        for setting in (declared(one)[name] for one in known().get(name, ()))
+        for setting in (declared(setting)[name] for setting in known().get(name, ()))
     )
 
 
@@ -358,16 +360,18 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
     """
 
     def fill(form: str, value: int) -> str:
-        return _PLACE.sub(lambda found: str(_tidy(float(found[1] or 1) * value)), form)
+        return _PLACE.sub(lambda match: str(_tidy(float(match[1] or 1) * value)), form)
 
     def join(forms: Iterable[tuple[str, str]], between: str) -> str:
-        return between.join(fill(form, values[one]) for one, form in forms if form)
+        return between.join(
+            fill(form, values[setting_name]) for setting_name, form in forms if form
+        )
 
-    given = [(one, setting) for one, setting in known.items() if one in values]
+    in_use = [(key, setting) for key, setting in known.items() if key in values]
     texts = {
-        "flags": join(((one, setting.flag) for one, setting in given), " "),
-        "environment": join(((one, setting.environment) for one, setting in given), "\n"),
-        "configuration": join(((one, setting.line) for one, setting in given), "\n"),
+        "flags": join(((key, setting.flag) for key, setting in in_use), " "),
+        "environment": join(((key, setting.environment) for key, setting in in_use), "\n"),
+        "configuration": join(((key, setting.line) for key, setting in in_use), "\n"),
     }
     return {where: lines for where, lines in texts.items() if lines}
 
@@ -391,19 +395,19 @@ def _is_mistyped(name: str, names: Iterable[str]) -> bool:
     return bool(get_close_matches(name, [*names], cutoff=0.92))
 
 
-def _rank(given: Given, name: str) -> int:
+def _rank(merged: Given, name: str) -> int:
     """Return the rank of the layer that gives a setting, or else of the one that declares it.
 
     Settings that are parts of one range share the highest of their ranks.
     """
-    keys = given.declared[name].sets.keys()
-    parts = (other for other, setting in given.declared.items() if keys & setting.sets.keys())
-    return max(given.rank.get(_DOT + other, given.rank[SETTINGS]) for other in parts)
+    keys = merged.declared[name].sets.keys()
+    parts = (other for other, setting in merged.declared.items() if keys & setting.sets.keys())
+    return max(merged.rank.get(_DOT + other, merged.rank[SETTINGS]) for other in parts)
 
 
-def _numbers(given: Given) -> dict[str, float]:
+def _numbers(merged: Given) -> dict[str, float]:
     """Return the value of every setting: as given, or as implied by the layer that declares it."""
-    layer, declared = given.layer(SETTINGS), given.declared
+    layer, declared = merged.layer(SETTINGS), merged.declared
     implied: dict[str, float] = {}
     for name, setting in declared.items():
         key, factor = next(iter(setting.sets.items()))
@@ -412,7 +416,7 @@ def _numbers(given: Given) -> dict[str, float]:
         number = (time_ms - _added(setting, key)[0]) / _parts(factor)[0]
         implied[name] = _tidy(number / implied.get(setting.unit, 1))
     return {
-        name: given.values.get(_DOT + name, implied[name]) or setting.zero  # type: ignore[misc]
+        name: merged.values.get(_DOT + name, implied[name]) or setting.zero  # type: ignore[misc]
         for name, setting in declared.items()
     }
 
@@ -430,16 +434,16 @@ def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
     raise InputError(problem, key=_DOT + name, source=layer.source)
 
 
-def _check(given: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
+def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
     """Raise InputError for a value that the system refuses."""
     for bound, factor, other in setting.limits:
         end = _tidy(factor * numbers.get(other, 1))
         if not _BOUNDS[bound](numbers[name], end):
             times = "" if factor == 1 else f"{factor:g} times "
             problem = f"must be {bound} {f'{times}{other} ({end})' if other else end}"
-            error = given.error(problem, _DOT + name, _DOT + other)
+            error = merged.error(problem, _DOT + name, _DOT + other)
             if error.key == _DOT + other:  # It was given, or changed last.
-                error = given.error(f"{name} ({numbers[name]}) {problem}", _DOT + other)
+                error = merged.error(f"{name} ({numbers[name]}) {problem}", _DOT + other)
             raise error
 
 

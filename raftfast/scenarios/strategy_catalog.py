@@ -50,13 +50,13 @@ class CatalogEntry(NamedTuple):
 
 def entries() -> tuple[CatalogEntry, ...]:
     """Return all strategies in the order of the file, grouped by key."""
-    found = []
+    catalog = []
     for key, strategies in tomllib.loads(_FILE.read_text(encoding="utf-8")).items():
         table, _, name = key.rpartition(".")
         for entry in strategies:
             file = entry.pop("file", {table: {name: entry["value"]}})
-            found.append(CatalogEntry(key=key, **entry, toml=_toml(file)))
-    return tuple(found)
+            catalog.append(CatalogEntry(key=key, **entry, toml=_toml(file)))
+    return tuple(catalog)
 
 
 def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
@@ -90,8 +90,8 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
     """
     known = entries()
     wanted = _plain(name)
-    if found := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
-        return found
+    if matching := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
+        return matching
     keys = ", ".join(dict.fromkeys(entry.key for entry in known))
     words = (*named(), *(word for entry in known for word in entry.words))
     meant = hint(name, words, f"names: {', '.join(named())}; keys: {keys}")

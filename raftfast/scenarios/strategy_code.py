@@ -79,9 +79,9 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     """
     if not isinstance(strategy, str):
         code = _of_object(strategy)
-    elif found := CODE_FILE.fullmatch(strategy):
-        source = read_text(found["path"], "a Python file", most_mib=_MIB_MAX)
-        code = _from_source(found["path"], source, found["name"] or "")
+    elif match := CODE_FILE.fullmatch(strategy):
+        source = read_text(match["path"], "a Python file", most_mib=_MIB_MAX)
+        code = _from_source(match["path"], source, match["name"] or "")
     else:
         return strategy, {}
     return code.reference, {code.reference: code}

@@ -67,13 +67,13 @@ def policy(
     if step_down_timer not in _STEP_DOWN:
         names = ", ".join(_STEP_DOWN)
         raise ValueError(f"step_down_timer: must be one of {names}, not {step_down_timer!r}")
-    found, asks = POLICIES[timer], constants.ON_PRE_CAMPAIGN
-    redraw_on, restart_on = found.redraw_on | _STEP_DOWN[step_down_timer], found.restart_on
+    masks, asks = POLICIES[timer], constants.ON_PRE_CAMPAIGN
+    redraw_on, restart_on = masks.redraw_on | _STEP_DOWN[step_down_timer], masks.restart_on
     if redraw_on_precandidate:
         redraw_on, restart_on = redraw_on | asks, restart_on & ~asks
     elif redraw_on_precandidate is not None:
         redraw_on, restart_on = redraw_on & ~asks, restart_on | asks
-    return replace(found, redraw_on=redraw_on, restart_on=restart_on)
+    return replace(masks, redraw_on=redraw_on, restart_on=restart_on)
 
 
 def ranges(
@@ -82,8 +82,8 @@ def ranges(
     """The timeout ranges of followers and of candidates, in the unit of the arguments.
 
     Candidates without a range of their own (None) use that of followers. Under `fixed`, followers
-    always wait the maximum, as in scenarios/presets/gist-2015.toml; candidates still draw from their own
-    range.
+    always wait the maximum, as in scenarios/presets/gist-2015.toml; candidates still draw from
+    their own range.
     """
     if timer == "fixed":
         election = (election[1], election[1])

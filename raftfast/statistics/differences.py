@@ -72,8 +72,8 @@ def quotient(value: float | None, reference: float | None) -> float | None:
 
 def unchanged(number: float | None) -> Difference:
     """The difference of samples that are equal in every trial: exactly 0."""
-    one = None if not number else 1.0
-    return Difference(number, number, 0.0, (0.0, 0.0), 1.0, one, (one, one), testable=False)
+    ratio = None if not number else 1.0
+    return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)
 
 
 _STEPS = 42
@@ -93,8 +93,8 @@ def rate_difference(
     hits = int(reference.sum()), int(other.sum())
     if paired:
         only = int(np.sum(other & ~reference)), int(np.sum(reference & ~other))
-        found = balance(*only, reference.size, alpha)
-        ends, p, testable = found.ci95, found.p, found.testable
+        interval = balance(*only, reference.size, alpha)
+        ends, p, testable = interval.ci95, interval.p, interval.testable
     else:
         sizes = reference.size, other.size
         ends, p = _unpaired_rates(hits, sizes, alpha)

@@ -81,14 +81,14 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     """
     rows, noise = (np.moveaxis(x, axis, 0).reshape(x.shape[axis], -1) for x in (values, errors))
     there = np.isfinite(rows)
-    found = there.any(axis=1)
+    has_value = there.any(axis=1)
     means = np.full(len(rows), np.nan)
     mean_noise = means.copy()
-    full = np.ix_(found, there.any(axis=0))
+    full = np.ix_(has_value, there.any(axis=0))
     rows, noise, there = rows[full], noise[full], there[full]
-    mean_noise[found] = np.where(there, noise, 0).sum(axis=1) / there.sum(axis=1)
+    mean_noise[has_value] = np.where(there, noise, 0).sum(axis=1) / there.sum(axis=1)
     if there.all():
-        means[found] = rows.mean(axis=1)
+        means[has_value] = rows.mean(axis=1)
         return Levels(means, mean_noise)
     laplacian = _laplacian(there)
     if laplacian is None:
@@ -99,11 +99,11 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     inverse = np.linalg.inv(laplacian + 1 / len(rows))
     own = inverse @ (filled - there * common).sum(axis=1)
     counts = there.sum(axis=1)
-    means[found] = own + (filled.sum() - own @ counts) / counts.sum()
+    means[has_value] = own + (filled.sum() - own @ counts) / counts.sum()
     # The variances of differences between single values, in a full grid 2 for each pair.
     variances = np.add.outer(inverse.diagonal(), inverse.diagonal()) - 2 * inverse
     detours = np.ones((means.size, means.size))
-    detours[np.ix_(found, found)] = np.maximum(1.0, counts.mean() * variances / 2)
+    detours[np.ix_(has_value, has_value)] = np.maximum(1.0, counts.mean() * variances / 2)
     return Levels(means, mean_noise, detours)
 
 
@@ -151,20 +151,20 @@ def levels_of_scattered(
     # The residuals of points that draw the fit to themselves are too small.
     residuals = (values - design @ coefficients) / np.maximum(1 - leverage, 1e-3)
     covariance = (inverse * residuals**2) @ inverse.T
-    found: list[Levels | None] = []
+    all_levels: list[Levels | None] = []
     end = 1
     for basis in bases:
         own = np.arange(end, end + basis.shape[1] - 1)
         end += own.size
         if not _is_independent(design, own):
-            found.append(None)
+            all_levels.append(None)
             continue
         means = np.append(0.0, coefficients[own])
         means += values.mean() - (basis @ means).mean()
         model = np.zeros((means.size, means.size))
         model[1:, 1:] = covariance[np.ix_(own, own)]
-        found.append(Levels(means, errors @ basis / basis.sum(axis=0), model=model))
-    return found
+        all_levels.append(Levels(means, errors @ basis / basis.sum(axis=0), model=model))
+    return all_levels
 
 
 def product_of_scattered(
@@ -190,7 +190,7 @@ def product_of_scattered(
 def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Floats]:
     """The share of each knot of each setting at each point, and the columns of a linear model."""
     bases = [
-        np.column_stack([np.interp(numbers, knots, one) for one in np.eye(knots.size)])
+        np.column_stack([np.interp(numbers, knots, unit) for unit in np.eye(knots.size)])
         for numbers, knots in settings
     ]
     ones = np.ones(settings[0][0].size)

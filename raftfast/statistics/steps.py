@@ -68,9 +68,9 @@ def find_steps(
     waiting = [*zip([0, *known], [*known, size], strict=True)]
     while waiting:
         start, end = waiting.pop()
-        if end - start > 1 and (found := best(start, end))[1] > limit:
-            steps.append(found[0])
-            waiting += [(start, found[0]), (found[0], end)]
+        if end - start > 1 and (step := best(start, end))[1] > limit:
+            steps.append(step[0])
+            waiting += [(start, step[0]), (step[0], end)]
     # A first split of a series with several steps can lie beside the true place.
     ends = [0, *sorted(steps), size]
     i = 1

@@ -162,8 +162,8 @@ class Survival:
     def quantiles(self, shares: Iterable[float]) -> list[float | None]:
         """For each share the smallest value at which the curve is at or below 1 - share, if any."""
         marks = [-(1 - share + SURVIVAL_SLACK) for share in shares]
-        found = (-self.survival).searchsorted(marks).tolist()
-        return [float(self.values[i]) if i < self.values.size else None for i in found]
+        ranks = (-self.survival).searchsorted(marks).tolist()
+        return [float(self.values[i]) if i < self.values.size else None for i in ranks]
 
     def area(self, horizon: float) -> float:
         """The area under the curve from 0 to the horizon. The curve is flat after the last
@@ -192,11 +192,11 @@ class Survival:
         for bound, reach in ((np.multiply, stays.size), (np.divide, known)):
             band = bound(logs, spread)
             np.exp(band, out=band)
-            for name, found in ends.items():
+            for name, limits in ends.items():
                 under = band <= 1 - PERCENTILES[name]
                 index = int(under.argmax()) if under.any() else known
-                found.append(float(self.values[index]) if index < reach else None)
-        return {name: interval(*found) for name, found in ends.items()}
+                limits.append(float(self.values[index]) if index < reach else None)
+        return {name: interval(*limits) for name, limits in ends.items()}
 
 
 def summarise_complete(
@@ -211,8 +211,8 @@ def summarise_complete(
     counts = None if seen.cumulative is None else seen.value_counts()[1]
     mean, sd = known or moments(seen.values, counts)
     means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)
-    found = uncensored.statistics(np.array([seen.size]), means, sds, seen.pick, events)
-    return uncensored.entry(found.tolist()[0])
+    computed = uncensored.statistics(np.array([seen.size]), means, sds, seen.pick, events)
+    return uncensored.entry(computed.tolist()[0])
 
 
 def summarise_censored(

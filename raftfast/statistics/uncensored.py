@@ -39,8 +39,8 @@ def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
     places = np.multiply.outer(sizes - 1, shares)
     low, high = pick(np.array([np.floor(places), np.ceil(places)], dtype=np.int64) + 1)
     part, step = places - np.floor(places), high - low
-    found: Floats = np.where(part >= 0.5, high - step * (1 - part), low + step * part)
-    return found
+    values: Floats = np.where(part >= 0.5, high - step * (1 - part), low + step * part)
+    return values
 
 
 def interval_ranks(sizes: Ints) -> Ints:
@@ -95,8 +95,8 @@ def _event_interval(
     and is far too low after one or two events.
     """
     seen = means > 0
-    found = np.divide(sds * sds, means, out=events.copy(), where=seen)
-    reach = np.where(seen, t, Z) ** 2 * found / sizes
+    dispersions = np.divide(sds * sds, means, out=events.copy(), where=seen)
+    reach = np.where(seen, t, Z) ** 2 * dispersions / sizes
     half = np.sqrt(reach * (means + reach / 4))
     return means + reach / 2 - half, means + reach / 2 + half
 

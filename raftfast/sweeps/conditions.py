@@ -67,21 +67,21 @@ def parse_conditions(
 
 def _split(text: str) -> Iterator[str]:
     start = 0
-    for found in _CONJUNCTION.finditer(text):
-        word = (found[1] or found[2] or "").lower()
+    for match in _CONJUNCTION.finditer(text):
+        word = (match[1] or match[2] or "").lower()
         if word in ("or", "||"):
             raise _WHERE.wrong(text, "conditions can only be joined by and; list values as KEY=A,B")
         if word:
-            yield text[start : found.start()].strip()
-            start = found.end()
+            yield text[start : match.start()].strip()
+            start = match.end()
     yield text[start:].strip()
 
 
 def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Condition:
-    found = _FORM.fullmatch(text)
-    if found is None or {*"<>="} & {*_NESTED.sub("", found[3])}:
+    match = _FORM.fullmatch(text)
+    if match is None or {*"<>="} & {*_NESTED.sub("", match[3])}:
         raise _WHERE.wrong(text, f"must be a comparison such as {_EXAMPLES}; join several with and")
-    name, sign, written = column(found[1]), found[2], found[3]
+    name, sign, written = column(match[1]), match[2], match[3]
     if sign in _ORDERS:
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]

@@ -74,9 +74,9 @@ def insert(parts: list[Part], part: Part, since: int) -> Part:
 def _can_join(pair: Sequence[Part], since: int) -> bool:
     if len(pair) < 2:
         return False
-    one, other = pair
-    follows = one.first + one.trials == other.first
-    return follows and one.first >= since and one.trials <= 2 * other.trials
+    first, other = pair
+    follows = first.first + first.trials == other.first
+    return follows and first.first >= since and first.trials <= 2 * other.trials
 
 
 @dataclass
@@ -224,8 +224,8 @@ class Plan:
         del self.open[index]
         if self.spec.adaptive is None:
             return True
-        found = dict(zip(rows.statistics(), statistics.tolist(), strict=True))
-        if has_enough(self.spec, whole.trials, *map(found.get, needed_columns(self.spec)[1:])):
+        by_name = dict(zip(rows.statistics(), statistics.tolist(), strict=True))
+        if has_enough(self.spec, whole.trials, *map(by_name.get, needed_columns(self.spec)[1:])):
             return True
         point = PointProgress(index, self._doubled(whole.trials), whole.trials)
         self._waiting.append(self._opened(point, [whole]))

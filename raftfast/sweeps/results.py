@@ -157,7 +157,9 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         if not conditions:
             return block
         columns = zip(*self.table.rows(block, names), strict=True)
-        meets = np.all([one.holds(x) for one, x in zip(conditions, columns, strict=True)], axis=0)
+        meets = np.all(
+            [condition.holds(x) for condition, x in zip(conditions, columns, strict=True)], axis=0
+        )
         heads, cells = ([*compress(rows, meets)] for rows in block[:2])
         return RowBlock(heads, cells, block.statistics[meets])
 
@@ -275,10 +277,10 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     def whole(self, point: int) -> Part:
         """Return all trials of a finished point. Raises InputError if it is not finished."""
         self._check(point)
-        found = self._store.whole(point)
-        if found is None:
+        stored = self._store.whole(point)
+        if stored is None:
             raise InputError(f"point {point} is not finished", source=self._store.path)
-        return found
+        return stored
 
     def summary(self, point: int) -> dict[str, Any]:
         """Return the metrics and rates of a finished point, as in `Result.summary`."""

@@ -128,8 +128,12 @@ class _CampaignReader:
         if event.event in ("receive", "timeout"):
             server.handling = None
         if event.broadcast_ms is not None:
-            for one in self.servers:
-                one.term, one.voted_for, one.leader_term = event.term, event.server, event.term
+            for traced in self.servers:
+                traced.term, traced.voted_for, traced.leader_term = (
+                    event.term,
+                    event.server,
+                    event.term,
+                )
             server.role = "leader"
         if event.message is not None:
             self._read_message(event, server)

@@ -181,7 +181,7 @@ def link_fault_text(events: Sequence[TraceEvent]) -> str:
         return "all links healed"
     if event.peer is None:
         return _LINK_TEXTS[event.event].format(f"S{event.server}")
-    links = ", ".join(f"S{one.server} -> S{one.peer}" for one in events)
+    links = ", ".join(f"S{event.server} -> S{event.peer}" for event in events)
     delay = "" if event.add_ms is None else f"{event.add_ms:g} ms"
     noun = "link" if len(events) == 1 else "links"
     return _LINK_TEXTS[event.event].format(f"{noun} {links}", delay)

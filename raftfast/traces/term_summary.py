@@ -35,18 +35,18 @@ class Term:
     @property
     def end_ms(self) -> float:
         """When the last campaign or pre-campaign ended, infinite if one did not."""
-        ends = [one.end_ms for one in (*self.campaigns, *self.pre_campaigns)]
+        ends = [campaign.end_ms for campaign in (*self.campaigns, *self.pre_campaigns)]
         return max(math.inf if end_ms is None else end_ms for end_ms in ends)
 
     @property
     def winner(self) -> Campaign | None:
         """The campaign that made a leader, None if none did."""
-        return next((one for one in self.campaigns if one.end == "won"), None)
+        return next((campaign for campaign in self.campaigns if campaign.end == "won"), None)
 
     @property
     def is_split(self) -> bool:
         """Whether several candidates got votes that would have been a majority for one."""
-        votes = sum(len(one.votes) for one in self.campaigns)
+        votes = sum(len(campaign.votes) for campaign in self.campaigns)
         return self.winner is None and len(self.campaigns) > 1 and votes >= self.needed
 
     @property
@@ -54,7 +54,9 @@ class Term:
         """Why the campaigns made no leader, such as "split vote"; "" if there is one, or none."""
         if self.winner is not None or not self.campaigns:
             return ""
-        waiting = [one.server for one in self.campaigns if len(one.votes) >= self.needed]
+        waiting = [
+            campaign.server for campaign in self.campaigns if len(campaign.votes) >= self.needed
+        ]
         if waiting:  # The protocol wants more answers than a majority (`wait_for`).
             return f"{_all(waiting)} waited for further answers"
         return "split vote" if self.is_split else "no majority"
@@ -72,8 +74,8 @@ class Term:
             "votes_needed": self.needed,
             "leader": None if winner is None else winner.server,
             "leader_at_ms": None if winner is None else winner.end_ms,
-            "campaigns": [_campaign_dict(one) for one in self.campaigns],
-            "pre_campaigns": [_campaign_dict(one) for one in self.pre_campaigns],
+            "campaigns": [_campaign_dict(campaign) for campaign in self.campaigns],
+            "pre_campaigns": [_campaign_dict(pre_campaign) for pre_campaign in self.pre_campaigns],
             "text": self.words(),
         }
 
@@ -81,30 +83,34 @@ class Term:
         if not self.campaigns:
             return
         winner = self.winner
-        others = [one for one in self.campaigns if one is not winner]
+        others = [campaign for campaign in self.campaigns if campaign is not winner]
         if winner is not None:
             votes = servers_text(winner.votes)
             yield f"S{winner.server} wins at {winner.end_ms:.1f} with votes of {votes}"
-            yield from (f"S{one.server} gets {_votes(one)}" for one in others)
+            yield from (f"S{other.server} gets {_votes(other)}" for other in others)
             return
-        votes = ", ".join(f"S{one.server} {_votes(one)}" for one in others)
+        votes = ", ".join(f"S{other.server} {_votes(other)}" for other in others)
         yield f"{self.failure}: {votes} of {self.needed} needed"
         yield from missing_votes(others, self.is_split)
 
     def _failed_pre_campaigns(self) -> Iterator[str]:
         """The pre-campaigns that ended without a campaign: for each server, the last one."""
         failed: dict[int, list[Campaign]] = {}
-        for one in self.pre_campaigns:
-            if one.end != "won":
-                failed.setdefault(one.server, []).append(one)
-        overtaken = [i for i, found in failed.items() if [x.end for x in found] == ["overtaken"]]
+        for pre_campaign in self.pre_campaigns:
+            if pre_campaign.end != "won":
+                failed.setdefault(pre_campaign.server, []).append(pre_campaign)
+        overtaken = [
+            i for i, failures in failed.items() if [x.end for x in failures] == ["overtaken"]
+        ]
         if overtaken:
             yield f"{_all(overtaken)} only pre-campaigned"
-        for server, found in failed.items():
+        for server, failures in failed.items():
             if server not in overtaken:
-                often = f" {len(found)} times, last" if len(found) > 1 else ""
-                text = f"S{server} pre-campaigned{often} with {_votes(found[-1])} of {self.needed}"
-                reasons = ", ".join(missing_votes(found[-1:], False))
+                often = f" {len(failures)} times, last" if len(failures) > 1 else ""
+                text = (
+                    f"S{server} pre-campaigned{often} with {_votes(failures[-1])} of {self.needed}"
+                )
+                reasons = ", ".join(missing_votes(failures[-1:], False))
                 yield f"{text}: {reasons}" if reasons else text
 
 
@@ -112,9 +118,9 @@ def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
     """The terms of a trial, in the order in which the first server campaigned for each."""
     needed = scenario.cluster.votes_needed
     terms: dict[int, Term] = {}
-    for one in campaigns(scenario, events):
-        term = terms.setdefault(one.term, Term(one.term, needed))
-        (term.pre_campaigns if one.is_pre else term.campaigns).append(one)
+    for campaign in campaigns(scenario, events):
+        term = terms.setdefault(campaign.term, Term(campaign.term, needed))
+        (term.pre_campaigns if campaign.is_pre else term.campaigns).append(campaign)
     return list(terms.values())
 
 
@@ -185,8 +191,8 @@ def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iter
             if server not in campaign.votes and not (is_split and explained):
                 reason = _reason(campaign, answer)
                 voters[reason] = (*voters.get(reason, ()), server)
-        for found in voters.items():
-            candidates.setdefault(found, []).append(campaign.server)
+        for ids in voters.items():
+            candidates.setdefault(ids, []).append(campaign.server)
     for (reason, servers), asking in candidates.items():
         alone = len(campaigns) == 1
         yield reason.format(
@@ -242,7 +248,9 @@ def caption(term: Term) -> str:
         return result if first.end == "won" else f"{_in_vain(first)}; then {result}"
     if not term.campaigns:
         return term.words()
-    votes_of = ", ".join(f"{len(one.votes)} for S{one.server}" for one in term.campaigns)
+    votes_of = ", ".join(
+        f"{len(campaign.votes)} for S{campaign.server}" for campaign in term.campaigns
+    )
     reasons = missing_votes(term.campaigns, term.is_split)
     return "; ".join([f"{term.failure}: {votes_of}, {term.needed} needed", *reasons])
 
@@ -286,8 +294,8 @@ def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: fl
 
 
 def _first_campaign(terms: Iterable[Term]) -> Campaign:
-    tried = [one for term in terms for one in (*term.pre_campaigns, *term.campaigns)]
-    return min(tried, key=lambda one: one.at_ms)
+    tried = [campaign for term in terms for campaign in (*term.pre_campaigns, *term.campaigns)]
+    return min(tried, key=lambda campaign: campaign.at_ms)
 
 
 def _in_vain(campaign: Campaign) -> str:

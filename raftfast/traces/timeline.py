@@ -1,4 +1,4 @@
-"""One election as lanes, bars, arrows and captions over time. `output/plots/timeline.py` draws them."""
+"""One election as lanes, bars, arrows and captions over time, for the plot of a trace."""
 
 from __future__ import annotations
 
@@ -96,8 +96,10 @@ def timeline(transcript: Transcript) -> Timeline:
     failed_ms, to_ms = _longest_election(transcript, terms)
     shown = [term for term in terms if term.at_ms <= to_ms and term.end_ms >= failed_ms]
     # The campaign that deposed the leader began before.
-    tried = [one for term in shown for one in (*term.pre_campaigns, *term.campaigns)]
-    from_ms = max((one.at_ms for one in tried if one.at_ms <= failed_ms), default=failed_ms)
+    tried = [campaign for term in shown for campaign in (*term.pre_campaigns, *term.campaigns)]
+    from_ms = max(
+        (campaign.at_ms for campaign in tried if campaign.at_ms <= failed_ms), default=failed_ms
+    )
     captions = [
         Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
     ]
@@ -112,7 +114,7 @@ def timeline(transcript: Transcript) -> Timeline:
         list(_troubles(transcript.events)),
         list(_timers(transcript)),
         list(_messages(transcript)),
-        sorted(captions, key=lambda one: one.at_ms),
+        sorted(captions, key=lambda caption: caption.at_ms),
     )
 
 
@@ -140,13 +142,13 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
             leader = None
     if leader is None:
         elections.append((failed_ms, stop.lasting_ms))
-    longest = max(elections, key=lambda one: one[1] - one[0])
+    longest = max(elections, key=lambda span: span[1] - span[0])
     return longest if longest[1] > 0 else (0.0, stop.lasting_ms)
 
 
 def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> float:
     """When a fault or a slow write silenced a leader, or `noticed_ms` if nothing did."""
-    longest_ms = max((one.expires_ms - one.at_ms for one in transcript.timers), default=0.0)
+    longest_ms = max((timer.expires_ms - timer.at_ms for timer in transcript.timers), default=0.0)
     # Check-quorum may need a timeout to depose the leader; older faults have another effect.
     faults_ms = [
         event.at_ms
@@ -182,16 +184,16 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
     """When servers were paused, wrote slowly to their disks, or were cut off from others."""
     began: dict[tuple[int, str], float] = {}
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
-        found = list(group)
+        troubles = list(group)
         if name in _BEGINS:
-            for server in _affected(found):
+            for server in _affected(troubles):
                 began.setdefault((server, _BEGINS[name]), at_ms)
         elif name in _ENDS:
-            servers = {server for server, _ in began} if name == "heal" else _affected(found)
+            servers = {server for server, _ in began} if name == "heal" else _affected(troubles)
             for server, state in {(server, _ENDS[name]) for server in servers} & began.keys():
                 yield Stretch(server, state, began.pop((server, state)), at_ms)
         elif name == "write":
-            for event in found:
+            for event in troubles:
                 assert event.server is not None and event.written_ms is not None
                 yield Stretch(event.server, "writing", at_ms, event.written_ms)
     for (server, state), since_ms in began.items():

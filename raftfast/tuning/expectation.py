@@ -251,7 +251,7 @@ def _harmless(
             for i in range(_TRIED_EACH)
         ]
         tried = steady(scenario, events, _TRIED_EACH * spacing_ms + heartbeat_ms)
-        found = run(tried, _TRIED // _TRIED_EACH)
-        if not any(map(found.total, ("leader_changes", "needless_campaigns", counted))):
-            return length_ms, float(found["unavailable_ms"].sum()) / _TRIED / length_ms
+        columns = run(tried, _TRIED // _TRIED_EACH)
+        if not any(map(columns.total, ("leader_changes", "needless_campaigns", counted))):
+            return length_ms, float(columns["unavailable_ms"].sum()) / _TRIED / length_ms
     return 0.0, 0.0

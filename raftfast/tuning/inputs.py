@@ -271,13 +271,13 @@ def _placed(
     if place not in (None, "flags") and places.TIMEOUT not in scenario.settings:
         problem = f"needs a cluster of etcd, not {scenario.system or 'one without a preset'}"
         raise InputError(f"--for {place} {problem}")
-    given = scenario.given_settings
+    stated = scenario.given_settings
     defaults: dict[str, Any] = {}
     if place in places.WITH_PRESET:
         defaults = Scenario.preset(str(place)).settings
     elif place == "openshift":
         defaults = dict(places.PROFILES[places.profile_of(scenario.settings)])
-    both = {**defaults, **given}
+    both = {**defaults, **stated}
     # If etcd would refuse a default beside what is given, the user has changed that one, too.
     if defaults and both[places.TIMEOUT] >= HEARTBEATS * both[places.HEARTBEAT]:
         scenario = scenario.replace(**both) if both != scenario.settings else scenario

@@ -131,7 +131,7 @@ def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
     Raises InputError if no log of a leader is there.
     """
     seen, days = _observed(data)
-    timeouts_ms = [one.timeout_ms for one in data.elections if one.is_unexplained]
+    timeouts_ms = [election.timeout_ms for election in data.elections if election.is_unexplained]
     longer = int((seen > ms).sum())
     least = longer + sum(ms <= timeout_ms for timeout_ms in timeouts_ms)
     most = longer + len(timeouts_ms)

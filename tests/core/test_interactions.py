@@ -1,4 +1,5 @@
-"""Replays the scripts in tests/data/interactions on both backends: what happens, and what Raft answers.
+"""Replays the scripts in tests/data/interactions on both backends: what happens, and what Raft
+answers.
 
 A line that is not indented is an event; the indented ones below it are the answer, which the test
 compares. After an intended change, rewrite the answers with RAFTFAST_REWRITE=1 and review them.

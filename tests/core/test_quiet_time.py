@@ -1,4 +1,4 @@
-"""Skipping quiet time changes no result, and not the number of events (core/shortcuts/quiet_time.py)."""
+"""Skipping quiet time changes no result, and not the number of events."""
 
 from __future__ import annotations
 

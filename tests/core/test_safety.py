@@ -253,7 +253,8 @@ def test_recorded_votes_count_once_and_only_from_voters(engine):
     safety.check_change(1, 0, constants.NONE)
     cast(1, 0)
     assert (safety.broken, safety.violations) == (
-        constants.UNSAFE_NO_MAJORITY | constants.UNSAFE_TERM_WENT_BACK | constants.UNSAFE_VOTED_TWICE, 3
+        constants.UNSAFE_NO_MAJORITY | constants.UNSAFE_TERM_WENT_BACK
+        | constants.UNSAFE_VOTED_TWICE, 3
     )  # fmt: skip
     # Now there is a majority. Repeating the same vote is no violation, even if it was forgotten.
     safety.check_leader(0, 6, 2)

@@ -1,6 +1,7 @@
 """Pairs of samples whose true differences are known, and the coverage of the intervals.
 
-validation/intervals.py draws thousands of each, tests/statistics/test_coverage.py as many as a test may.
+validation/intervals.py draws thousands of each, tests/statistics/test_coverage.py as many as a test
+may.
 """
 
 from __future__ import annotations

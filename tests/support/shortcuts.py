@@ -16,6 +16,4 @@ def assert_shortcuts_change_nothing(scenario, trials):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("RAFTFAST_EVERY_EVENT", "1")
         wrong = [name for name, x in outcome(scenario, trials).items() if x != short[name]]
-    assert not wrong, (
-        f"lanes, core/shortcuts/undisturbed.py or core/shortcuts/quiet_time.py miss {wrong} in {scenario}"
-    )
+    assert not wrong, f"the shortcuts in core/shortcuts miss {wrong} in {scenario}"

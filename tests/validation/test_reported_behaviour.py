@@ -92,8 +92,9 @@ def test_check_quorum_alone_does_not_help_against_a_deaf_server():
 
 @pytest.mark.parametrize("nodes", [3, 4, 5])
 def test_the_gist_elects_two_leaders_in_one_term_with_an_even_number_of_servers(nodes: int):
-    """scenarios/presets/gist-2015.toml: its quorum is one vote short of a majority with 4 servers, and right
-    with 3 and 5. The trials continue after the first leader, so that a second one can follow."""
+    """scenarios/presets/gist-2015.toml: its quorum is one vote short of a majority with 4 servers,
+    and right with 3 and 5. The trials continue after the first leader, so that a second one can
+    follow."""
     overrides = [f"cluster.nodes={nodes}", "stop.on=duration", "stop.duration_ms=300000"]
     # The first candidate wins before the next one campaigns, unless a partition separates them.
     overrides.append("scenario.event=[{do=partition, groups=[[0, 1]], at_ms=0}]")

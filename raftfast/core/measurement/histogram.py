@@ -267,7 +267,7 @@ class HistogramBuilder:
             self.lowest = base + self.first_bin[series // 2]
             self.highest = base + min(self.last_bin[series // 2], EXACT_END)
 
-    def read_sums(self, found: array[int], at: int, offset: int) -> int:
+    def read_sums(self, sums: array[int], at: int, offset: int) -> int:
         """Write 13 numbers for each series with large values, from `at` on; return where they end.
 
         They are `offset` + the series, its minimum and maximum large value, and the limbs (low,
@@ -276,10 +276,10 @@ class HistogramBuilder:
         """
         for series in range(2 * self.columns):
             if self.maximum[series] > 0:
-                found[at] = offset + series
-                found[at + 1] = self.minimum[series]
-                found[at + 2] = self.maximum[series]
+                sums[at] = offset + series
+                sums[at + 1] = self.minimum[series]
+                sums[at + 2] = self.maximum[series]
                 for i in range(10):
-                    found[at + 3 + i] = self.sums[10 * series + i]
+                    sums[at + 3 + i] = self.sums[10 * series + i]
                 at += 13
         return at

@@ -21,8 +21,9 @@ class TraceBuffer:
       heartbeat.
     - TRACE_WRITE: `arrival_ns` is when the write is done.
     - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires.
-    - TRACE_LINKS: `kind` is the fault, FAULT_PARTITION or a higher number, or its negative if the fault
-      ends. `server`, `peer` and `payload` are `who`, `to` and `amount` of its row in faults.py.
+    - TRACE_LINKS: `kind` is the fault, FAULT_PARTITION or a higher number, or its negative if the
+      fault ends. `server`, `peer` and `payload` are `who`, `to` and `amount` of its row in
+      faults.py.
 
     Callers must check `enabled` before they record anything.
     """

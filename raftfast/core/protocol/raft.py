@@ -9,8 +9,8 @@ handler overwrites:
 - `to_persist`: what the server has to write to disk (PERSIST_ bits)
 - `has_message`, `out_packet`, `out_to`, `out_term`: the message to send, at most one
 
-In a simulation, `Ensemble.apply_effects` takes them from there. `raftfast.runs.live` runs the same code
-as one server of a real cluster.
+In a simulation, `Ensemble.apply_effects` takes them from there. `raftfast.runs.live` runs the same
+code as one server of a real cluster.
 
 Sources: Ongaro and Ousterhout 2014, sections 5.2 and 5.4.1 (elections); Ongaro's dissertation,
 sections 3.10 (leadership transfer), 4.2.3 (leader lease) and 9.6 (pre-vote).
@@ -423,7 +423,8 @@ class RaftServers:
         )
 
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return how `server` answers a pre-vote request that arrives now: ANSWER_GRANTED, for example."""
+        """Return how `server` answers a pre-vote request that arrives now, as an ANSWER_
+        constant."""
         if (
             self.in_leader_lease(server) or self.in_pre_vote_lease(server)
         ) and not self.is_own_leader(server, sender):

@@ -180,7 +180,7 @@ class Undisturbed:
         return self.votes_at[needed - 1]
 
     def answer_of(self, kind: int, server: int, sender: int, at: int) -> int:
-        """Return how `server` answers a request that arrives at `at`: ANSWER_GRANTED, for example."""
+        """Return how `server` answers a request that arrives at `at`, as an ANSWER_ constant."""
         log = self.raft.log[sender]
         self.raft.now = at
         if kind == PACKET_PRE_VOTE_REQUEST:

@@ -88,7 +88,7 @@ class Disks:
             now += (self.next_entry_at - now + period - 1) // period * period
         if period != self.period:
             self.set_period(period)
-        one = self.within[0]
+        single = self.within[0]
         two = self.within[1]
         three = self.within[2]
         four = self.within[3]
@@ -99,7 +99,7 @@ class Disks:
             entries += 1
             draw = self.rng.draw(key, entries)
             if draw <= four:
-                now += period * (1 + (draw > one) + (draw > two) + (draw > three))
+                now += period * (1 + (draw > single) + (draw > two) + (draw > three))
             else:
                 wait = self.distributions.interval(self.interval, key, entries)
                 now += (wait + period - 1) // period * period

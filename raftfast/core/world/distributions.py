@@ -95,7 +95,7 @@ class Distributions:
         return self.base[row] + longest
 
     def is_uniform(self, row: int) -> int:
-        """Return whether a row is DIST_UNIFORM or DIST_CONSTANT, the kinds of `low_of` and `span_of`."""
+        """Return whether a row is uniform or constant, the kinds of `low_of` and `span_of`."""
         return self.kind[row] in (DIST_CONSTANT, DIST_UNIFORM)
 
     @inline
@@ -111,8 +111,8 @@ class Distributions:
     def sample(self, row: int, key: int, ordinal: int) -> int:
         """Return a random time in ns from the distribution in `row`.
 
-        Values of DIST_NORMAL, DIST_EXPONENTIAL, DIST_LOGNORMAL and DIST_PARETO are limited to DURATION_MAX_NS plus
-        `base`.
+        Values of DIST_NORMAL, DIST_EXPONENTIAL, DIST_LOGNORMAL and DIST_PARETO are limited to
+        DURATION_MAX_NS plus `base`.
         """
         base = 0
         while self.kind[row] == DIST_MIXTURE:

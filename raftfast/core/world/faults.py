@@ -22,15 +22,15 @@ class Faults:
         at_low, at_span  when it happens: uniform over [at_low, at_low + at_span) ns
         every            if not NONE, it happens repeatedly, at intervals from this distribution
         who              a server, CURRENT_LEADER or RANDOM_SERVER (also a witness or learner); the
-                         sender of a link; of a FAULT_PARTITION, a server that is chosen when it begins
-        to               the receiver of a link; for FAULT_TRANSFER, the next leader, or RANDOM_SERVER;
+                         sender of a link; of a partition, a server that is chosen when it begins
+        to               the receiver of a link; for a transfer, the next leader, or RANDOM_SERVER;
                          for FAULT_PARTITION, the group of `who`. If both ends of a link are random,
                          they are RANDOM_SERVER and RANDOM_PEER
         duration         distribution of how long it lasts, or NONE if it does not end by itself
-        amount           for FAULT_SLOW, the extra delay in ns; for FAULT_PARTITION, the first index in `groups`
+        amount           for "slow", the extra delay in ns; for a partition, the first index in `groups`
 
-    The payload of a PACKET_FAULT packet is the row, or row + `rows` for the end of the fault. Its receiver
-    and sender are then the servers that `who` and `to` stood for.
+    The payload of a PACKET_FAULT packet is the row, or row + `rows` for the end of the fault. Its
+    receiver and sender are then the servers that `who` and `to` stood for.
     """
 
     def __init__(
@@ -197,8 +197,8 @@ class Faults:
     def is_target(self, server: int, do: int) -> int:
         """Return whether a fault can affect `server` now.
 
-        FAULT_RESTART requires a server that is down, FAULT_RESUME a paused one, and all others a running one.
-        That of FAULT_TRANSFER must be able to lead.
+        FAULT_RESTART requires a server that is down, FAULT_RESUME a paused one, and all others a
+        running one. That of FAULT_TRANSFER must be able to lead.
         """
         if do == FAULT_RESTART:
             return 1 if self.network.up[server] > self.network.alive[server] else 0
@@ -304,9 +304,9 @@ class Faults:
         start = self.amount[row]
         for i in range(self.nodes):
             for j in range(self.nodes):
-                one = group if i == server else self.groups[start + i]
+                own_group = group if i == server else self.groups[start + i]
                 other = group if j == server else self.groups[start + j]
-                if one != other:
+                if own_group != other:
                     self.network.block_link(i, j, by)
 
     def crash(self, server: int, now: int) -> None:

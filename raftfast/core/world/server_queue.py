@@ -24,7 +24,8 @@ class ServerQueue:
 
     A queue is a linked list of slots, from `head` to `tail`. All queues share `capacity` slots;
     more waiting deliveries set `overflowed`. `candidacy_numbers[i]` changes whenever a candidacy of
-    server i begins or ends, so that a PACKET_REPOLL packet of an earlier candidacy can be recognised.
+    server i begins or ends, so that a PACKET_REPOLL packet of an earlier candidacy can be
+    recognised.
     """
 
     def __init__(self, distributions: Distributions, queue: Queue, config: EngineConfig) -> None:
@@ -116,8 +117,8 @@ class ServerQueue:
 
         The packet comes back from the event queue when its processing time is over, marked
         PROCESSED. Two kinds of packets are dropped instead: a timer that was restarted while it
-        waited (its payload differs from `timer_start`, the number of the last start), and a PACKET_REPOLL
-        of a candidacy that has ended.
+        waited (its payload differs from `timer_start`, the number of the last start), and a
+        PACKET_REPOLL of a candidacy that has ended.
         """
         while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
             slot = self.dequeue(server)

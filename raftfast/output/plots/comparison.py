@@ -40,7 +40,7 @@ def draw_differences(
         [None if x is None else factor * x for x in (row.difference, *row.ci95)] if row else []
         for row in rows
     ]
-    known = [0.0, *(x for one in scaled for x in one if x is not None)]
+    known = [0.0, *(x for difference in scaled for x in difference if x is not None)]
     known += (factor * x for _, x in dots)
     space = margin * (max(known) - min(known)) or 1.0
     axes.set_xlim(min(known) - space, max(known) + space)
@@ -53,13 +53,15 @@ def draw_differences(
         axes.scatter(
             factor * x, y + 0.25, 6, FAINT, alpha=0.4, linewidths=0, rasterized=len(x) > 2000
         )
-    for i, (name, found) in enumerate(zip(names, scaled, strict=True)):
-        if found and found[0] is not None:
-            value, *ends = ("?" if x is None else number(x) for x in found)
+    for i, (name, difference) in enumerate(zip(names, scaled, strict=True)):
+        if difference and difference[0] is not None:
+            value, *ends = ("?" if x is None else number(x) for x in difference)
             text = f"{name}\ndifference {value}\n95 % interval {' to '.join(ends)}"
-            explain(axes, [found[0]], [i], [text])
-        if found:
-            draw_interval(axes, i, found[0], (found[1], found[2]), **line_style(styles[i]))
+            explain(axes, [difference[0]], [i], [text])
+        if difference:
+            draw_interval(
+                axes, i, difference[0], (difference[1], difference[2]), **line_style(styles[i])
+            )
 
 
 @style()
@@ -92,9 +94,9 @@ def draw_effects(
     for axes, metric in zip(panels.flat, metrics, strict=False):
         dots = [
             (i, row.difference)
-            for i, one in enumerate(shown)
+            for i, effect in enumerate(shown)
             for pair in compared.pairs
-            if pair.name == one.name and len(compared.pairs) > len(means)
+            if pair.name == effect.name and len(compared.pairs) > len(means)
             for row in pair.rows
             if row.metric == metric and row.difference is not None
         ]
@@ -147,12 +149,12 @@ def draw_comparison(
     mark_limits(axes, samples)
     for k, metric in enumerate(metrics):
         beside = figure.add_subplot(grid[k + 1, 1])
-        found = rows[metric]
-        draw_differences(beside, metric, found, names[1:], range(1, len(names)), margin=0.08)
+        row = rows[metric]
+        draw_differences(beside, metric, row, names[1:], range(1, len(names)), margin=0.08)
         beside.set_yticks([])
         beside.spines.left.set_visible(False)
-        if len(found) == 1 and found[0] is not None and found[0].verdict in ("lower", "higher"):
-            beside.set_title(f"{beside.get_title('left')}:\n{found[0].words}")
+        if len(row) == 1 and row[0] is not None and row[0].verdict in ("lower", "higher"):
+            beside.set_title(f"{beside.get_title('left')}:\n{row[0].words}")
         if metric == metrics[-1]:
             beside.set_xlabel(f"difference from {shorten(names[0], 18)}")
 

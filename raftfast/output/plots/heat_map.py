@@ -74,7 +74,7 @@ class Layout:
     def check(self, axes: Sequence[Axis]) -> None:
         """Raise InputError if a chosen key does not vary by itself, or is chosen twice."""
         varying = [axis for axis in axes if len(axis) > 1]
-        found: dict[int, str] = {}
+        chosen: dict[int, str] = {}
         for option, key in self.chosen.items():
             names = [name for axis in varying for name in axis.keys]
             if key not in names:
@@ -85,17 +85,17 @@ class Layout:
             if is_scattered(varying[place]):
                 problem = "varies together with others; the picture has a panel for each key"
                 raise InputError(f"value {show(key)}: {problem}", key=option)
-            if place in found:
-                problem = f"value {show(key)}: varies together with that of {found[place]}"
+            if place in chosen:
+                problem = f"value {show(key)}: varies together with that of {chosen[place]}"
                 raise InputError(problem, key=option)
             if option == "--facet" and len(varying[place]) > _PANELS_MAX:
                 problem = f"has {len(varying[place])} values; at most {_PANELS_MAX} panels fit"
                 raise InputError(f"value {show(key)}: {problem}", key=option)
-            found[place] = option
+            chosen[place] = option
         needed = 3 if self.facet else 2
-        if found and len(varying) < needed:
+        if chosen and len(varying) < needed:
             problem = f"needs {needed} keys that vary, not {len(varying)}"
-            raise InputError(problem, key=next(reversed(found.values())))
+            raise InputError(problem, key=next(reversed(chosen.values())))
 
     @property
     def chosen(self) -> dict[str, str]:
@@ -146,17 +146,17 @@ def draw_heat_maps(
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
-    widths = [max(map(len, one.labels)) for one in dimensions]
+    widths = [max(map(len, dimension.labels)) for dimension in dimensions]
     across, up, others = layout.arrange(varying, widths)
     best = [int(i) for i in np.unravel_index(max(0, column.best), shape)]
     fixed = [
-        f"{one.name} = {one.labels[best[i]]}"
-        for i, one in enumerate(dimensions)
+        f"{dimension.name} = {dimension.labels[best[i]]}"
+        for i, dimension in enumerate(dimensions)
         if i not in (across, up, *others)
     ]
     held = f"Held fixed: {', '.join(fixed)}." if fixed else ""
     # A page shows the picture without its title.
-    facts += "".join(f"; only {one}" for one in fixed)
+    facts += "".join(f"; only {dimension}" for dimension in fixed)
 
     panels = list(itertools.product(*(range(shape[i]) for i in others)))
     columns = 2 if len(panels) == 4 else min(3, len(panels))

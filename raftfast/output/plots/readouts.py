@@ -41,16 +41,18 @@ def explain(
 
 def explained(figure: Figure) -> list[Readouts]:
     """All points with words that are inside their axes. The figure must have been drawn."""
-    found = []
-    for one in figure.findobj(_Explained):
-        assert one.axes is not None
-        pixels = one.axes.transData.transform(one.points)
-        inside = one.axes.bbox.padded(1)
+    readouts = []
+    for artist in figure.findobj(_Explained):
+        assert artist.axes is not None
+        pixels = artist.axes.transData.transform(artist.points)
+        inside = artist.axes.bbox.padded(1)
         places = figure.transFigure.inverted().transform(pixels)
         series = [
             (round(float(x), 4), round(1 - float(y), 4), text, table)
-            for (x, y), at, text, table in zip(places, pixels, one.texts, one.tables, strict=True)
+            for (x, y), at, text, table in zip(
+                places, pixels, artist.texts, artist.tables, strict=True
+            )
             if inside.contains(*at)
         ]
-        found.append(sorted(series, key=lambda point: point[0]))
-    return [series for series in found if series]
+        readouts.append(sorted(series, key=lambda point: point[0]))
+    return [series for series in readouts if series]

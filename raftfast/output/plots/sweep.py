@@ -64,10 +64,10 @@ def draw_sweep(
         facts += "; hatched: excluded, failed or not finished"
     if column.is_beyond.any():
         facts += "; arrows or ?: too many trials reached their limit"
-    one = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
-    if not scattered and len(varying) < 2 and (one is None or one.numbers is None):
-        labels = [*(one.labels if one else ["[base]"] * size), *points]
-        return _draw_rows(labels, one.label if one else "", column, title, facts + intervals)
+    only = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
+    if not scattered and len(varying) < 2 and (only is None or only.numbers is None):
+        labels = [*(only.labels if only else ["[base]"] * size), *points]
+        return _draw_rows(labels, only.label if only else "", column, title, facts + intervals)
 
     values = column.value[size:].tolist()
     others = [
@@ -79,12 +79,12 @@ def draw_sweep(
     column = column.at(slice(size))
     if scattered:
         return _draw_by_key(varying, column, title, facts + intervals, layout.order)
-    if one is None:
+    if only is None:
         return draw_heat_maps(varying, column, title, facts, layout)
     figure = new_figure(title, facts + intervals)
     axes = figure.subplots()
     axes.set_ylabel(column.label)
-    _draw_line(axes, one, column)
+    _draw_line(axes, only, column)
     return figure
 
 
@@ -193,7 +193,7 @@ def _draw_by_key(
         for axis, at in zip(varying, positions, strict=True)
         for key, values in zip(axis.keys, axis.columns, strict=True)
     ]
-    keys.sort(key=lambda one: order.index(one[0].name) if one[0].name in order else len(order))
+    keys.sort(key=lambda line: order.index(line[0].name) if line[0].name in order else len(order))
     keys = keys[:_PANELS_MAX]
     rows = math.ceil(len(keys) / 3)
     figure = new_figure(title, facts, 1.2 + 2.6 * rows)

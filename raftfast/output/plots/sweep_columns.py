@@ -43,10 +43,10 @@ class PlottedColumn(GridColumn):
 
         A column without intervals has itself as both ends. Raises InputError if it has no numbers.
         """
-        found = GridColumn.read(result, name, largest=largest, where=where)
+        column = GridColumn.read(result, name, largest=largest, where=where)
         factor = 100 if is_rate(name) else 1
-        value, low, high = (factor * x for x in (found.value, found.low, found.high))
-        return cls(value, low, high, found.point, found.ranked, name, largest, result.spec)
+        value, low, high = (factor * x for x in (column.value, column.low, column.high))
+        return cls(value, low, high, column.point, column.ranked, name, largest, result.spec)
 
     def at(self, places: Any) -> PlottedColumn:
         """The column at these places."""
@@ -113,7 +113,7 @@ class PlottedColumn(GridColumn):
             value, low, high = self.texts(i, 4, 4)
             interval = f"\n95 % interval {low} to {high}" if low != high else ""
             point = self.spec.point(int(self.point[i]))
-            keys = [f"{key} = {label_of(one)}" for key, one in point.values.items()]
+            keys = [f"{key} = {label_of(swept)}" for key, swept in point.values.items()]
             lines = [point.name] if point.name else keys
             texts.append("\n".join([*lines, f"{self.label}: {value}{interval}"]))
         explain(axes, x[shown], y[shown], texts)

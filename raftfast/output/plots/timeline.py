@@ -86,7 +86,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
     """
     shown = timeline(transcript)
     axis = time_axis(shown)
-    captions = _lay_out([one for one in shown.captions if axis.shows(one.at_ms)], axis)
+    captions = _lay_out([caption for caption in shown.captions if axis.shows(caption.at_ms)], axis)
     lines = max((len(text) for _, _, text in captions), default=0)
     height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
     part = "; only the longest election is shown" * (shown.from_ms > 0)
@@ -104,11 +104,11 @@ def draw_timeline(transcript: Transcript) -> Figure:
     _draw_stretches(axes, shown.troubles, _TROUBLES, _TROUBLE_HEIGHT, axis)
     _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, axis)
     messages = [
-        replace(one, fate=_LATE) if one.to_ms > shown.to_ms else one
-        for one in shown.messages
-        if one.from_ms < shown.to_ms
+        replace(message, fate=_LATE) if message.to_ms > shown.to_ms else message
+        for message in shown.messages
+        if message.from_ms < shown.to_ms
     ]
-    _draw_messages(axes, [one for one in messages if axis.shows(one.from_ms)], axis)
+    _draw_messages(axes, [message for message in messages if axis.shows(message.from_ms)], axis)
     _explain_events(axes, transcript, axis)
     below.axis("off")
     of_label = dict(zip(*reversed(axes.get_legend_handles_labels()), strict=True))
@@ -121,7 +121,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
 
 def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
     """Say in words what happens at each moment, and what each server then knows."""
-    moments = [one for one in server_states(transcript) if axis.shows(one[0].at_ms)]
+    moments = [state for state in server_states(transcript) if axis.shows(state[0].at_ms)]
     moments = moments[:_EXPLAINED_MAX]
     events = [event for event, _ in moments]
     explain(
@@ -138,15 +138,19 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
 
 def time_axis(shown: Timeline) -> TimeAxis:
     """The time axis of the picture."""
-    arrived = [one for one in shown.messages if one.fate != "lost"]
-    messages = [one for one in arrived if one.kind != "heartbeat"] or arrived[: 3 * shown.servers]
-    instants = {at_ms for one in messages for at_ms in (one.from_ms, one.to_ms)}
-    instants |= {one.from_ms for one in (*shown.roles, *shown.troubles)}
-    marks = {one.at_ms for one in shown.captions}
+    arrived = [message for message in shown.messages if message.fate != "lost"]
+    messages = [message for message in arrived if message.kind != "heartbeat"] or arrived[
+        : 3 * shown.servers
+    ]
+    instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
+    instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
+    marks = {caption.at_ms for caption in shown.captions}
     # A wait is short against the whole and against timeouts, but messages can take long.
-    timeouts_ms = [one.expires_ms - one.from_ms for one in shown.timers]
+    timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
-    wait_ms = max(wait_ms, 3 * median([0.0, *(one.to_ms - one.from_ms for one in messages)]))
+    wait_ms = max(
+        wait_ms, 3 * median([0.0, *(message.to_ms - message.from_ms for message in messages)])
+    )
     return TimeAxis(instants, marks, (shown.from_ms, shown.to_ms), wait_ms)
 
 
@@ -158,11 +162,11 @@ def _draw_stretches(
     axis: TimeAxis,
 ) -> None:
     for state, how in styles.items():
-        found = [one for one in stretches if one.state == state]
-        left = np.array([axis.position(one.from_ms) for one in found])
-        width = np.array([axis.position(one.to_ms) for one in found]) - left
+        matching = [stretch for stretch in stretches if stretch.state == state]
+        left = np.array([axis.position(stretch.from_ms) for stretch in matching])
+        width = np.array([axis.position(stretch.to_ms) for stretch in matching]) - left
         if width.any():
-            lanes = np.array([one.server for one in found])
+            lanes = np.array([stretch.server for stretch in matching])
             seen = width > 0
             size = (lanes[seen], width[seen], height, left[seen])
             axes.barh(*size, label=state, **{"linewidth": 0, **how})
@@ -171,15 +175,15 @@ def _draw_stretches(
 def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> None:
     """The time that is left, as the height of an area."""
     areas = []
-    for one in timers:
-        between = axis.times[(axis.times > one.from_ms) & (axis.times < one.to_ms)]
-        if not (between.size or axis.shows(one.from_ms) or axis.shows(one.to_ms)):
+    for timer in timers:
+        between = axis.times[(axis.times > timer.from_ms) & (axis.times < timer.to_ms)]
+        if not (between.size or axis.shows(timer.from_ms) or axis.shows(timer.to_ms)):
             continue
-        times = np.array([one.from_ms, *between, one.to_ms])
+        times = np.array([timer.from_ms, *between, timer.to_ms])
         x = [axis.position(at_ms) for at_ms in times]
-        left_ms = one.expires_ms - np.minimum(times, axis.times[-1])
-        height = _TIMER_HEIGHT * left_ms / (one.expires_ms - one.from_ms or 1.0)
-        base = one.server - _ROLE_HEIGHT / 2
+        left_ms = timer.expires_ms - np.minimum(times, axis.times[-1])
+        height = _TIMER_HEIGHT * left_ms / (timer.expires_ms - timer.from_ms or 1.0)
+        base = timer.server - _ROLE_HEIGHT / 2
         areas.append([(x[0], base), *zip(x, base - height, strict=True), (x[-1], base)])
     how: dict[str, Any] = {"facecolor": _TIMER, "linewidth": 0, "zorder": 0.5}
     axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
@@ -189,12 +193,15 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
     """Arrows from sender to receiver. A lost message ends before the next lane, and a late one at
     the end of the axis, before the lane of its receiver."""
     for kind, (colour, dashes, width) in _MESSAGES.items():
-        found = [one for one in messages if one.kind == kind]
-        if not found:
+        matching = [message for message in messages if message.kind == kind]
+        if not matching:
             continue
-        begin = np.array([(axis.position(one.from_ms), one.sender) for one in found])
-        way = np.array([(axis.position(one.to_ms), one.receiver) for one in found]) - begin
-        fates = np.array([one.fate for one in found])
+        begin = np.array([(axis.position(message.from_ms), message.sender) for message in matching])
+        way = (
+            np.array([(axis.position(message.to_ms), message.receiver) for message in matching])
+            - begin
+        )
+        fates = np.array([message.fate for message in matching])
         way[fates == "lost", 1] = 0.5 * np.sign(way[fates == "lost", 1])
         late = fates == _LATE
         way[late, 1] -= 0.5 * np.sign(way[late, 1])
@@ -242,15 +249,15 @@ def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float
     width = _CAPTION_IN / _AXES_IN
     while len(captions) * width > 1:
         del captions[len(captions) // 2]
-    places = [axis.position(one.at_ms) for one in captions]
+    places = [axis.position(caption.at_ms) for caption in captions]
     edges = [1.0]
     for x in reversed(places):
         edges.insert(0, min(x, edges[0] - width))
     edges = [max(left, i * width) for i, left in enumerate(edges)]
     laid_out = []
-    for one, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
+    for caption, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
         characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
-        lines = [one.heading] * bool(one.heading) + textwrap.wrap(one.text, characters)
+        lines = [caption.heading] * bool(caption.heading) + textwrap.wrap(caption.text, characters)
         laid_out.append((x, left, lines))
     return laid_out
 

@@ -45,7 +45,7 @@ def draw_frontier(
             (7, -12) if i % 2 else (7, 5),
             textcoords="offset points", color=colour, weight="bold" if is_best else "normal",
         )  # fmt: skip
-    explain(axes, x, y, [f"{label(one.name)}\n{_words(one.expectation)}" for one in ordered])
+    explain(axes, x, y, [f"{label(price.name)}\n{_words(price.expectation)}" for price in ordered])
     axes.set_ylim(0, 1.15 * max(y))
     axes.margins(x=0.2)
     axes.set_title("Lower and further left is better. Hollow: another one is better in both")
@@ -55,25 +55,25 @@ def draw_frontier(
 
 
 @style()
-def draw_tuning(found: Recommendation, title: str, facts: str) -> Figure:
+def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     """What all options cost in needless elections, and what they give: a fast failover, or little
     time without a leader if that is the goal.
 
     title, facts: those of `new_figure`.
     """
-    options = found.options
+    options = advice.options
     x = [max(_LEAST, option.expectation.needless_per_month) for option in options]
-    is_failover = found.objective.goal == "failover"
+    is_failover = advice.objective.goal == "failover"
 
     def gain_s(option: Option) -> float:
         what = option.expectation
         return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
 
     y = [*map(gain_s, options)]
-    known = sum(option.timeout_ms <= found.longest_stall_ms for option in options)
+    known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
     if known < len(options):
         facts += "; dashed: extrapolated to longer stalls than in the logs"
-    if found.counted_per_month:
+    if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
     figure = new_figure(title, facts)
     axes = figure.subplots()
@@ -81,20 +81,20 @@ def draw_tuning(found: Recommendation, title: str, facts: str) -> Figure:
     axes.plot(x[:known], y[:known], color=COLOURS[0])
     axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
     if is_failover:
-        accepted = found.objective.needless_per_month
+        accepted = advice.objective.needless_per_month
         axes.axvline(accepted, color=FAINT, linestyle=":")
         axes.annotate(
             "\N{LEFTWARDS ARROW} accepted", (accepted, 0), (-4, 4),
             xycoords=("data", "axes fraction"), textcoords="offset points", ha="right", color=FAINT,
         )  # fmt: skip
-    if found.counted_per_month:
-        low, high = (max(_LEAST, end) for end in found.counted_per_month)
-        axes.hlines(gain_s(found.best), low, high, COLOURS[1], linewidth=1)
+    if advice.counted_per_month:
+        low, high = (max(_LEAST, end) for end in advice.counted_per_month)
+        axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
     for option, needless, gain in zip(options, x, y, strict=True):
-        is_best = option.settings == found.best.settings
-        is_present = option.settings == found.current.settings
-        marks = ["assumed" if found.present is None else "now"] * is_present + ["best"] * is_best
-        label = ", ".join(str(option.settings[name]) for name in found.varied)
+        is_best = option.settings == advice.best.settings
+        is_present = option.settings == advice.current.settings
+        marks = ["assumed" if advice.present is None else "now"] * is_present + ["best"] * is_best
+        label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""
         colour = COLOURS[1] if is_best else COLOURS[0]
         axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
@@ -105,13 +105,13 @@ def draw_tuning(found: Recommendation, title: str, facts: str) -> Figure:
         )  # fmt: skip
     axes.set_ylim(0, 1.12 * max(y))
     texts = [
-        ", ".join(f"{name} = {option.settings[name]}" for name in found.varied)
+        ", ".join(f"{name} = {option.settings[name]}" for name in advice.varied)
         + f"\n{_words(option.expectation)}"
         for option in options
     ]
     explain(axes, x, y, texts)
     axes.margins(x=0.2)
-    axes.set_title(f"Labels: {', '.join(map(with_unit, found.varied))}")
+    axes.set_title(f"Labels: {', '.join(map(with_unit, advice.varied))}")
     axes.set_xlabel("needless elections a month")
     what = "average time to replace a leader (s)"
     axes.set_ylabel(what if is_failover else "time without a leader (s a month)")

@@ -44,19 +44,21 @@ def of_report(report: CheckRun) -> list[str]:
     Violations of safety and breached thresholds are errors. Undecided thresholds are warnings, and
     so are changes that breach none: the baseline lacks them.
     """
-    found: dict[tuple[bool, _Cause], list[tuple[str, str]]] = {}
+    by_cause: dict[tuple[bool, _Cause], list[tuple[str, str]]] = {}
     for checked in report.checked:
         bad, effects = _effects(checked, report.baseline)
         if effects:
             cause = _cause(checked, report)
-            found.setdefault((bad, cause), []).append((checked.name, "; ".join(effects)))
+            by_cause.setdefault((bad, cause), []).append((checked.name, "; ".join(effects)))
     if breached := [part for part in report.measured if part.breaches]:
         source = report.checklist.source
         cause = _Cause(Place(source) if os.path.isfile(source) else None, "")
-        found[True, cause] = [(part.name, "; ".join(_breaches(part.breaches))) for part in breached]
+        by_cause[True, cause] = [
+            (part.name, "; ".join(_breaches(part.breaches))) for part in breached
+        ]
     commands = [
         _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
-        for (bad, cause), effects in sorted(found.items(), key=lambda one: not one[0][0])
+        for (bad, cause), effects in sorted(by_cause.items(), key=lambda item: not item[0][0])
     ]
     if len(commands) > ANNOTATIONS_MAX:
         rest = len(commands) - ANNOTATIONS_MAX + 1
@@ -82,23 +84,23 @@ def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool,
         return True, [f"safety violated: {checked.broken}"]
     if checked.breaches:
         return True, _breaches(checked.breaches, checked.entry.scenario.stop.lasting_ms)
-    undecided = [str(one) for one in checked.results if _is_notable(one)]
+    undecided = [str(result) for result in checked.results if _is_notable(result)]
     # On another platform, digests can differ although no metric does.
-    is_other = checked.changes or any(one.status == CHANGED for one in checked.results)
+    is_other = checked.changes or any(result.status == CHANGED for result in checked.results)
     if baseline is not None and is_other:
         return False, [*undecided, f"no threshold is breached; {baseline.renew}"]
     return False, undecided
 
 
-def _is_notable(one: CheckResult) -> bool:
+def _is_notable(result: CheckResult) -> bool:
     """Whether to warn: some metrics of "*" are always undecided, and throughput often is."""
-    return one.status == UNDECIDED and one.has_own_threshold and one.metric != THROUGHPUT
+    return result.status == UNDECIDED and result.has_own_threshold and result.metric != THROUGHPUT
 
 
 def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) -> list[str]:
     """What the first breached metrics are now, and were."""
-    first = {one.metric: one for one in reversed([*breached])}
-    return _first([_effect(one, lasting_ms) for one in reversed(first.values())], "metrics")
+    first = {result.metric: result for result in reversed([*breached])}
+    return _first([_effect(result, lasting_ms) for result in reversed(first.values())], "metrics")
 
 
 def _first(texts: list[str], what: str) -> list[str]:
@@ -107,27 +109,27 @@ def _first(texts: list[str], what: str) -> list[str]:
     return [*texts[:_SHOWN], f"{more} more {what}"] if more > 0 else texts
 
 
-def _effect(one: CheckResult, lasting_ms: float | None) -> str:
-    if one.metric == DIGEST or one.value is None or one.threshold is None:
-        return str(one)
-    if one.metric == "leader_changes.mean" and lasting_ms:
+def _effect(result: CheckResult, lasting_ms: float | None) -> str:
+    if result.metric == DIGEST or result.value is None or result.threshold is None:
+        return str(result)
+    if result.metric == "leader_changes.mean" and lasting_ms:
         months = lasting_ms / DAY_MS / DAYS["month"]
-        now = often(one.value / months, "leader change")
-        before = "" if one.reference is None else often(one.reference / months)
+        now = often(result.value / months, "leader change")
+        before = "" if result.reference is None else often(result.reference / months)
         before = before.removesuffix(now[now.rindex(" a") :])
     else:
-        unit = " %" if is_rate(one.metric) else unit_of(one.metric)
-        name = listed([one.metric]).replace("_ms", "").replace("_", " ").replace("p50", "median")
-        now = f"{name} {value(one.metric, one.value)}{unit}"
-        before = "" if one.reference is None else value(one.metric, one.reference)
-    return f"{now} instead of {before}" if before else f"{now}, must be {one.threshold.text}"
+        unit = " %" if is_rate(result.metric) else unit_of(result.metric)
+        name = listed([result.metric]).replace("_ms", "").replace("_", " ").replace("p50", "median")
+        now = f"{name} {value(result.metric, result.value)}{unit}"
+        before = "" if result.reference is None else value(result.metric, result.reference)
+    return f"{now} instead of {before}" if before else f"{now}, must be {result.threshold.text}"
 
 
 def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
     """Why a scenario is not as before: its changed keys, in the words of its system."""
     source, scenario = report.checklist.source, checked.entry.scenario
     if checked.reference is None or (checked.same and not checked.changes):
-        metric = next((one.metric for one in checked.breaches), "")
+        metric = next((breach.metric for breach in checked.breaches), "")
         return _Cause(key_lines.of_key(source, scenario, f"thresholds.{metric}"), "")
     changes = [*described(scenario, checked.reference, checked.changes)]
     words = _first([text for _, text in changes], "keys")
@@ -154,9 +156,9 @@ def described(
     for line in changes:
         key, _, both = line.partition(": ")
         if not changed or key not in behind:
-            one, _, other = both.replace(" now (", " (").removesuffix(" now").partition(_BEFORE)
+            first, _, other = both.replace(" now (", " (").removesuffix(" now").partition(_BEFORE)
             # Long values are shown by their beginning, which may be the same.
-            yield key, f"{key} changed" if one == other else f"{key} {one} -> {other}"
+            yield key, f"{key} changed" if first == other else f"{key} {first} -> {other}"
 
 
 def _message(cause: str, effects: Sequence[tuple[str, str]]) -> str:

@@ -41,7 +41,9 @@ class BenchmarksReport(Report):
         main = default_name([*self.reports])
         return {
             **({} if main is None else self.reports[main].json()),
-            "benchmarks": [{"name": name, **one.json()} for name, one in self.reports.items()],
+            "benchmarks": [
+                {"name": name, **report.json()} for name, report in self.reports.items()
+            ],
             "unmatched": self.unmatched,
         }
 

@@ -10,8 +10,7 @@ from typing import Any
 from ..._util.printable import counted, joined
 from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
-from ...checks.runner import CheckedElections, CheckedScenario
-from ...checks.runner import CheckRun as Checked
+from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...comparisons.measured import CENSORED
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
@@ -37,7 +36,7 @@ class CheckReport(Report):
     is_verbose: whether it shows each metric that changed without a threshold.
     """
 
-    report: Checked
+    report: CheckRun
     saved: str | None = None
     is_verbose: bool = False
 
@@ -68,14 +67,14 @@ class CheckReport(Report):
         for checked in self.report.checked:
             reference = None if checked.reference is None else checked.reference.digest
             digests = [checked.record.digest, reference]
-            rows += [_cells(one, digests) for one in (*checked.results, *checked.advice)]
-        rows += [_cells(one, [None, None]) for x in self.report.measured for one in x.results]
+            rows += [_cells(result, digests) for result in (*checked.results, *checked.advice)]
+        rows += [_cells(result, [None, None]) for x in self.report.measured for result in x.results]
         return _CSV_HEADER, rows
 
     def figure(self) -> Figure:
         from ..plots.checks import draw_check
 
-        gated = [one for one in self.report.results if one.threshold is not None]
+        gated = [result for result in self.report.results if result.threshold is not None]
         return draw_check(gated, self._headline(), self._title())
 
     def _groups(self) -> Iterator[tuple[str, CheckResults, CheckResults, CheckedScenario | None]]:
@@ -94,7 +93,7 @@ class CheckReport(Report):
         """The results of each scenario, a line each if it fits."""
         for heading, shown, rest, checked in self._groups():
             lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
-            lines += (line for one in shown for line in _result_lines(one))
+            lines += (line for result in shown for line in _result_lines(result))
             for status, words in _folded(rest):
                 start = f"  {status:<{_STATUS}}"
                 lines += textwrap.wrap(
@@ -116,7 +115,9 @@ class CheckReport(Report):
 
     def _changes(self) -> list[str]:
         checked = self.report.checked
-        lines = [f"- {one.name}: {change}" for one in checked for change in one.changes]
+        lines = [
+            f"- {scenario.name}: {change}" for scenario in checked for change in scenario.changes
+        ]
         return ["Differences from the baseline:", *lines] if lines else []
 
     def _headline(self) -> str:
@@ -129,7 +130,7 @@ class CheckReport(Report):
             return f"Safety violated {self.report.violations:,} times in {scenarios}."
         if self.report.baseline is None:
             return f"{scenarios} run; {standing}."
-        same = sum(one.same for one in self.report.checked)
+        same = sum(checked.same for checked in self.report.checked)
         if same == size and self.report.measured:
             return f"{scenarios} unchanged: equal digests; {standing}."
         if same == size:
@@ -142,17 +143,17 @@ class CheckReport(Report):
         breaches = len(self.report.breaches)
         if breaches:
             which = "1 threshold is" if breaches == 1 else f"{breaches} thresholds are"
-            measured = (one for part in self.report.measured for one in part.breaches)
+            measured = (breach for part in self.report.measured for breach in part.breaches)
             if any(
-                one.metric == CENSORED and (one.value or 0) > (one.reference or 0)
-                for one in measured
+                checked.metric == CENSORED and (checked.value or 0) > (checked.reference or 0)
+                for checked in measured
             ):
                 return f"too many elections found no leader; {which} breached"
             return f"{which} breached"
-        undecided = sum(one.status == UNDECIDED for one in self.report.results)
+        undecided = sum(result.status == UNDECIDED for result in self.report.results)
         if undecided:
             return f"no threshold is breached, {undecided} undecided"
-        statuses = {one.status for one in self.report.results} - {CHANGED}
+        statuses = {result.status for result in self.report.results} - {CHANGED}
         if not statuses:
             return "there are no thresholds"
         if statuses != {UNCHECKED}:
@@ -160,7 +161,7 @@ class CheckReport(Report):
         return "thresholds relative to a baseline are checked from the next run on"
 
     def _title(self) -> str:
-        trials = sum(one.record.trials for one in self.report.checked)
+        trials = sum(checked.record.trials for checked in self.report.checked)
         whole = " in total" if len(self.report.checked) > 1 else ""
         facts = f"{self.report.checklist.source}, {trials:,} trials{whole} ({self.report.engine})"
         if not self.report.checked:
@@ -180,10 +181,10 @@ class CheckReport(Report):
         return f"Baseline saved in {path}: {' and '.join(parts)}"
 
 
-def _cells(one: CheckResult, digests: Sequence[str | None]) -> list[Any]:
-    text = None if one.threshold is None else one.threshold.text
-    values = [one.reference, one.value, *one.ends, one.more_trials]
-    return [one.scenario, one.metric, text, one.status, *values, *digests]
+def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
+    text = None if result.threshold is None else result.threshold.text
+    values = [result.reference, result.value, *result.ends, result.more_trials]
+    return [result.scenario, result.metric, text, result.status, *values, *digests]
 
 
 def _elections(measured: CheckedElections, has_baseline: bool) -> str:
@@ -216,20 +217,24 @@ def _split_rest(
     """The results to show one by one, breaches first, and those that are folded into a line."""
     shown: list[CheckResult] = []
     rest: list[CheckResult] = []
-    for one in checked.results:
-        if one.status == CHANGED and one.metric.endswith(".faster"):
+    for result in checked.results:
+        if result.status == CHANGED and result.metric.endswith(".faster"):
             continue  # A probability between both runs, not a value that changed.
-        quiet = one.threshold is not None and not one.has_own_threshold and one.status != BREACHED
-        quiet |= one.status == CHANGED and not is_verbose
-        (rest if quiet else shown).append(one)
-    return sorted(shown, key=lambda one: _ORDER.index(one.status)), rest
+        quiet = (
+            result.threshold is not None
+            and not result.has_own_threshold
+            and result.status != BREACHED
+        )
+        quiet |= result.status == CHANGED and not is_verbose
+        (rest if quiet else shown).append(result)
+    return sorted(shown, key=lambda result: _ORDER.index(result.status)), rest
 
 
 def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
     """A status and a line for the metrics that only "*" covers, and for those without any."""
-    if covered := [one for one in rest if one.status != CHANGED]:
+    if covered := [result for result in rest if result.status != CHANGED]:
         yield OK, _rest_words(covered)
-    if changed := [one.metric for one in rest if one.status == CHANGED]:
+    if changed := [result.metric for result in rest if result.status == CHANGED]:
         yield (
             CHANGED,
             f"{counted(len(changed), 'metric')} without a threshold; --verbose lists them",
@@ -239,18 +244,18 @@ def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
 def _rest_words(rest: Sequence[CheckResult]) -> str:
     """The metrics that only "*" covers and that are not breached, in one line."""
     text = rest[0].threshold.text if rest[0].threshold is not None else ""
-    undecided = sum(one.status == UNDECIDED for one in rest)
+    undecided = sum(result.status == UNDECIDED for result in rest)
     if len(rest) == 1 and not undecided:
         return f"every metric within {text}"
     line = f"{len(rest) - undecided} metrics within {text}"
     return f"{line}, {undecided} undecided (too few trials)" if undecided else line
 
 
-def _result_lines(one: CheckResult) -> list[str]:
+def _result_lines(result: CheckResult) -> list[str]:
     """The status, metric and threshold, then the numbers, on another line if they do not fit."""
-    threshold = "" if one.threshold is None else f" {one.threshold.text}"
-    first = f"  {one.status:<{_STATUS}}{one.metric}{threshold}"
-    text = ", ".join(filter(None, [one.values, one.change, one.words]))
+    threshold = "" if result.threshold is None else f" {result.threshold.text}"
+    first = f"  {result.status:<{_STATUS}}{result.metric}{threshold}"
+    text = ", ".join(filter(None, [result.values, result.change, result.words]))
     if not text:
         return [first]
     if len(first) + len(text) + 2 <= WIDTH:
@@ -259,8 +264,8 @@ def _result_lines(one: CheckResult) -> list[str]:
     return [first, *textwrap.wrap(text, WIDTH, initial_indent=indent, subsequent_indent=indent)]
 
 
-def _row(one: CheckResult) -> list[str]:
-    threshold = "" if one.threshold is None else CodeText(one.threshold.text)
-    words = ": ".join(filter(None, [one.status, one.words]))
-    status = Strong(words) if one.status == BREACHED else words
-    return [CodeText(one.metric), one.values, one.change, threshold, status]
+def _row(result: CheckResult) -> list[str]:
+    threshold = "" if result.threshold is None else CodeText(result.threshold.text)
+    words = ": ".join(filter(None, [result.status, result.words]))
+    status = Strong(words) if result.status == BREACHED else words
+    return [CodeText(result.metric), result.values, result.change, threshold, status]

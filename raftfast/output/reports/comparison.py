@@ -64,9 +64,9 @@ class ComparisonReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
-        if found := self.compared.prices:
+        if prices := self.compared.prices:
             # Who asks for prices wants to choose, and that needs both halves.
-            sections.insert(0, _price_section(found, self.compared.stalls, self._label))
+            sections.insert(0, _price_section(prices, self.compared.stalls, self._label))
         if names := [name for name, x in self.results.items() if x.scenario.late_events]:
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
@@ -87,11 +87,11 @@ class ComparisonReport(Report):
         return [*rows[0]], [[as_text(value) for value in row.values()] for row in rows]
 
     def figure(self) -> Figure:
-        if found := self.compared.prices:
+        if prices := self.compared.prices:
             from ..plots.trade_off import draw_frontier
 
             facts = f"{'; '.join(self.about)}; {_price_conditions(self.compared.stalls)}"
-            return draw_frontier(found, _price_finding(found, self._label), facts, self._label)
+            return draw_frontier(prices, _price_finding(prices, self._label), facts, self._label)
         if self.compared.by is None:
             from ..plots.comparison import draw_comparison
 
@@ -205,7 +205,7 @@ class ComparisonReport(Report):
     def _facts(self, varied: Sequence[str]) -> list[str]:
         """What is compared, in one line if all scenarios are alike or variants of one."""
         names = [*self.results]
-        first, *others = found = [describe(x.scenario) for x in self.results.values()]
+        first, *others = described = [describe(x.scenario) for x in self.results.values()]
         if varied:
             common = (fact for fact in first if all(fact in other for other in others))
             lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
@@ -214,7 +214,9 @@ class ComparisonReport(Report):
                 lines += dict.fromkeys(describe(scenario)[-1] for scenario in own)
             return lines
         if any(other != first for other in others):
-            return [f"{name}: {', '.join(what)}" for name, what in zip(names, found, strict=True)]
+            return [
+                f"{name}: {', '.join(what)}" for name, what in zip(names, described, strict=True)
+            ]
         return [f"{joined(names)}: {', '.join(first)}"]
 
     def _pairing(self) -> str:

@@ -36,22 +36,23 @@ class ImportanceReport(Report):
     largest: whether large values are best. unfinished: what to say of points that are left.
     """
 
-    found: Importance
+    ranking: Importance
     largest: bool
     unfinished: Sequence[Item] = ()
 
     def document(self, width: int | None = None) -> Document:
         last = self.unfinished if width else self.repeat()
-        return Document([*sections(self.found, width, largest=self.largest), last])
+        return Document([*sections(self.ranking, width, largest=self.largest), last])
 
     def json(self) -> object:
-        return asdict(self.found)
+        return asdict(self.ranking)
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         return (*_FIELDS, *_RELATIVE_FIELDS, "negligible"), [
-            [" ".join(one.keys), one.difference, *one.ci95, _values(one.best), _values(one.worst),
-             one.problem, *_ratio_cells(one.relative), as_text(one.negligible)]
-            for one in self.found.effects
+            [" ".join(effect.keys), effect.difference, *effect.ci95, _values(effect.best),
+             _values(effect.worst),
+             effect.problem, *_ratio_cells(effect.relative), as_text(effect.negligible)]
+            for effect in self.ranking.effects
         ]  # fmt: skip
 
 
@@ -59,14 +60,14 @@ def _ratio_cells(relative: Ratio | None) -> list[float | None]:
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
-def sections(found: Importance, width: int | None, *, largest: bool) -> list[Sequence[Item]]:
+def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[Sequence[Item]]:
     """What matters most, then the effect of each key, the largest first, then notes."""
-    if not found.effects:
-        why = "no point has a value" if found.limited else "no finished point is in a grid"
-        return [[f"Nothing can be said about {found.by}: {why}."]]
-    first, *notes = sentences(found, largest=largest)
-    header, *rows = (_relative_rows if _is_relative(found) else _rows)(
-        found, _KEY_MAX if width else WIDTH
+    if not ranking.effects:
+        why = "no point has a value" if ranking.limited else "no finished point is in a grid"
+        return [[f"Nothing can be said about {ranking.by}: {why}."]]
+    first, *notes = sentences(ranking, largest=largest)
+    header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(
+        ranking, _KEY_MAX if width else WIDTH
     )
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
     if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > WIDTH:
@@ -84,55 +85,58 @@ def sections(found: Importance, width: int | None, *, largest: bool) -> list[Seq
     return [[Strong(first)], [Table(header, rows, (0, numbers, numbers + 1))], notes]
 
 
-def sentences(found: Importance, *, largest: bool) -> list[str]:
+def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     """What matters most, what can be ignored, the strongest interaction, and what is left out."""
-    known = [one for one in found.effects if one.difference is not None]
-    has_intervals = any(one.ci95 != (None, None) for one in known)
+    known = [effect for effect in ranking.effects if effect.difference is not None]
+    has_intervals = any(effect.ci95 != (None, None) for effect in known)
     top = next(
         (
-            one
-            for one in known
-            if not _may_be_chance(one) and (one.ci95[0] is not None or not has_intervals)
+            effect
+            for effect in known
+            if not _may_be_chance(effect) and (effect.ci95[0] is not None or not has_intervals)
         ),
         None,
     )
     if top is None or not top.difference:
-        notes = [f"No key has an effect on {found.by} that is surely more than chance."]
+        notes = [f"No key has an effect on {ranking.by} that is surely more than chance."]
     else:
         how = "matters most" if top is known[0] else "surely matters"
-        notes = [f"{_names(top.best)} {how} for {found.by}: {_change(found.by, top, largest)}."]
-        if little := [one for one in known if one.negligible and one is not top]:
-            most = _number(found.by, max(one.ci95[1] or 0.0 for one in little))
-            if _is_relative(found):
+        notes = [f"{_names(top.best)} {how} for {ranking.by}: {_change(ranking.by, top, largest)}."]
+        if little := [effect for effect in known if effect.negligible and effect is not top]:
+            most = _number(ranking.by, max(effect.ci95[1] or 0.0 for effect in little))
+            if _is_relative(ranking):
                 most = _ratio(max(x.relative.ci95[1] or 1.0 for x in little if x.relative))
-            keys = " and ".join(_names(one.best) for one in little)
+            keys = " and ".join(_names(effect.best) for effect in little)
             notes.append(
                 f"You can ignore {keys}: at most {most.removeprefix('+')} on average, and little "
                 "among the best points."
             )
-    interactions = found.relative_interactions if _is_relative(found) else found.interactions
-    notes += [_interaction(found, one) for one in interactions[:1]]
+    interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
+    notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
     if len(known) > 1 and has_intervals and not interactions:
         notes.append("No key surely changes the effect of another one.")
     if any(map(_may_be_chance, known)):
         notes.append(
             f"{_UNSURE} may be chance, as the interval begins at 0; a larger -n would tell"
         )
-    notes += [f"{_names(one.best)}: {one.problem}" for one in found.effects if one.problem]
+    notes += [
+        f"{_names(effect.best)}: {effect.problem}" for effect in ranking.effects if effect.problem
+    ]
     if known and not has_intervals:
-        notes.append(f"the order may be chance: {found.by} has intervals only with a larger -n")
-    if found.limited:
+        notes.append(f"the order may be chance: {ranking.by} has intervals only with a larger -n")
+    if ranking.limited:
         notes.append(
-            f"In {counted(found.limited, 'point')}, {found.by} is beyond the limit of the trials "
+            f"In {counted(ranking.limited, 'point')}, {ranking.by} is beyond the limit "
+            "of the trials "
             "(stop.limit_ms) and counts as the limit: effects may be larger."
         )
-    if found.single:
-        notes.append(f"left out: {counted(found.single, 'point')} beside the grid")
+    if ranking.single:
+        notes.append(f"left out: {counted(ranking.single, 'point')} beside the grid")
     return notes
 
 
-def _is_relative(found: Importance) -> bool:
-    return any(effect.relative for effect in found.effects)
+def _is_relative(ranking: Importance) -> bool:
+    return any(effect.relative for effect in ranking.effects)
 
 
 def _may_be_chance(effect: Effect) -> bool:
@@ -163,10 +167,10 @@ def _ratio(ratio: float) -> str:
     return f"{'+' * (percent > 0)}{number(percent, 2)} %"
 
 
-def _relative_rows(found: Importance, key_max: int) -> list[list[str]]:
+def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
     """A header, and the cells of each effect on a time."""
     rows = [["", "effect", "95 % interval", _MOST, "best", "worst"]]
-    for effect in found.effects:
+    for effect in ranking.effects:
         cells = ["?", "", "", "", ""]
         if (relative := effect.relative) is not None:
             is_double = relative.ratio >= _DOUBLE
@@ -187,31 +191,33 @@ def _relative_rows(found: Importance, key_max: int) -> list[list[str]]:
     return rows if any(row[3] for row in rows[1:]) else [row[:3] + row[4:] for row in rows]
 
 
-def _interaction(found: Importance, one: Interaction) -> str:
+def _interaction(ranking: Importance, interaction: Interaction) -> str:
     """How the effect of a key depends on another."""
-    size = _ratio if _is_relative(found) else partial(_number, found.by)
-    least, most = size(one.least), size(one.most)
-    what, other = _names(one.best), _names(one.at_most)
+    size = _ratio if _is_relative(ranking) else partial(_number, ranking.by)
+    least, most = size(interaction.least), size(interaction.most)
+    what, other = _names(interaction.best), _names(interaction.at_most)
     return (
-        f"The effect of {what} depends on {other}: {most} with {_values(one.at_most)}, "
-        f"{least} with {_values(one.at_least)}."
+        f"The effect of {what} depends on {other}: {most} with {_values(interaction.at_most)}, "
+        f"{least} with {_values(interaction.at_least)}."
     )
 
 
-def _rows(found: Importance, key_max: int) -> list[list[str]]:
+def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
     """A header, and the cells of each effect."""
-    factor, unit = (100, " %") if is_rate(found.by) else (1, "")
-    ends = [[None if end is None else factor * end for end in one.ci95] for one in found.effects]
+    factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
+    ends = [
+        [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects
+    ]
     places = decimals(ends, least=0)
-    unit_of_all = "in ms" if "_ms." in found.by else ""
+    unit_of_all = "in ms" if "_ms." in ranking.by else ""
     rows = [
         [
-            f"{_UNSURE * (one.ci95[0] == 0)}{shorten(_names(one.best), key_max)}",
-            "?" if one.difference is None else f"{factor * one.difference:.{places}f}{unit}",
-            "" if one.ci95 == (None, None) else between(interval, places, unit),
-            *([_values(one.best), _values(one.worst)] if one.difference else ["", ""]),
+            f"{_UNSURE * (effect.ci95[0] == 0)}{shorten(_names(effect.best), key_max)}",
+            "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
+            "" if effect.ci95 == (None, None) else between(interval, places, unit),
+            *([_values(effect.best), _values(effect.worst)] if effect.difference else ["", ""]),
         ]
-        for one, interval in zip(found.effects, ends, strict=True)
+        for effect, interval in zip(ranking.effects, ends, strict=True)
     ]
     return [[unit_of_all, "effect", "95 % interval", "best", "worst"], *rows]
 

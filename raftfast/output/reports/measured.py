@@ -75,36 +75,36 @@ class FilesReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections: list[Sequence[Item]] = []
-        for one in self.others:
-            names = [side.name[-_NAME_MAX:] if width else side.name for side in (self.first, one)]
+        for other in self.others:
+            names = [side.name[-_NAME_MAX:] if width else side.name for side in (self.first, other)]
             header = [CodeText("election_ms"), *names, "change", "95 % interval"]
             sections += [
-                [Strong(self._finding(one)), *self._advice(one)],
-                [Table(header, [_change(row) for row in one.rows])],
-                [] if self.are_means else [_histograms((self.first, one), names)],
+                [Strong(self._finding(other)), *self._advice(other)],
+                [Table(header, [_change(row) for row in other.rows])],
+                [] if self.are_means else [_histograms((self.first, other), names)],
             ]
         return Document([*sections, self.repeat()], [self._sizes()])
 
     def json(self) -> dict[str, Any]:
-        others = [one.to_dict() for one in self.others]
+        others = [other.to_dict() for other in self.others]
         return {"reference": self.first.to_dict(), "others": others, "are_means": self.are_means}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        rows = [[one.path, *row.cells().values()] for one in self.others for row in one.rows]
+        rows = [[other.path, *row.cells().values()] for other in self.others for row in other.rows]
         return ["file", *self.others[0].rows[0].cells()], rows
 
     def figure(self) -> Figure:
         from ..plots.cumulative import draw_measured
 
         title = " ".join(map(self._finding, self.others))
-        samples = {one.path: one.sample for one in (self.first, *self.others)}
+        samples = {side.path: side.sample for side in (self.first, *self.others)}
         return draw_measured(samples, title, self._sizes())
 
     def _sizes(self) -> str:
         return "; ".join(
-            f"{one.path}: {one.sample.size:,} {'runs' if self.are_means else 'elections'}"
-            + (f", {one.without_leader:,} without a leader" if one.without_leader else "")
-            for one in (self.first, *self.others)
+            f"{side.path}: {side.sample.size:,} {'runs' if self.are_means else 'elections'}"
+            + (f", {side.without_leader:,} without a leader" if side.without_leader else "")
+            for side in (self.first, *self.others)
         )
 
     def main_row(self, other: Measured) -> Comparison | None:
@@ -129,7 +129,7 @@ class FilesReport(Report):
         if median is not None and median.reference == 0:
             return f"The times in {self.first.path} are mostly 0, so they give no ratio."
         if median is None or median.ratio is None:
-            most = [one.path for one in (self.first, other) if one.sample.quantile(0.5) is None]
+            most = [side.path for side in (self.first, other) if side.sample.quantile(0.5) is None]
             return f"At least half of the elections in {' and in '.join(most)} elected nobody."
         size, first = _slower(median.ratio), self.first.path
         words = f"{other.path} is {size} than {first}"
@@ -243,15 +243,15 @@ class Fit:
     """How well scenarios fit the times in a file: their names and results, the best one first."""
 
     path: str
-    found: Sequence[tuple[str, Result, MeasuredComparison]]
+    fits: Sequence[tuple[str, Result, MeasuredComparison]]
 
     def sections(self, width: int | None) -> list[Sequence[Item]]:
         """What `FitReport` says of this file."""
-        (name, result, best), *others = self.found
-        medians = numbers([one.quantiles[1].simulated for *_, one in self.found], 0, 10)
+        (name, result, best), *others = self.fits
+        medians = numbers([fit.quantiles[1].simulated for *_, fit in self.fits], 0, 10)
         ranking = [
-            [name, median, f"{one.statistic:.3f}", _p(one)]
-            for (name, _, one), median in zip(self.found, medians, strict=True)
+            [name, median, f"{fit.statistic:.3f}", _p(fit)]
+            for (name, _, fit), median in zip(self.fits, medians, strict=True)
         ]
         words = [*([f"the best fit is {name}"] if others else []), *best.words]
         first: list[Sequence[Item]] = [
@@ -276,20 +276,20 @@ class Fit:
 
     def to_dict(self) -> dict[str, Any]:
         """As a dict that strict JSON can hold."""
-        name, result, best = self.found[0]
+        name, result, best = self.fits[0]
         return {
             "measured_file": self.path, "scenario": name, "trials": result.trials,
             "seed": result.seed, "digest": result.digest, **asdict(best),
             "ranking": [
-                {"scenario": name, "statistic": one.statistic, "p": one.p}
-                for name, _, one in self.found
+                {"scenario": name, "statistic": fit.statistic, "p": fit.p}
+                for name, _, fit in self.fits
             ],
         }  # fmt: skip
 
     def rows(self) -> list[list[Any]]:
         """A row per quantile, then "ks": the Kolmogorov-Smirnov distance as difference, and its
         p."""
-        best = self.found[0][2]
+        best = self.fits[0][2]
         rows: list[list[Any]] = [
             [
                 q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,

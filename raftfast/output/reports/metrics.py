@@ -94,7 +94,7 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
     cells = []
     for row in rows:
         unit = " (%)" if is_page and is_rate(row.metric) else ""
-        both = [value(row.metric, one) for one in (row.reference, row.value)] if is_page else []
+        both = [value(row.metric, side) for side in (row.reference, row.value)] if is_page else []
         words = row.words
         if not is_page:
             # The notes have the details of an undecided verdict.
@@ -144,9 +144,9 @@ def listed(metrics: Iterable[str]) -> str:
             words = statistic.replace("_", " ")
             statistics.setdefault(_NAMES.get(column, column), []).append(words)
     return ", ".join(
-        name if not any(found) or (found == ["mean"] and not name.endswith("time"))
-        else f"{name} ({', '.join(found)})"
-        for name, found in statistics.items()
+        name if not any(chosen) or (chosen == ["mean"] and not name.endswith("time"))
+        else f"{name} ({', '.join(chosen)})"
+        for name, chosen in statistics.items()
     )  # fmt: skip
 
 

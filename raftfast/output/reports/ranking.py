@@ -105,7 +105,9 @@ def _common(spec: Spec) -> list[str]:
     """What all points simulate, such as the system and the fault."""
     # A key that varies in a grid differs between the first and the last point.
     points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
-    first, *others = ([one.name, *describe(one)] for one in map(spec.scenario, sorted(points)))
+    first, *others = (
+        [scenario.name, *describe(scenario)] for scenario in map(spec.scenario, sorted(points))
+    )
     return [fact for fact in first if fact and all(fact in other for other in others)]
 
 
@@ -192,7 +194,7 @@ def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
         return False
     (low, high), (best_low, best_high) = (
         (-math.inf if low is None else low, math.inf if high is None else high)
-        for low, high in ([one[end] for end in ranking.ends] for one in (row, best))
+        for low, high in ([point[end] for end in ranking.ends] for point in (row, best))
     )
     return bool(low <= best_high and best_low <= high)
 
@@ -350,9 +352,9 @@ class SweepReport(RankingReport):
         alone = (key for key in keys or self.result.keys_swept if key not in together)
         path = shlex.quote(self.path)
         lines = [f"raftfast top {path}"]
-        given = [key for key in self.result.keys_swept if key.startswith(_ENVIRONMENT)]
-        if 0 < len(given) < len(self.result.keys_swept) and together.isdisjoint(given):
+        swept = [key for key in self.result.keys_swept if key.startswith(_ENVIRONMENT)]
+        if 0 < len(swept) < len(self.result.keys_swept) and together.isdisjoint(swept):
             # The best point overall is merely the one with the kindest environment.
-            lines.insert(0, f"raftfast top {path} --per {','.join(given)}")
+            lines.insert(0, f"raftfast top {path} --per {','.join(swept)}")
         lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
         return ["Next:", Lines(lines)]

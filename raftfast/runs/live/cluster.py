@@ -161,7 +161,7 @@ def _check_supported(scenario: Scenario) -> None:
 
 
 class Links:
-    """The links between servers, with latencies, losses and duplicates as in `core/world/network.py`."""
+    """The links between servers, with latencies, losses and duplicates as in the simulator."""
 
     def __init__(self, config: EngineConfig, seed: int, engine: str | None) -> None:
         classes = load(engine)

@@ -178,7 +178,7 @@ class Raft:
         up = [int(i == self._server) for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
-        plain = chosen.Strategy(self._raft, StrategyConfig(), 0)
+        plain = chosen.CustomTimeouts(self._raft, StrategyConfig(), 0)
         self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, plain)
         self._timeouts.clear(0)
         self._raft.become_follower(

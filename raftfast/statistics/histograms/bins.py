@@ -49,8 +49,8 @@ def bin_centers() -> Floats:
     """Return the value of each bin, or the center of the integers that share it."""
     plain = np.arange(constants.HISTOGRAM_BINS) - 1
     shifts = np.maximum(plain // constants.OCTAVE_BINS - 1, 0)
-    found: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
-    return found
+    centers: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
+    return centers
 
 
 def bin_edges(bins: Ints) -> tuple[Ints, Ints]:

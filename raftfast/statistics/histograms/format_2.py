@@ -97,10 +97,10 @@ class _Reader:
 
     def _row(self, count: int, width: int) -> Ints:
         """So many numbers in a byte each, followed by those that do not fit."""
-        found = self._numbers(count, 1)
-        (long,) = (found == _LONG).nonzero()
-        found[long] = self._numbers(long.size, width)
-        return found
+        numbers = self._numbers(count, 1)
+        (long,) = (numbers == _LONG).nonzero()
+        numbers[long] = self._numbers(long.size, width)
+        return numbers
 
     def _numbers(self, count: int, width: int) -> Ints:
         """So many numbers of `width` bytes."""

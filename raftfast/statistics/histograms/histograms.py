@@ -53,8 +53,8 @@ class Histograms:
     """The histograms of all columns; immutable. Equal histograms have equal bytes.
 
     keys: series * HISTOGRAM_BINS + bin of each bin that is not empty, ascending (see
-    `core/measurement/histogram.py`); counts: how many values each has; large: by series, the exact sums of
-    values that share bins.
+    `core/measurement/histogram.py`); counts: how many values each has; large: by series, the exact
+    sums of values that share bins.
     """
 
     keys: Ints
@@ -186,7 +186,7 @@ class Histograms:
         moved = [2 * COLUMNS.index(name) + 1 for name in final]
         series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
         keys = self.keys - (np.isin(series, moved) & (bins > 0)) * constants.HISTOGRAM_BINS
-        large = [(i - 1 if i in moved else i, one) for i, one in self.large.items()]
+        large = [(i - 1 if i in moved else i, value) for i, value in self.large.items()]
         return _added_up(keys, self.counts, large)
 
     def both(self, name: str) -> tuple[BinnedSeries, BinnedSeries]:
@@ -202,7 +202,7 @@ class Histograms:
 
     def _above(self, name: str, most: int) -> int:
         """Return in how many trials a column exceeds `most`, which must be below EXACT_END."""
-        return sum(int(one.counts[one.bins - 1 > most].sum()) for one in self.both(name))
+        return sum(int(series.counts[series.bins - 1 > most].sum()) for series in self.both(name))
 
 
 def merge(parts: Iterable[Histograms]) -> Histograms:
@@ -222,6 +222,6 @@ def merge(parts: Iterable[Histograms]) -> Histograms:
 def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]]) -> Histograms:
     """Return the histograms of bins and of sums by series, which may be repeated and unordered."""
     large: dict[int, LargeValues] = {}
-    for series, one in sorted(sums):
-        large[series] = large[series].joined(one) if series in large else one
+    for series, total in sorted(sums):
+        large[series] = large[series].joined(total) if series in large else total
     return Histograms(*merged_bins(keys, counts), large)

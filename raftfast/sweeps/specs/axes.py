@@ -319,8 +319,8 @@ def parse_range(text: str) -> Axis:
     InputError with the source "-P".
     """
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
-    found = _RANGE.fullmatch(written)
-    texts = [text.strip() for text in found.groups() if text] if found else []
+    match = _RANGE.fullmatch(written)
+    texts = [text.strip() for text in match.groups() if text] if match else []
     units = [*map(_unit_of, texts)]
     if not texts or None in units:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")

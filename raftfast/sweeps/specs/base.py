@@ -205,11 +205,11 @@ class Base:
         below, above = self.below(sources), self.above(own)
         if sources.under is None:
             return (*below, *above)
-        given = with_derived_keys(merge_layers((*below, *above)))
+        merged = with_derived_keys(merge_layers((*below, *above)))
         values = {
-            key: checked(key, given.values[key], given.layer(key).source)
+            key: checked(key, merged.values[key], merged.layer(key).source)
             for key in builtin.DECIDING_KEYS
-            if key in given
+            if key in merged
         }
         return (*below, self._builtin_layer(sources.under, values), *above)
 

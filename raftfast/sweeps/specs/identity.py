@@ -49,9 +49,9 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
     # The values of the presets and files that points choose themselves.
     for name, layers_of in (("preset", base.presets), ("file", base.files)):
         chosen = [point[name] for point in points if name in point]
-        for one in dict.fromkeys([*chosen, *columns.get(name, ())]):
-            for key, value, _ in _given_values(layers_of[one], known):
-                parts[f"{name} {one}: {key}"] = value
+        for choice in dict.fromkeys([*chosen, *columns.get(name, ())]):
+            for key, value, _ in _given_values(layers_of[choice], known):
+                parts[f"{name} {choice}: {key}"] = value
     for key, column in columns.items():
         parts[f"{_SWEEP}{key}"] = [comparable(key, value) for value in column]
     parts |= _settings(base, varied)
@@ -110,19 +110,19 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
 def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
     """Yield the keys that layers give, with the value as `comparable_value` returns it and the
     number of its layer, from 1."""
-    given = merge_layers(layers)
-    for key, value in given.values.items():
-        if key in given and key not in _ELSEWHERE:
-            layer = given.layer(key)
+    merged = merge_layers(layers)
+    for key, value in merged.values.items():
+        if key in merged and key not in _ELSEWHERE:
+            layer = merged.layer(key)
             comparable = comparable_value(key, value, layer.source, layer.folder, known)
             if (
                 key == _LOSS
-                and given.rank[_LOSS] < given.rank.get(_LATENCY, 0)
-                and names_file(_LATENCY, given.values[_LATENCY])
+                and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
+                and names_file(_LATENCY, merged.values[_LATENCY])
             ):
                 # The loss measured by a ping file replaces one that a lower layer gives.
                 comparable = {f"below {_LATENCY}": value}
-            yield key, comparable, given.rank[key]
+            yield key, comparable, merged.rank[key]
 
 
 def fingerprint(parts: Identity) -> str:
@@ -131,15 +131,15 @@ def fingerprint(parts: Identity) -> str:
 
 
 def differences(
-    one: Identity, other: Identity, places: tuple[str, str] = ("here", "there")
+    first: Identity, other: Identity, places: tuple[str, str] = ("here", "there")
 ) -> list[str]:
     """Return the differences between two identities, one line each.
 
     `places` says where each of the two is, such as "in wan.db" and "now".
     """
     lines = []
-    for name in dict.fromkeys((*one, *other)):
-        values = one.get(name, _NOTHING), other.get(name, _NOTHING)
+    for name in dict.fromkeys((*first, *other)):
+        values = first.get(name, _NOTHING), other.get(name, _NOTHING)
         if _NOTHING in values or canonical(values[0]) != canonical(values[1]):
             lines.append(f"{name}: {_difference(name, *values, places)}")
     return lines
@@ -148,13 +148,13 @@ def differences(
 _NOTHING = object()
 
 
-def _difference(name: str, one: Any, other: Any, places: tuple[str, str]) -> str:
+def _difference(name: str, first: Any, other: Any, places: tuple[str, str]) -> str:
     at = ""
-    both = isinstance(one, list) and isinstance(other, list)
-    if name.startswith(_SWEEP) and both and len(one) == len(other):
-        j = next(j for j in range(len(one)) if canonical(one[j]) != canonical(other[j]))
-        at, one, other = f"[{j}] is ", one[j], other[j]
-    return f"{at}{_shown(one)} {places[0]}, {_shown(other)} {places[1]}"
+    both = isinstance(first, list) and isinstance(other, list)
+    if name.startswith(_SWEEP) and both and len(first) == len(other):
+        j = next(j for j in range(len(first)) if canonical(first[j]) != canonical(other[j]))
+        at, first, other = f"[{j}] is ", first[j], other[j]
+    return f"{at}{_shown(first)} {places[0]}, {_shown(other)} {places[1]}"
 
 
 def _shown(value: Any) -> str:

@@ -106,13 +106,13 @@ class SpecParser:
     def _parts(
         self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None
     ) -> SpecParts:
-        given = from_overrides(overrides)
-        over = _without_top(given)
+        typed = from_overrides(overrides)
+        over = _without_top(typed)
         if self.is_scenario:
             base = Base.of_scenario(self.tables, over, self.source, self.folder)
         else:
             base = Base.read(self.tables.get("base", {}), over, self.source, self.folder)
-        top = self._top(base, given)
+        top = self._top(base, typed)
         sample = self.tables.get("sample")
         written = [] if sample is None else [read_sample(sample, self.source)]
         written += read_axes(self.tables.get("sweep", {}), self.tables.get("zip", []), self.source)
@@ -125,7 +125,7 @@ class SpecParser:
                 raise InputError(problem, source=self.source)
             problem = "nothing varies; add [sweep], [[zip]], [[point]] or [sample], or use -P or -L"
             raise InputError(problem, key="sweep", source=self.source)
-        self._check_over(given, both, points, base)
+        self._check_over(typed, both, points, base)
         if under is not None:
             if any("under" in keys for keys in (*(x.keys for x in both), *(x for _, x in points))):
                 raise varying_key_error("under", under, "--scenario", self.source)
@@ -165,8 +165,8 @@ class SpecParser:
     def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
         """Replace the axes of the spec that the command line gives again, and append its others."""
         both = list(written)
-        for given in axes:
-            axis = _from_folder(given, self.folder)
+        for ax in axes:
+            axis = _from_folder(ax, self.folder)
             (key,) = axis.keys
             at = next((a for a, other in enumerate(both) if key in other.keys), len(both))
             if at < len(both) and both[at].source != self.source:
@@ -190,8 +190,8 @@ class SpecParser:
 
     def _points(self) -> list[Explicit]:
         points = []
-        for given, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
-            name, table = None, dict(at.table(given))
+        for entry, at in tables_of(self.tables.get("point", []), Origin("point", self.source)):
+            name, table = None, dict(at.table(entry))
             if "name" in table:
                 name = convert(KEYS["name"], table.pop("name"), at.part("name"))
             values = dict(entries(table, at))
@@ -218,8 +218,10 @@ class SpecParser:
                 if is_parameter(key):
                     continue
                 whole = scenario_key(key)
-                setting = [one for one in (whole, behind.get(whole, "")) if one in vary]
-                parts = sorted(one for one in vary if one != whole == scenario_key(one))
+                setting = [
+                    whole_key for whole_key in (whole, behind.get(whole, "")) if whole_key in vary
+                ]
+                parts = sorted(varied for varied in vary if varied != whole == scenario_key(varied))
                 if setting or len(parts) > 1:
                     what = f"{setting[0]} varies" if setting else f"{joined(parts)} vary"
                     problem = f"value {show(value)}: {what}, which sets this key"

@@ -177,8 +177,8 @@ class Spec:
         """
         if seed is not None and "seed" in self.keys:
             raise varying_key_error("seed", seed, None, self.source)
-        given = {"seed": seed, "trials": trials}
-        changes = {key: checked(key, value) for key, value in given.items() if value is not None}
+        replaced = {"seed": seed, "trials": trials}
+        changes = {key: checked(key, value) for key, value in replaced.items() if value is not None}
         if self.adaptive is not None:
             self.adaptive.check_trials(changes.get("trials", self.trials))
         return Spec(replace(self.parts, **changes))
@@ -309,8 +309,8 @@ class Spec:
 
     def _check_parameters(self) -> None:
         """Raise InputError for a parameter that varies, or is set by -p, and that no point uses."""
-        given = (*self.keys, *(key for layer in self._base.over for key in layer.values))
-        for key in filter(is_parameter, given):
+        all_keys = (*self.keys, *(key for layer in self._base.over for key in layer.values))
+        for key in filter(is_parameter, all_keys):
             name = key.removeprefix(f"{PARAMETERS}.")
             tables: list[Timeouts] = [self.table("timeouts", i) for i in self.strategy_points()]
             if not any(uses_parameter(timeouts, name) for timeouts in tables):

@@ -138,10 +138,10 @@ def identity(path: str) -> tuple[int, int] | None:
     To open and close the file would end SQLite's locks on it.
     """
     try:
-        found = os.stat(path)
+        status = os.stat(path)
     except (FileNotFoundError, NotADirectoryError):
         return None
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino
 
 
 def to_raftfast_error(error: sqlite3.DatabaseError, path: str) -> InputError | RunError:

@@ -91,7 +91,9 @@ class PointTable:
         self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
     ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
         """Return which points meet all conditions, and their numbers followed by other columns."""
-        columns = self.columns(["point", *names, *(one.column for one in conditions)], also)
+        columns = self.columns(
+            ["point", *names, *(condition.column for condition in conditions)], also
+        )
         meets = np.ones(len(columns[0]), dtype=bool)
         for condition, values in zip(conditions, columns[1 + len(names) :], strict=True):
             meets &= np.array(condition.holds(values), dtype=bool)

@@ -230,12 +230,12 @@ class Store:
     def _check_tables(self, metrics: Sequence[str]) -> None:
         """Raise InputError unless the file defines the tables of `schema` and nothing else: a view
         in place of a table may never end, and triggers run when something is written."""
-        found = self._db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
-        (result,) = [sql for _, name, _, sql in found if name == "result"] or [None]
+        objects = self._db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
+        (result,) = [sql for _, name, _, sql in objects if name == "result"] or [None]
         if isinstance(result, str) and result.startswith("CREATE TABLE"):
             header = self._header
             swept = header[1 : -len(rows.header((), metrics)) + 1]
-            if header == rows.header(swept, metrics) and {*found} == sql_schema.objects(header):
+            if header == rows.header(swept, metrics) and {*objects} == sql_schema.objects(header):
                 return
         raise self._damaged("its tables are not those of a results file")
 
@@ -253,8 +253,8 @@ class Store:
         self, query: str, kinds: Sequence[Any], *values: object
     ) -> Iterator[list[tuple[Any, ...]]]:
         with self._translate_errors():
-            found = self._db.execute(query, values)
-            while block := found.fetchmany(_BLOCK):
+            cursor = self._db.execute(query, values)
+            while block := cursor.fetchmany(_BLOCK):
                 # Column by column this takes a fraction of the time.
                 for i, kind in enumerate(kinds):
                     if not _are(kind, [row[i] for row in block]):
@@ -268,12 +268,12 @@ class Store:
     def meta(self) -> dict[str, str]:
         """Return the spec, its fingerprint, and the version of raftfast that began the sweep."""
         query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
-        found = list(self._select(query, (str, str, _Count), *_META))
-        for key, value, checksum in found:
+        rows = list(self._select(query, (str, str, _Count), *_META))
+        for key, value, checksum in rows:
             self._compare(f"the {key} of the sweep", checksum, sql_schema.text_checksum(key, value))
-        if len(found) < len(_META):
+        if len(rows) < len(_META):
             raise self._damaged(f"it lacks one of {', '.join(_META)}")
-        return {key: value for key, value, _ in found}
+        return {key: value for key, value, _ in rows}
 
     def spec(self) -> Spec:
         """Return the resolved spec. Raises InputError if it is damaged, or does not match the
@@ -413,10 +413,10 @@ class Store:
     def sessions(self) -> list[dict[str, Any]]:
         """Return the sessions in which the sweep ran, in order."""
         query = f"SELECT {', '.join(sql_schema.SESSION)} FROM session ORDER BY id"
-        found = list(islice(self._select(query, _SESSION), _SESSIONS_MAX + 1))
-        if len(found) > _SESSIONS_MAX:
+        rows = list(islice(self._select(query, _SESSION), _SESSIONS_MAX + 1))
+        if len(rows) > _SESSIONS_MAX:
             raise self._damaged(f"more than {_SESSIONS_MAX:,} sessions")
-        return [dict(zip(sql_schema.SESSION, row, strict=True)) for row in found]
+        return [dict(zip(sql_schema.SESSION, row, strict=True)) for row in rows]
 
     # Writing, always within `writing`.
 

@@ -105,8 +105,8 @@ class Election:
 
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
     """Return how many elections a known stall explains, and how many are unexplained."""
-    explained = sum(one.cause == "stall" for one in elections)
-    return explained, sum(one.is_unexplained for one in elections)
+    explained = sum(election.cause == "stall" for election in elections)
+    return explained, sum(election.is_unexplained for election in elections)
 
 
 @dataclass(frozen=True)

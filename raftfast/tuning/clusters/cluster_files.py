@@ -376,12 +376,12 @@ def _journal(blocks: Iterator[bytes]) -> Iterator[bytes]:
     fields: dict[str, str] = {}
     for block in blocks:
         lines = []
-        for found in _FIELD.finditer(block):
-            if found["name"]:
-                fields[found["name"].decode()] = found["value"].decode(errors="replace")
+        for match in _FIELD.finditer(block):
+            if match["name"]:
+                fields[match["name"].decode()] = match["value"].decode(errors="replace")
             else:
                 lines.append(_line(fields))
-                fields = {"time": found["time"].decode()} if found["time"] else {}
+                fields = {"time": match["time"].decode()} if match["time"] else {}
         yield b"".join(lines)
     yield _line(fields)
 

@@ -216,8 +216,8 @@ class EtcdLog:
         self._recognise(block[:_SAMPLE])
         for at in range(0, len(block), _SAMPLE):
             self._add_sample(block, _ETCD.search(block, at, at + _LINE_MAX))
-        for found in _ETCD.finditer(block, max(0, len(block) - _LINE_MAX)):
-            self._add_sample(block, found)
+        for match in _ETCD.finditer(block, max(0, len(block) - _LINE_MAX)):
+            self._add_sample(block, match)
         if not self.own_ids and (own := _OWN_ID.search(block)):
             for entry in entries(_line_at(block, own.start())[:_SAMPLE], self._clock):
                 if own := _OWN_ID.search(entry.text):
@@ -227,9 +227,9 @@ class EtcdLog:
             for entry in entries(line, self._clock):
                 self._add_entry(entry)
         if b">\n" in block:
-            for found in _CUT_OFF.finditer(block):
-                if not any(mark in found[0] for mark in _MARKS):
-                    self._leave_out(found[0])
+            for match in _CUT_OFF.finditer(block):
+                if not any(mark in match[0] for mark in _MARKS):
+                    self._leave_out(match[0])
 
     def finish(self) -> None:
         """Find out the order of lines, and the year of times without one, when all are read."""
@@ -258,11 +258,11 @@ class EtcdLog:
         if self.host is None and len(hosts := {*_HOST.findall(start)}) == 1:
             self.host = hosts.pop().decode()
 
-    def _add_sample(self, block: bytes, found: re.Match[bytes] | None) -> None:
+    def _add_sample(self, block: bytes, match: re.Match[bytes] | None) -> None:
         """Note the time of a line of etcd."""
-        if found:
+        if match:
             self.is_etcd = True
-            line = _line_at(block, found.start())
+            line = _line_at(block, match.start())
             if len(line) < _SAMPLE:  # Longer ones have many messages, which are all read.
                 for entry in entries(line, self._clock):
                     if entry.time:
@@ -304,8 +304,8 @@ class EtcdLog:
             self._add_pause("fsync", entry, at_s, took_ms)
         elif b" TCP streaming" in line and (peer := _LOST_PEER.search(line)):
             self.lost_peers.append((at_s, _id(peer)))
-        elif found := _VOTERS.search(line):
-            voters = _voters(found)
+        elif match := _VOTERS.search(line):
+            voters = _voters(match)
             if not self.voters or at_s >= self.voters[0]:
                 self.voters = (at_s, voters)
             self.all_voters |= voters
@@ -343,25 +343,25 @@ class EtcdLog:
         self.pauses.append(pause)
 
     def _add_campaign(self, line: bytes) -> None:
-        if not (found := _CAMPAIGN.search(line)):
+        if not (match := _CAMPAIGN.search(line)):
             return
-        if found[1]:
-            kind: Literal["pre-vote", "vote"] = "pre-vote" if found[2] else "vote"
-            self.campaigns.add(LoggedCampaign(kind, found[1].decode(), int(found[3])))
+        if match[1]:
+            kind: Literal["pre-vote", "vote"] = "pre-vote" if match[2] else "vote"
+            self.campaigns.add(LoggedCampaign(kind, match[1].decode(), int(match[3])))
         else:
-            self.campaigns.add(LoggedCampaign("response", found[4].decode(), int(found[5])))
+            self.campaigns.add(LoggedCampaign("response", match[4].decode(), int(match[5])))
 
     def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
-        if found := _VERSION.search(line):
-            self._set("version", at_s, found[1].decode())
-        if found := _PRE_VOTE.search(line):
-            self._set("pre_vote", at_s, found[1] == b"true")
+        if match := _VERSION.search(line):
+            self._set("version", at_s, match[1].decode())
+        if match := _PRE_VOTE.search(line):
+            self._set("pre_vote", at_s, match[1] == b"true")
         if heartbeat_ms := _duration(_INTERVAL, line):
             self._set("heartbeat_ms", at_s, heartbeat_ms)
         if election_ms := _duration(_TIMEOUT, line):
             self._set("election_ms", at_s, election_ms)
-        if (found := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
-            self.names[member] = found[1].decode(errors="replace")
+        if (match := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
+            self.names[member] = match[1].decode(errors="replace")
         elif (b"an etcd server" in line or b": name = " in line) and (
             own := _OWN_NAME.search(line)
         ):
@@ -374,19 +374,19 @@ class EtcdLog:
             values.append((at_s, value))
 
 
-def _voters(found: re.Match[bytes]) -> frozenset[str]:
+def _voters(match: re.Match[bytes]) -> frozenset[str]:
     """Return ids in hexadecimal, as etcd writes them since 3.7; before, they were decimal."""
-    own, ids = found[1], found[2].split()
+    own, ids = match[1], match[2].split()
     if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
         return frozenset(id_.decode() for id_ in ids)
     return frozenset(f"{int(id_):x}" for id_ in ids)
 
 
 def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:
-    found = _RAFT.search(line)
-    if not found:
+    match = _RAFT.search(line)
+    if not match:
         return None
-    part = [None if group is None else group.decode() for group in found.groups()]
+    part = [None if group is None else group.decode() for group in match.groups()]
     if node := part[0]:
         term = int(part[5] or 0)
         if part[2]:
@@ -399,16 +399,16 @@ def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:
     return RaftEvent("transfer", at_s, part[10] or "", int(part[11] or 0))
 
 
-def _id(found: re.Match[bytes]) -> str:
-    return (found[1] or found[2]).decode()
+def _id(match: re.Match[bytes]) -> str:
+    return (match[1] or match[2]).decode()
 
 
 def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
     """Return the duration that the pattern finds in a line, in ms; 0 if there is none, or if it is
     over a day. Go writes it as "1m2.5s"."""
-    if not (found := pattern.search(line)):
+    if not (match := pattern.search(line)):
         return 0.0
-    text = _MICRO.sub(b"u", found[1] or found[2]).decode(errors="replace")
+    text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")
     duration_ms = compound_ms(text) or 0.0
     return duration_ms if duration_ms < DAY_MS else 0.0
 

@@ -202,11 +202,11 @@ class PageReader:
 
 def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
     for line in lines:
-        if found := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
+        if match := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
             with suppress(ValueError):  # Something like a number, but none.
-                if points := _points([(found[4] or "nan", found[3])]):
-                    name, labels = found[1].decode(), dict(_labels(found[2] or b""))
-                    key = line[: found.end(2) if found[2] else found.end(1)]
+                if points := _points([(match[4] or "nan", match[3])]):
+                    name, labels = match[1].decode(), dict(_labels(match[2] or b""))
+                    key = line[: match.end(2) if match[2] else match.end(1)]
                     yield MetricSeries(name, labels, points), key
 
 
@@ -242,14 +242,14 @@ def _series(result: dict[str, Any]) -> MetricSeries:
 def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
     """A page for each set of labels that Prometheus has added. A member can have several."""
     pages: dict[frozenset[tuple[str, str]], Page] = {}
-    used = [one for one in series if one.points and one.name.startswith(_NAMES)]
+    used = [sery for sery in series if sery.points and sery.name.startswith(_NAMES)]
     # If a member was replaced at the same address, the latest id stands for both.
-    for one in sorted(used, key=lambda one: max(0.0, one.points[-1][0])):
-        labels = {key: value for key, value in one.labels.items() if key not in _OWN_LABELS}
+    for metric in sorted(used, key=lambda metric: max(0.0, metric.points[-1][0])):
+        labels = {key: value for key, value in metric.labels.items() if key not in _OWN_LABELS}
         name = next(filter(None, map(labels.get, _NAMING_LABELS)), None)
-        pages.setdefault(frozenset(labels.items()), Page(name=name, labels=labels)).add(one)
+        pages.setdefault(frozenset(labels.items()), Page(name=name, labels=labels)).add(metric)
     for page in pages.values():
-        probes = [one.total for one in page.round_trips.values()]
+        probes = [round_trip.total for round_trip in page.round_trips.values()]
         if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_LEAST:
             page.taken_s = page.started_s + _PROBE_S * median(probes)
     return [*pages.values()]

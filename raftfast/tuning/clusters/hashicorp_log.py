@@ -56,8 +56,8 @@ class _Event(NamedTuple):
 
 def system_of(text: bytes) -> str | None:
     """Return "consul", "nomad" or "vault" if a text has lines of that system's Raft."""
-    found = _SYSTEM.search(text)
-    return found.lastgroup if found else None
+    match = _SYSTEM.search(text)
+    return match.lastgroup if match else None
 
 
 @dataclass
@@ -83,8 +83,8 @@ class HashicorpLog:
             times = filter(None, map(self._clock.read, ends))
             self.times_s += [time.at_s for time in [next(times, None)] if time]
         for line in lines:
-            if b"raft" in line and (found := _EVENT.search(line)):
-                self._add_event(found.lastgroup or "", line)
+            if b"raft" in line and (match := _EVENT.search(line)):
+                self._add_event(match.lastgroup or "", line)
 
     def finish(self) -> None:
         """Settle the times that had no year, when all lines are read."""
@@ -119,8 +119,8 @@ class HashicorpLog:
 
 def _contact(line: bytes) -> tuple[str, float]:
     """Return the follower in a line about a failed contact, and its silence in ms; 0 without."""
-    if found := _CONTACT.search(line):
-        peer, text = (part.decode(errors="replace") for part in found.groups() if part)
+    if match := _CONTACT.search(line):
+        peer, text = (part.decode(errors="replace") for part in match.groups() if part)
         return peer, compound_ms(text) or 0.0
     try:
         fields = json.loads(line[line.index(b"{") :])

@@ -60,10 +60,10 @@ def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
     if not is_native and not _CALLER.search(line, 0, max(at, 0)):
         if line[:1] == b"[" and line[1:].lstrip()[:1] in (b"{", b"["):
             at = 0
-        found = _decoded(line[at:]) if at >= 0 else []
-        if found:
+        decoded = _decoded(line[at:]) if at >= 0 else []
+        if decoded:
             time = clock.read(line[:at])
-            for value in found:
+            for value in decoded:
                 yield from _in_json(value, time, line[:at], clock)
             return
         # Spreadsheets double the quotes; without its end, JSON is text with escapes.
@@ -83,8 +83,8 @@ def _entry(text: bytes, clock: LogClock) -> LogEntry:
 
 def _writer(text: bytes) -> bytes:
     """Return what precedes a message, without its time."""
-    found = _MESSAGE.search(text)
-    prefix = text[: found.start()] if found else b""
+    match = _MESSAGE.search(text)
+    prefix = text[: match.start()] if match else b""
     return _NOISE.sub(b"", without_times(prefix + b" ")) if prefix else b""
 
 
@@ -137,9 +137,9 @@ def _in_json(
 
 def _is_bare(name: str, value: Any) -> bool:
     """Whether a field is a part of a message, whose other parts are beside it."""
-    found = _BARE.search(value) if isinstance(value, str) else None
+    match = _BARE.search(value) if isinstance(value, str) else None
     return name.endswith(("exceeded-duration", "exceeded_duration")) or (
-        found is not None and found.end() == len(found.string)
+        match is not None and match.end() == len(match.string)
     )
 
 

@@ -87,26 +87,26 @@ class LogClock:
     def read(self, line: bytes) -> Time | None:
         """Return the time of a line, or None if it has none."""
         line = _TWELVE_HOURS.sub(_in_24, line, 1)
-        if found := _TS.search(line):
-            return _parsed(found[1]) if found[1] else Time(float(found[2]), b"." in found[2])
-        if found := _OWN.search(line) or _ANY.search(line):
-            return _dated(found)
-        if found := _DOTS.search(line):
-            return _parsed(b"%s-%s-%sT%s" % found.group(3, 2, 1, 4))
-        if self._day and (found := _SLASHES.search(line)):
-            day, month = int(found[self._day]), int(found[3 - self._day])
-            return _parsed(b"%s-%02d-%02dT%s" % (found[3], month, day, found[4]))
-        if found := _WORDS.search(line):
-            return self._in_words(found)
-        return self._in_prefix(line) or ((found := _RAFT.search(line)) and _dated(found)) or None
+        if match := _TS.search(line):
+            return _parsed(match[1]) if match[1] else Time(float(match[2]), b"." in match[2])
+        if match := _OWN.search(line) or _ANY.search(line):
+            return _dated(match)
+        if match := _DOTS.search(line):
+            return _parsed(b"%s-%s-%sT%s" % match.group(3, 2, 1, 4))
+        if self._day and (match := _SLASHES.search(line)):
+            day, month = int(match[self._day]), int(match[3 - self._day])
+            return _parsed(b"%s-%02d-%02dT%s" % (match[3], month, day, match[4]))
+        if match := _WORDS.search(line):
+            return self._in_words(match)
+        return self._in_prefix(line) or ((match := _RAFT.search(line)) and _dated(match)) or None
 
     def _in_prefix(self, line: bytes) -> Time | None:
         """Return a time that is only one at the start of a line."""
-        if found := _SYSLOG.match(line):
-            return self._without_year(found, line)
-        if found := _SINCE_BOOT.match(line):
-            self._uptime_s = max(self._uptime_s, float(found[1]))
-            return Time(_UPTIME_S + float(found[1]), True)
+        if match := _SYSLOG.match(line):
+            return self._without_year(match, line)
+        if match := _SINCE_BOOT.match(line):
+            self._uptime_s = max(self._uptime_s, float(match[1]))
+            return Time(_UPTIME_S + float(match[1]), True)
         return next(filter(None, map(unix_time, _UNIX.findall(line))), None)
 
     def is_settled(self, at_s: float) -> bool:
@@ -127,18 +127,18 @@ class LogClock:
             ahead += _in_year(latest, latest.year - ahead) > self._until
         return _in_year(time, time.year - ahead).timestamp()
 
-    def _in_words(self, found: re.Match[bytes]) -> Time | None:
-        month = self._months.number(_text(found["month"] or found["month2"]))
-        day = int(found["day"] or found["day2"])
-        clock = found[found.re.groups]
-        return _parsed(b"%s-%02d-%02dT%s" % (found["year"], month, day, clock))
+    def _in_words(self, match: re.Match[bytes]) -> Time | None:
+        month = self._months.number(_text(match["month"] or match["month2"]))
+        day = int(match["day"] or match["day2"])
+        clock = match[match.re.groups]
+        return _parsed(b"%s-%02d-%02dT%s" % (match["year"], month, day, clock))
 
-    def _without_year(self, found: re.Match[bytes], line: bytes) -> Time | None:
+    def _without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
         """Return a time with the year in which it is nearest to the line before."""
-        month, day = self._months.number(_text(found[1])), int(found[2])
+        month, day = self._months.number(_text(match[1])), int(match[2])
         before = self._before or self._until
         years = range(before.year - 4, before.year + 2)  # February 29th is only in some.
-        times = [_parsed(b"%d-%02d-%02dT%s" % (year, month, day, found[3])) for year in years]
+        times = [_parsed(b"%d-%02d-%02dT%s" % (year, month, day, match[3])) for year in years]
         known = [datetime.fromtimestamp(time.at_s, UTC) for time in times if time]
         if self._before is None:
             known = [time for time in known if time <= self._until]
@@ -150,7 +150,7 @@ class LogClock:
         if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
             # The raft library writes the year, too.
             self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
-        return Time(_UNDATED_S + time.timestamp(), b"." in found[3])
+        return Time(_UNDATED_S + time.timestamp(), b"." in match[3])
 
 
 def unix_time(value: object) -> Time | None:
@@ -158,8 +158,8 @@ def unix_time(value: object) -> Time | None:
     try:
         number = float(value) if isinstance(value, str | bytes | int | float) else 0.0
     except ValueError:
-        found = _ANY.search(str(value).encode())
-        return _dated(found) if found else None
+        match = _ANY.search(str(value).encode())
+        return _dated(match) if match else None
     for digits in (9, 12, 15, 18):  # Seconds, milliseconds, microseconds, nanoseconds.
         if 1.35 * 10**digits < number < 5 * 10**digits:
             return Time(number / 10 ** (digits - 9), True)
@@ -173,14 +173,14 @@ def without_times(text: bytes) -> bytes:
     return text
 
 
-def _in_24(found: re.Match[bytes]) -> bytes:
+def _in_24(match: re.Match[bytes]) -> bytes:
     """Return the time of a clock with AM and PM in 24 hours."""
-    return b"%02d%s" % (int(found[1]) % 12 + 12 * (found[3] in b"pP"), found[2])
+    return b"%02d%s" % (int(match[1]) % 12 + 12 * (match[3] in b"pP"), match[2])
 
 
-def _dated(found: re.Match[bytes]) -> Time | None:
-    date = found[1].replace(b"/", b"-").replace(b".", b"-")
-    return _parsed(date + b"T" + found[2] + (found[3] or b""))
+def _dated(match: re.Match[bytes]) -> Time | None:
+    date = match[1].replace(b"/", b"-").replace(b".", b"-")
+    return _parsed(date + b"T" + match[2] + (match[3] or b""))
 
 
 def _parsed(text: bytes) -> Time | None:

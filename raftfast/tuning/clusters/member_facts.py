@@ -74,8 +74,8 @@ def with_metrics(
         return member
     # A member also counts the leader that it finds at its start, and after each stall that it was
     # the first to notice.
-    others = (one for id_, one in series.items() if id_ != member.id)
-    late = sum(step.growth for one in others for step in one.late) / max(1, peers)
+    others = (peer for id_, peer in series.items() if id_ != member.id)
+    late = sum(step.growth for other in others for step in other.late) / max(1, peers)
     losses = sum(step.growth for step in own.leaders) - len(own.starts) - late
     days = Spans(own.leaders).seconds / DAY_S
     return replace(member, leader_losses=max(0, round(losses)), watched_days=days)

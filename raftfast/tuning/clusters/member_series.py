@@ -139,7 +139,7 @@ def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
         if page.taken_s and page.started_s and page.member:
             of_member[page.member].append(page)
     series = {member: MemberSeries(parts) for member, parts in of_member.items()}
-    return {member: one for member, one in series.items() if one.late}
+    return {member: own for member, own in series.items() if own.late}
 
 
 def removed_members(pages: Sequence[Page]) -> set[str]:
@@ -164,8 +164,8 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
         return removed
     # Without round trips, a member is taken to be replaced if another one has begun after it.
     times = {
-        member: (one.late[0].start_s, one.late[-1].end_s, one.step_s)
-        for member, one in by_member(pages).items()
+        member: (own.late[0].start_s, own.late[-1].end_s, own.step_s)
+        for member, own in by_member(pages).items()
     }
     first_s = min((start_s for start_s, _, _ in times.values()), default=0.0)
     newcomers = sum(start_s > first_s + _GAPS * step_s for start_s, _, step_s in times.values())

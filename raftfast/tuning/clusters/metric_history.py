@@ -75,16 +75,16 @@ def history_of(
     present = series.keys() - removed
     if 2 * len(present) <= members:
         return None
-    last_s = max(one.late[-1].end_s for one in series.values())
+    last_s = max(sery.late[-1].end_s for sery in series.values())
     silent = tuple(id_ for id_ in series if id_ in present and series[id_].is_silent(last_s))
     leader = next((x for x in sorted(present - {*silent}) if series[x].last.leads), None)
     # Only a leader can be late. So both sides of the rate leave out the time without a known one.
     watched = Spans(
         step
-        for one in series.values()
-        for step in ([x for x in one.is_leader if x.before] if one.is_leader else one.late)
+        for sery in series.values()
+        for step in ([x for x in sery.is_leader if x.before] if sery.is_leader else sery.late)
     )
-    failures = sum(_grown(one.late, watched) for one in series.values())
+    failures = sum(_grown(sery.late, watched) for sery in series.values())
     if not watched.seconds or not (leader or failures or any(x.is_leader for x in series.values())):
         return None
     elections = _elections(series, watched, failures, election_ms)
@@ -131,7 +131,7 @@ def _counts(
     election_ms: float,
 ) -> Counts:
     """Return the traces of the stalls in a time with one election timeout."""
-    late = round(sum(_grown(one.late, watched) for one in series.values()) / max(1, members - 1))
+    late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
     return Counts(
@@ -160,27 +160,27 @@ def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
 
     Where it is not known who led, a leader had its share of them.
     """
-    found: dict[float, float] = defaultdict(float)
-    for one in series.values():
-        led = {step.end_s: step.after for step in one.is_leader}
-        totals = _growth_by_time(filter(watched.covers, one.slow.get(math.inf, [])))
-        for limit in one.slow.keys() - {math.inf}:
-            for at_s, below in _growth_by_time(one.slow[limit]).items():
+    by_limit: dict[float, float] = defaultdict(float)
+    for sery in series.values():
+        led = {step.end_s: step.after for step in sery.is_leader}
+        totals = _growth_by_time(filter(watched.covers, sery.slow.get(math.inf, [])))
+        for limit in sery.slow.keys() - {math.inf}:
+            for at_s, below in _growth_by_time(sery.slow[limit]).items():
                 share = led.get(at_s, 0.0) if len(led) > 1 else 1 / len(series)
-                found[1000 * limit] += share * max(0.0, totals.get(at_s, 0.0) - below)
-    return dict(sorted(found.items()))
+                by_limit[1000 * limit] += share * max(0.0, totals.get(at_s, 0.0) - below)
+    return dict(sorted(by_limit.items()))
 
 
 def _slow_reads(series: Members) -> list[float]:
     """Return how many ms it took to read the metrics of leaders, also of those just replaced."""
     return [
-        1000 * one.reads[step.end_s]
-        for one in series.values()
-        for step in one.is_leader
+        1000 * sery.reads[step.end_s]
+        for sery in series.values()
+        for step in sery.is_leader
         # A member that is down takes long, too.
         if (step.before or step.after)
-        and step.end_s in one.reads
-        and not any(step.start_s < at_s <= step.end_s for at_s in one.starts)
+        and step.end_s in sery.reads
+        and not any(step.start_s < at_s <= step.end_s for at_s in sery.starts)
     ]
 
 
@@ -189,16 +189,16 @@ def _slow_pings(series: Members, late: int) -> dict[float, float]:
 
     It stays the same while a member is down, so it counts once between two values that were kept.
     """
-    found: dict[float, float] = defaultdict(float)
-    usual_ms = max(one.usual_ping_ms for one in series.values())
-    for one in series.values():
-        seconds = Spans(one.late).seconds
-        for (to, low), (other, high) in pairwise(sorted(one.pings)):
-            below, up_to = one.pings[to, low], _growth_by_time(one.pings[other, high])
+    by_limit: dict[float, float] = defaultdict(float)
+    usual_ms = max(sery.usual_ping_ms for sery in series.values())
+    for sery in series.values():
+        seconds = Spans(sery.late).seconds
+        for (to, low), (other, high) in pairwise(sorted(sery.pings)):
+            below, up_to = sery.pings[to, low], _growth_by_time(sery.pings[other, high])
             step_s = max(_REMEMBERED_S, seconds / max(1, len(below)))
             if to == other and 1000 * low > _CLEAR * usual_ms and late * step_s < seconds:
-                found[1000 * low] += sum(up_to.get(x.end_s, 0.0) > x.growth for x in below)
-    return {limit: sum(n for ms, n in found.items() if ms >= limit) for limit in found}
+                by_limit[1000 * low] += sum(up_to.get(x.end_s, 0.0) > x.growth for x in below)
+    return {limit: sum(n for ms, n in by_limit.items() if ms >= limit) for limit in by_limit}
 
 
 def _elections(
@@ -209,7 +209,7 @@ def _elections(
     Members are scraped at different moments, so two of them can seem to lead at once. But each one
     shows by itself when its leadership ended.
     """
-    steps = [(step, member) for member, one in series.items() for step in one.is_leader]
+    steps = [(step, member) for member, own in series.items() for step in own.is_leader]
     ends = sorted((step.end_s, member) for step, member in steps if step.before > step.after)
     led = sorted((step.end_s, member) for step, member in steps if step.after)
     elections = []
@@ -218,7 +218,7 @@ def _elections(
         new = led[following][1] if following < len(led) else ""
         cause = _cause(at_s, series[old], election_ms)
         elections.append(Election(at_s, number, old, new, cause, election_ms))
-    restarts = sum(len(one.starts) - 1 for one in series.values())
+    restarts = sum(len(sery.starts) - 1 for sery in series.values())
     last_s = watched.spans[-1][1]
     for number in range(len(elections) + 1, _counted(series, watched) + 1):
         restarts -= 1
@@ -232,11 +232,11 @@ def _counted(series: Members, watched: Spans) -> int:
     # A paused member loses its leader, and counts the same one again. So the least is right. The
     # leader that a member finds when it starts was not elected then.
     counts = []
-    for one in series.values():
-        steps = [*filter(watched.covers, one.leaders)]
+    for sery in series.values():
+        steps = [*filter(watched.covers, sery.leaders)]
         own = Spans(steps)
         if own.seconds >= _WHOLE * watched.seconds:
-            starts = sum(own.covers(Step(at_s, at_s, 0, 0)) for at_s in one.starts)
+            starts = sum(own.covers(Step(at_s, at_s, 0, 0)) for at_s in sery.starts)
             counts.append(_grown(steps, watched) - starts)
     return round(min(counts, default=0))
 

@@ -96,7 +96,7 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
         raise server.refused("has no metrics of etcd; does it scrape the /metrics of its members?")
     reads = _READS.replace("STEP", f"{math.ceil(_step_s(since_s))}")
     for name in ("job", "instance"):
-        known = sorted({re.escape(one.labels.get(name, "")) for one in series})
+        known = sorted({re.escape(sery.labels.get(name, "")) for sery in series})
         reads = reads.replace(f"{name.upper()}S", _quoted("|".join(known)))
     series += server.ask_range(reads, end_s, since_s)
     series += server.ask_range(_PINGS, end_s, since_s, _PINGS_EVERY)
@@ -109,7 +109,9 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
 
 def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]:
     """Return the times at which there are metrics of some member."""
-    return [at_s for one in server.ask_range(_MEMBERS, end_s, since_s) for at_s, _ in one.points]
+    return [
+        at_s for metric in server.ask_range(_MEMBERS, end_s, since_s) for at_s, _ in metric.points
+    ]
 
 
 def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:

@@ -81,8 +81,8 @@ def lengths_ms(counts: Counts) -> list[float]:
     costly = counts.explained + counts.hidden
     ranks = (np.arange(counts.explained) + 0.5) * costly / max(1, counts.explained)
     others = costly + np.arange(counts.late - counts.explained) + 0.5
-    found: list[float] = np.interp(-np.concatenate([ranks, others]), -law, grid).tolist()
-    return [ms + half_ms for ms in found]
+    lengths: list[float] = np.interp(-np.concatenate([ranks, others]), -law, grid).tolist()
+    return [ms + half_ms for ms in lengths]
 
 
 def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Floats]:
@@ -125,9 +125,9 @@ def _likelihoods(
         return np.zeros(len(laws))
     lengths = np.outer(limits, factors)
     expected = np.array([np.interp(lengths, grid, law).sum(axis=1) for law in laws])
-    found = -np.diff([longer[limit] for limit in limits], append=0)
+    between = -np.diff([longer[limit] for limit in limits], append=0)
     shares = -np.diff(expected, append=0) / np.maximum(expected[:, :1], _LEAST)
-    return np.asarray(np.log(np.maximum(shares, _LEAST)) @ found)
+    return np.asarray(np.log(np.maximum(shares, _LEAST)) @ between)
 
 
 def _slow_writes(syncs: Mapping[float, float], grid: Floats) -> Floats:

@@ -160,16 +160,16 @@ class TermHistory:
 
     def stalls(self, pauses: Iterable[Pause]) -> tuple[Stall, ...]:
         """Return the stalls of leaders, each once. Slow writes of other members are none."""
-        found: list[Pause] = []
+        distinct: list[Pause] = []
         for pause in pauses:
             leader = self.leader_at(pause.start_s)
             if pause.known_from == "heartbeats":  # Only leaders send them.
-                found.append(replace(pause, leader=pause.leader or leader))
+                distinct.append(replace(pause, leader=pause.leader or leader))
             elif leader and pause.leader == leader:
-                found.append(pause)
-        found.sort(key=lambda pause: (pause.leader or "", pause.end_s))
+                distinct.append(pause)
+        distinct.sort(key=lambda pause: (pause.leader or "", pause.end_s))
         once: list[Pause] = []
-        for pause in found:
+        for pause in distinct:
             if once and once[-1].leader == pause.leader and once[-1].overlaps(pause):
                 once[-1] = max(once[-1], pause, key=lambda pause: pause.length_ms)
             else:

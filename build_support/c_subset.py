@@ -45,8 +45,7 @@ class Subset:
         for path in paths:
             for node, problem in _module_problems(ast.parse(path.read_text(encoding="utf-8"))):
                 stop(path, node.lineno, problem)
-        methods = {id(x): x for of in self.declarations.methods.values() for x in of.values()}
-        for method in methods.values():
+        for method in (x for of in self.declarations.methods.values() for x in of.values()):
             for node, problem in self._method_problems(method):
                 stop(method.path, node.lineno, problem)
 

@@ -60,7 +60,6 @@ class Declarations:
         self,
         constants: Mapping[str, int | float],
         config: Path,
-        modules: Collection[Path],
         functions: str = "",
     ) -> None:
         self.values = constants
@@ -79,8 +78,7 @@ class Declarations:
             }
             for node in _classes(config)
         }
-        self.methods: dict[str, dict[str, Method]] = {}  # of each class, also inherited ones
-        self.bases = {ast.unparse(b) for path in modules for n in _classes(path) for b in n.bases}
+        self.methods: dict[str, dict[str, Method]] = {}  # of each class
 
     def declare(self, path: Path, visible: Collection[str]) -> str:
         """Return the declaration of the class in `path`, for a .pxd file.
@@ -92,13 +90,10 @@ class Declarations:
         if others:
             stop(path, others[0].lineno, "a module has one class: move this one to another module")
         methods = [node for node in node.body if isinstance(node, ast.FunctionDef)]
-        bases = [ast.unparse(base) for base in node.bases]
-        inherited = {name: kind for base in bases for name, kind in self.members[base].items()}
-        members = self.members[node.name] = inherited | {
-            method.name: _annotated(method.returns) for method in methods
-        }
-        self.methods[node.name] = {k: v for base in bases for k, v in self.methods[base].items()}
-        is_base = node.name in self.bases
+        if node.bases:
+            stop(path, node.lineno, "a class has no base: use the other class as an attribute")
+        members = {method.name: _annotated(method.returns) for method in methods}
+        self.members[node.name], self.methods[node.name] = members, {}
         attributes: dict[str, int] = {}  # the line of the first assignment
         lines = []
         for method in methods:
@@ -120,8 +115,7 @@ class Declarations:
                     case ast.Name(id=name):
                         variables.setdefault(name, target.lineno)
                         names[name] = _widest(names.get(name, ""), found)
-            # A subclass could replace a method that Python sees: C would look it up at each call.
-            is_compiled = _is_compiled(method) and not (is_base and method.name in visible)
+            is_compiled = _is_compiled(method)
             self.methods[node.name][method.name] = Method(path, method, names, is_compiled)
             if is_compiled and takes_gil(method):
                 lines.append(_header(method, names, members[method.name], visible=False))
@@ -129,18 +123,13 @@ class Declarations:
                 _check(path, variables, names)
                 local = ", ".join(f"{v}={names[v]}" for v in variables if v not in parameters)
                 lines += [f"    @cython.locals({local})"] if local else []
-                lines += ["    @cython.final"] if is_base else []
                 lines.append(_header(method, names, members[method.name], method.name in visible))
         _check(path, attributes, members)
         fields = [
             f"    cdef {'readonly ' if name in visible else ''}{members[name]} {name}"
             for name in attributes
-            if name not in inherited
         ]
-        final = "" if is_base else "@cython.final\n"
-        return "\n".join(
-            [f"{final}cdef class {node.name}({', '.join(bases)}):", *fields, *lines, ""]
-        )
+        return "\n".join([f"@cython.final\ncdef class {node.name}():", *fields, *lines, ""])
 
     def type_of(self, node: ast.expr, names: Mapping[str, str]) -> str:  # noqa: PLR0911, PLR0912
         """The type of an expression, or "" if that cannot be told."""

@@ -72,7 +72,7 @@ def join_modules(
     constants = {name: value for name, value in values.items() if isinstance(value, int | float)}
     functions = "\n".join((COMPILED / name).read_text("utf-8") for name in C_FUNCTIONS)
     paths = {name: CORE / f"{name}.py" for name in modules}
-    declarations = Declarations(constants, CORE / "config.py", paths.values(), functions)
+    declarations = Declarations(constants, CORE / "config.py", functions)
     classes = [declarations.declare(paths[name], modules[name].split()) for name in modules]
     Subset(declarations).check(paths.values())
     declared = "\n".join([TYPES_HEAD, c_constants(constants), functions, *classes])

@@ -21,8 +21,7 @@ MODULES = {
     ),
     "protocol/formula": "",
     "protocol/custom_timeouts": "callback invalid_frame invalid_ms registers",
-    "protocol/timer_settings": "dynatune first",
-    "protocol/timeouts": "apply clear deadline start stop",
+    "protocol/timeouts": "apply clear deadline dynatune first start stop",
     "protocol/leases": "",
     "protocol/backoff": "",
     "world/connections": "",
@@ -41,9 +40,10 @@ MODULES = {
     "world/lease_holder": "",
     "measurement/availability": "",
     "world/faults": "",
-    "parts": "dynatune events lanes_row now row safety status strategy timeouts trace_buffer",
-    "trial_start": "",
-    "ensemble": "cancel next_replay run run_trial",
+    "ensemble": (
+        "cancel dynatune events lanes_row next_replay now row run run_trial safety status strategy "
+        "timeouts trace_buffer"
+    ),
     "measurement/bin_table": "bins_of_ranks encode",
 }
 VECTOR_MODULES = {

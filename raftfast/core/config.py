@@ -123,7 +123,7 @@ class BackoffConfig(Struct, frozen=True):
     step: int
     step_ns: int
     wait_max_ns: int
-    outdated_wait_ns: int
+    outdated_wait_ns: int = 0
 
 
 class LeaseConfig(Struct, frozen=True):
@@ -234,9 +234,9 @@ class EngineConfig(Struct, frozen=True):
     duration_ns: int
     limit_ns: int
     lease: LeaseConfig
-    leader: int
-    terms: list[int]
-    strategy: StrategyConfig
+    leader: int = -1
+    terms: list[int] = []
+    strategy: StrategyConfig = StrategyConfig()
     link_latencies: array[int] | None = None
     link_losses: array[float] | None = None
     link_duplicates: array[float] | None = None

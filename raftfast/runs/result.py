@@ -158,6 +158,12 @@ class Result(Displayed):
         self._exact = ExactSummary(batch.columns, batch.jobs)
         self._summary_s = 0.0
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if "_exact" not in state:  # A pickle of 0.2.0, whose configuration has other fields.
+            self._config, self._summary_s = engine_config(self.scenario), 0.0
+            self._exact = ExactSummary(self._columns, None)
+
     def __repr__(self) -> str:
         """One line with the number of trials, the seed and the main metric."""
         name = f" of {self.scenario.name!r}" if self.scenario.name else ""

@@ -45,7 +45,7 @@ def check(tmp_path):
     def check(top="", init="", body="pass"):
         path = tmp_path / "part.py"
         path.write_text(SOURCE.format(top=top, init=init, body=textwrap.indent(body, " " * 8)))
-        declarations = c_types.Declarations(values, ROOT / "raftfast/core/config.py", [], pxd)
+        declarations = c_types.Declarations(values, ROOT / "raftfast/core/config.py", pxd)
         declarations.declare(path, ())
         c_subset.Subset(declarations).check([path])
 

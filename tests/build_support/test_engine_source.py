@@ -34,7 +34,7 @@ def declared(folder: Path, share: str) -> str:
     """What c_types.py makes of SOURCE."""
     (folder / "config.py").write_text("class Config:\n    share: float\n")
     (folder / "part.py").write_text(SOURCE.format(share=share))
-    declarations = Declarations({}, folder / "config.py", [])
+    declarations = Declarations({}, folder / "config.py")
     return declarations.declare(folder / "part.py", {"half"})
 
 

@@ -10,8 +10,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from raftfast import Scenario
-from raftfast import engine as engines
+from raftfast import Scenario, engine as engines
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 

@@ -29,8 +29,8 @@ from bench.commits import build_commit
 from bench.workloads import REALISTIC, YEAR
 from raftfast import engine
 from raftfast._util import toml
+from raftfast._util.wording import amount
 from raftfast.output.plots.style import COLOURS, new_figure, style, write
-from raftfast.output.reports.words import amount
 from raftfast.scenarios import preset
 
 BENCH = Path(__file__).resolve().parent

@@ -6,77 +6,129 @@ import importlib
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from . import errors as errors
+from ._util import moved as _moved
 from ._util.displayed import Displayed as _Displayed
-from .errors import InputError, RaftfastError, RunError
 from .version import VERSION as __version__
 
 if TYPE_CHECKING:
-    from .callbacks import Draw
-    from .checks.api import Verdict, check
-    from .comparisons.api import compare
-    from .comparisons.result import Compared
-    from .runs.live.machine import Raft
-    from .runs.result import Result, run
-    from .scenarios.scenario import Scenario
-    from .sweeps.results import SweepResult
-    from .sweeps.runner import sweep
-    from .sweeps.specs.spec import Spec
-    from .tuning.api import tune
-    from .tuning.recommendation import Recommendation
+    from .callbacks import Draw as Draw, Strategy as Strategy
+    from .checks.api import Verdict as Verdict, check as check
+    from .checks.evaluate import CheckResult as CheckResult
+    from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
+    from .comparisons.metric_rows import Comparison as Comparison
+    from .comparisons.prices import Price as Price
+    from .comparisons.result import (
+        Compared as Compared,
+        PairwiseResult as PairwiseResult,
+        Side as Side,
+    )
+    from .core.config import EngineConfig as EngineConfig
+    from .errors import (
+        BaselineError as BaselineError,
+        InputError as InputError,
+        Interrupted as Interrupted,
+        Notice as Notice,
+        RaftfastError as RaftfastError,
+        RunError as RunError,
+    )
+    from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
+    from .runs.live.messages import (
+        AppendRequest as AppendRequest,
+        AppendResponse as AppendResponse,
+        Message as Message,
+        PreVoteRequest as PreVoteRequest,
+        PreVoteResponse as PreVoteResponse,
+        VoteRequest as VoteRequest,
+        VoteResponse as VoteResponse,
+    )
+    from .runs.result import Result as Result, RunInterrupted as RunInterrupted, run as run
+    from .scenarios.given import Layer as Layer
+    from .scenarios.scenario import Scenario as Scenario
+    from .scenarios.settings import Setting as Setting
+    from .scenarios.simulated import Simulated as Simulated
+    from .scenarios.strategy_code import Code as Code
+    from .statistics.columns import Columns as Columns
+    from .statistics.histograms.histograms import Histograms as Histograms
+    from .sweeps.conditions import Condition as Condition
+    from .sweeps.part import Part as Part
+    from .sweeps.results import SweepResult as SweepResult
+    from .sweeps.runner import SweepProgress as SweepProgress, sweep as sweep
+    from .sweeps.specs.axes import Axis as Axis
+    from .sweeps.specs.spec import Point as Point, Spec as Spec
+    from .sweeps.storage.store import RowBlock as RowBlock
+    from .tuning.api import tune as tune
+    from .tuning.clusters.cluster_data import ClusterData as ClusterData
+    from .tuning.expectation import Expectation as Expectation
+    from .tuning.findings import Finding as Finding
+    from .tuning.recommendation import (
+        Objective as Objective,
+        Option as Option,
+        Recommendation as Recommendation,
+    )
 
     backend: str
 
-__all__ = [
-    "Compared",
-    "Draw",
-    "InputError",
-    "Raft",
-    "RaftfastError",
-    "Recommendation",
-    "Result",
-    "RunError",
-    "Scenario",
-    "Spec",
-    "SweepResult",
-    "Verdict",
-    "__version__",
-    "backend",
-    "check",
-    "compare",
-    "run",
-    "sweep",
-    "tune",
-]
-
-_MODULES = {
-    "Compared": "comparisons.result",
-    "Draw": "callbacks",
-    "Raft": "runs.live.machine",
-    "Recommendation": "tuning.recommendation",
-    "Result": "runs.result",
-    "Scenario": "scenarios.scenario",
-    "Spec": "sweeps.specs.spec",
-    "SweepResult": "sweeps.results",
-    "Verdict": "checks.api",
-    "check": "checks.api",
-    "compare": "comparisons.api",
-    "run": "runs.result",
-    "sweep": "sweeps.runner",
-    "tune": "tuning.api",
+_NAMES = {
+    "callbacks": "Draw Strategy",
+    "checks.api": "Verdict check",
+    "checks.evaluate": "CheckResult",
+    "comparisons.api": "ComparisonInterrupted compare",
+    "comparisons.metric_rows": "Comparison",
+    "comparisons.prices": "Price",
+    "comparisons.result": "Compared PairwiseResult Side",
+    "core.config": "EngineConfig",
+    "errors": "BaselineError InputError Interrupted Notice RaftfastError RunError",
+    "runs.live.machine": "Raft Ready Role",
+    "runs.live.messages": (
+        "AppendRequest AppendResponse Message PreVoteR"
+        "equest PreVoteResponse VoteRequest VoteResponse"
+    ),
+    "runs.result": "Result RunInterrupted run",
+    "scenarios.given": "Layer",
+    "scenarios.scenario": "Scenario",
+    "scenarios.settings": "Setting",
+    "scenarios.simulated": "Simulated",
+    "scenarios.strategy_code": "Code",
+    "statistics.columns": "Columns",
+    "statistics.histograms.histograms": "Histograms",
+    "sweeps.conditions": "Condition",
+    "sweeps.part": "Part",
+    "sweeps.results": "SweepResult",
+    "sweeps.runner": "SweepProgress sweep",
+    "sweeps.specs.axes": "Axis",
+    "sweeps.specs.spec": "Point Spec",
+    "sweeps.storage.store": "RowBlock",
+    "tuning.api": "tune",
+    "tuning.clusters.cluster_data": "ClusterData",
+    "tuning.expectation": "Expectation",
+    "tuning.findings": "Finding",
+    "tuning.recommendation": "Objective Option Recommendation",
 }
+"""The public names of each module. A module is imported when one of its names is first used."""
+_MODULES = {name: module for module, names in _NAMES.items() for name in names.split()}
 
+_moved.install()
 _Displayed.viewer = partial(importlib.import_module, ".output.pages.notebook", __name__)
 
 
-def __getattr__(name: str) -> Any:
+def _public(name: str) -> Any:
     """Import a public name on first use, so that `raftfast --help` starts quickly."""
     if name == "backend":
         return importlib.import_module(".engine", __name__).name()
     if name in _MODULES:
         return getattr(importlib.import_module(f".{_MODULES[name]}", __name__), name)
+    if name in _moved.MODULES:
+        return importlib.import_module(f".{name}", __name__)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def __dir__() -> list[str]:
     """The public names, including those not imported yet, for completion."""
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *_MODULES, "backend"})
+
+
+# A type checker sees only the imports above, so that it can report a name that does not exist.
+if not TYPE_CHECKING:
+    __all__ = [*_MODULES, "__version__", "backend"]  # noqa: PLE0604
+    __getattr__ = _public

@@ -45,3 +45,8 @@ class BaselineError(RaftfastError):
 
 class RunError(RaftfastError):
     """A run failed, for example because a capacity overflowed. Exit code 1."""
+
+
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C ended a call that has a partial result: see `RunInterrupted` and
+    `ComparisonInterrupted`."""

@@ -10,8 +10,7 @@ import sys
 import hypothesis
 import pytest
 
-from raftfast import RaftfastError
-from raftfast import engine as engines
+from raftfast import RaftfastError, engine as engines
 
 # Otherwise each process that the tests start compiles all its modules again.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)

@@ -35,8 +35,7 @@ from typing import Any
 
 if __package__ in (None, ""):
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from validation.members import LOOPBACK, MEMBERS, Etcd, wait
-from validation.members import call as ask
+from validation.members import LOOPBACK, MEMBERS, Etcd, call as ask, wait
 
 LEASE_S, RETRY_S, REQUEST_S = 15.0, 2.0, 5.0
 PD_LEASE_S = 5

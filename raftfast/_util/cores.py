@@ -7,9 +7,10 @@ import sys
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from numbers import Integral
 from typing import TYPE_CHECKING, TypeVar
 
-from ..errors import RunError
+from ..errors import InputError, RunError
 from .interrupts import end_with_parent, in_threads
 
 if TYPE_CHECKING:
@@ -34,8 +35,13 @@ def usable() -> int:
 
 
 def workers(jobs: int | None = None) -> int:
-    """Return the number of workers to start: `jobs`, or by default one for each usable core."""
-    if jobs:
+    """Return the number of workers to start: `jobs`, or by default one for each usable core.
+
+    Raises InputError unless `jobs` is None or a positive integer.
+    """
+    if jobs is not None:
+        if not isinstance(jobs, Integral) or jobs < 1:
+            raise InputError(f"{jobs!r}: must be a whole number, at least 1", key="jobs")
         return jobs
     return min(usable(), _WINDOWS_WORKERS_MAX) if sys.platform == "win32" else usable()
 

@@ -1,9 +1,8 @@
-"""Numbers and words for sentences, and text from untrusted files that is safe to show."""
+"""Makes text from untrusted files safe to show."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 
 # Control characters, which could form escape sequences, and characters that change the direction of
 # text.
@@ -39,19 +38,3 @@ def markdown_text(text: str) -> str:
 def without_login(text: str) -> str:
     """The text without users and passwords in addresses, such as https://user:password@host."""
     return _LOGIN.sub("://", text)
-
-
-def number(value: float, digits: int = 3) -> str:
-    """So many significant digits, or all those before the decimal point."""
-    return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
-
-
-def counted(count: int, noun: str) -> str:
-    """Such as "1 trial" or "10,000 trials"."""
-    return f"{count:,} {noun}{'s' * (count != 1)}"
-
-
-def joined(words: Sequence[str], conjunction: str = "and") -> str:
-    """One or more words as part of a sentence: "a, b and c"."""
-    *others, last = words
-    return f"{', '.join(others)} {conjunction} {last}" if others else last

@@ -6,6 +6,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from .._util.aliases import FilePath
 from ..comparisons.measured import Elections, joined_elections, read_files, sample_of
 from ..errors import InputError
 from . import runner
@@ -13,8 +14,6 @@ from .baseline import Baseline
 from .checklist import Checklist
 from .evaluate import CHANGED, CheckResult
 from .thresholds import read_measured
-
-_Path = str | os.PathLike[str]
 
 
 class Verdict:
@@ -61,12 +60,12 @@ class Verdict:
 
 
 def check(
-    checks: _Path | None = None,
+    checks: FilePath | None = None,
     *,
-    against: _Path | None = None,
-    measured: _Path | Sequence[float] | Mapping[str, Sequence[float]] | None = None,
+    against: FilePath | None = None,
+    measured: FilePath | Sequence[float] | Mapping[str, Sequence[float]] | None = None,
     thresholds: Mapping[str, Any] | None = None,
-    save: _Path | None = None,
+    save: FilePath | None = None,
     allow_changed: bool = False,
     trials: int | None = None,
     jobs: int | None = None,

@@ -11,7 +11,8 @@ from typing import Any
 
 from .._util.error_messages import Origin, show, unknown_key
 from ..errors import InputError
-from ..scenarios.layers import Layer, from_keys, read_toml
+from ..scenarios.given import Layer
+from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
 from ..scenarios.settings import of_preset

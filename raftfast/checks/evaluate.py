@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
+from .._util.wording import number_text, signed
 from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
 from ..comparisons.metric_rows import compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
@@ -154,9 +155,9 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
     middle = None if value is None else scale * (value - reference)
     if interval == (0, 0) and middle == 0:
         return "unchanged"
-    places = decimals([x for x in (*ends, middle) if x is not None], ends)
-    low, high = (_signed(end, places) for end in ends)
-    shown = "?" if middle is None else _signed(middle, places) + unit
+    places = _change_decimals([x for x in (*ends, middle) if x is not None], ends)
+    low, high = (signed(end, places) for end in ends)
+    shown = "?" if middle is None else signed(middle, places) + unit
     return f"{shown} ({low} to {high}{unit})"
 
 
@@ -168,22 +169,7 @@ def unit_of(metric: str) -> str:
     return " trials/yardstick" if metric == THROUGHPUT else ""
 
 
-def number_text(value: float | None) -> str:
-    """A number with five significant digits; "?" for None."""
-    if value is None:
-        return "?"
-    return f"{value:,.0f}" if abs(value) >= 1e4 else f"{value:.5g}"
-
-
-def _signed(value: float | None, places: int) -> str:
-    """A number with its sign; 0 has none."""
-    if value is None:
-        return "?"
-    rounded = round(value, places)
-    return f"{rounded:+.{places}f}" if rounded else f"{0:.{places}f}"
-
-
-def decimals(numbers: list[float], ends: list[float | None]) -> int:
+def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
     """How many decimals, from 1 to 6, show the width of an interval with one significant digit."""
     low, high = ends
     width = abs(high - low) if low is not None and high is not None else 0.0

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from .._util.wording import number_text
 from ..comparisons.measured import election_estimate
 from ..readers.reading import readings
 from ..statistics.summary import RATES
-from .evaluate import number_text, unit_of
+from .evaluate import unit_of
 from .runner import CheckedElections, CheckedScenario, CheckRun
 
 _STATISTICS = ("mean", "p50", "p99", "p99.9")

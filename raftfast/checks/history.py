@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from .._util.printable import counted
+from .._util.array_types import Floats
+from .._util.wording import counted
 from ..comparisons.measured import CENSORED, Elections, election_difference, election_estimate
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
@@ -20,7 +21,6 @@ from ..errors import InputError
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.intervals import Z
 from ..statistics.steps import find_steps, with_noise
-from ..statistics.summary import Floats
 from . import git
 from .baseline import Baseline, Record
 from .checklist import Checklist

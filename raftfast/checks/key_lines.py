@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from .._util.error_messages import show
 from .._util.files import read_text
 from ..errors import InputError
+from ..scenarios.given import SETTINGS
 from ..scenarios.schema import dotted
-from ..scenarios.settings import SETTINGS, whole_key
+from ..scenarios.settings import whole_key
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario

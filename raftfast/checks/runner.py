@@ -9,11 +9,11 @@ from types import MappingProxyType
 import msgspec
 
 from .. import engine as engines
+from .._util.aliases import Progress
 from .._util.error_messages import show
 from ..comparisons.measured import Elections
 from ..errors import RunError
 from ..readers.elections import default_name
-from ..runs.batch import Progress
 from ..runs.result import run
 from ..statistics.quantiles import Sample
 from . import evaluate

@@ -14,8 +14,7 @@ from dataclasses import dataclass
 from statistics import NormalDist
 
 from .._util.error_messages import Origin, hint
-from .._util.units import COUNTS as COUNT_UNITS
-from .._util.units import SHARES, TIMES_MS, parse
+from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
 from ..comparisons.measured import CENSORED
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER

@@ -21,7 +21,6 @@ from .options import (
     column_options,
     examples,
     is_given,
-    option,
     refuse_column_options,
     run_options,
     strategy_option,
@@ -53,20 +52,30 @@ _SHOWN = 3
     ),
 )
 @click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}]")
-@option("--save FILE", "Save the results as a baseline.")
-@option("--against FILE", "Compare with this baseline, or with one in git: v1.0:baseline.json.")
-@option(
-    "--measured FILE.csv", "Also check elections that you measured. Repeatable, for the elections "
-    "of several files together.", FILE, multiple=True,
+@click.option("--save", metavar="FILE", help="Save the results as a baseline.")
+@click.option(
+    "--against", metavar="FILE",
+    help="Compare with this baseline, or with one in git: v1.0:baseline.json.",
+)  # fmt: skip
+@click.option(
+    "--measured", type=FILE, metavar="FILE.csv", multiple=True,
+    help="Also check elections that you measured. Repeatable, for the elections of several files "
+    "together.",
 )  # fmt: skip
 @column_options
-@option(
-    "--allow-changed", "Also compare scenarios whose keys, seed or trials differ from the baseline."
-)
+@click.option(
+    "--allow-changed", is_flag=True,
+    help="Also compare scenarios whose keys, seed or trials differ from the baseline.",
+)  # fmt: skip
 @strategy_option("It applies to all scenarios.")
-@option("--github", "Write a GitHub step summary, and an annotation for each cause.")
-@option("--junit FILE", "Write JUnit XML with a test case per threshold.")
-@option("-v, --verbose", "Also list the metrics that changed but have no threshold.")
+@click.option(
+    "--github", is_flag=True, help="Write a GitHub step summary, and an annotation for each cause.",
+)  # fmt: skip
+@click.option("--junit", metavar="FILE", help="Write JUnit XML with a test case per threshold.")
+@click.option(
+    "-v", "--verbose", is_flag=True,
+    help="Also list the metrics that changed but have no threshold.",
+)  # fmt: skip
 @picture_options
 @run_options
 def command(

@@ -24,7 +24,6 @@ from .options import (
     examples,
     is_given,
     keys_option,
-    option,
     preset_option,
     refuse_column_options,
     run_options,
@@ -101,41 +100,60 @@ def _complete_side(
     ),
 )
 @click.argument("words", nargs=-1, metavar="REFERENCE OTHER ...", shell_complete=_complete_side)
-@option(
-    "-L KEY=A,B,...", "Compare these values of a key in one scenario. Repeatable, for all "
-    "combinations.", to="lists", multiple=True,
+@click.option(
+    "-L", "lists", metavar="KEY=A,B,...", multiple=True,
+    help="Compare these values of a key in one scenario. Repeatable, for all combinations.",
 )  # fmt: skip
-@option(
-    "-P KEY=START..STOP[:STEP]", "Compare the values of a range that includes STOP, as -L does.",
-    to="ranges", multiple=True,
+@click.option(
+    "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
+    help="Compare the values of a range that includes STOP, as -L does.",
 )  # fmt: skip
 @strategy_option("Repeatable; all ranks the named ones.", multiple=True)
-@option("--reference NAME", "Compare the others with this one.  [default: the first]")
-@option("--file FILE.toml", "Apply a scenario file on top of every preset.", FILE)
+@click.option(
+    "--reference", metavar="NAME", help="Compare the others with this one.  [default: the first]",
+)  # fmt: skip
+@click.option(
+    "--file", type=FILE, metavar="FILE.toml", help="Apply a scenario file on top of every preset.",
+)  # fmt: skip
 @preset_option("Start every scenario file from this preset, instead of its own.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
 @keys_option("Set a key of every scenario, such as cluster.nodes=7. Repeatable.")
-@option("--by KEY", "Compare points of a sweep that differ only in this key.")
+@click.option(
+    "--by", metavar="KEY", help="Compare points of a sweep that differ only in this key.",
+)  # fmt: skip
 @where_option
-@option(
-    "--measured FILE.csv", "Measured elections: compare them with each other or with a scenario, "
-    "or find the scenario that fits best. Repeatable.", FILE, multiple=True,
+@click.option(
+    "--measured", type=FILE, metavar="FILE.csv", multiple=True,
+    help="Measured elections: compare them with each other or with a scenario, or find the "
+    "scenario that fits best. Repeatable.",
 )  # fmt: skip
 @column_options
-@option("--metrics A,B,...", "Metrics such as election_ms.p99,messages,rate, or all.")
-@option(
-    "--band PERCENT", "Treat differences below this share of the reference as equal.", _percent, "1"
-)
-@option("--correction holm|bh|none", "Correction of p for the number of metrics.", default="holm")
-@option(
-    "--stalls RATE", "Also say what each costs while its leader stalls so often, such as 1/day, or "
-    "as its scenario says: own.", _stalls,
+@click.option(
+    "--metrics", metavar="A,B,...", help="Metrics such as election_ms.p99,messages,rate, or all.",
 )  # fmt: skip
-@option("--stall-ms LOW..HIGH", "For how long; all lengths between are equally likely.", lengths_ms)
-@option("--until", "Add trials until no verdict is undecided.", click.Choice(("decided",)))
-@option(
-    "--max-trials N", "Limit of --until for each scenario.  [default: 1e6]", whole(1, INT64_MAX),
-    to="most",
+@click.option(
+    "--band", type=_percent, metavar="PERCENT", default="1", show_default=True,
+    help="Treat differences below this share of the reference as equal.",
+)  # fmt: skip
+@click.option(
+    "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
+    help="Correction of p for the number of metrics.",
+)  # fmt: skip
+@click.option(
+    "--stalls", type=_stalls, metavar="RATE",
+    help="Also say what each costs while its leader stalls so often, such as 1/day, or as its "
+    "scenario says: own.",
+)  # fmt: skip
+@click.option(
+    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
+    help="For how long; all lengths between are equally likely.",
+)  # fmt: skip
+@click.option(
+    "--until", type=click.Choice(("decided",)), help="Add trials until no verdict is undecided.",
+)  # fmt: skip
+@click.option(
+    "--max-trials", "most", type=whole(1, INT64_MAX), metavar="N",
+    help="Limit of --until for each scenario.  [default: 1e6]",
 )  # fmt: skip
 @picture_options
 @run_options

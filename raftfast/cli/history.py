@@ -9,7 +9,7 @@ import click
 
 from ..errors import InputError
 from ..output import formats
-from .options import column_options, examples, format_option, option, refuse_column_options
+from .options import column_options, examples, format_option, refuse_column_options
 from .output import picture_options, show
 
 if TYPE_CHECKING:
@@ -27,8 +27,13 @@ _CHECKS = "raftfast.toml"
     ),
 )
 @click.argument("paths", nargs=-1, metavar="[FILE]...")
-@option("--checks FILE", f"Show the metrics that this file gates.  [default: {_CHECKS}]")
-@option("--metrics A,B,...", "Show these metrics instead, such as election_ms.p99.")
+@click.option(
+    "--checks", metavar="FILE",
+    help=f"Show the metrics that this file gates.  [default: {_CHECKS}]",
+)  # fmt: skip
+@click.option(
+    "--metrics", metavar="A,B,...", help="Show these metrics instead, such as election_ms.p99.",
+)  # fmt: skip
 @column_options
 @picture_options
 @format_option(*formats.FORMATS)

@@ -11,16 +11,17 @@ from .._util.files import whole_file
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
-from .options import option
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
 
 
 @click.command("init", short_help="Write an example file for `sweep` or `check`.")
 @click.argument("path", required=False, metavar="[FILE]")
-@option("--check", f"Write scenarios for `raftfast check`, {_CHECK}.")
-@option("--workflow", f"Write a GitHub workflow that checks, {_WORKFLOW}.")
-@option("--force", "Overwrite an existing file.")
+@click.option("--check", is_flag=True, help=f"Write scenarios for `raftfast check`, {_CHECK}.")
+@click.option(
+    "--workflow", is_flag=True, help=f"Write a GitHub workflow that checks, {_WORKFLOW}.",
+)  # fmt: skip
+@click.option("--force", is_flag=True, help="Overwrite an existing file.")
 def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
     """Write sweep.toml, a commented spec for `raftfast sweep`, or with --check an example for
     `raftfast check`. Both run unchanged in a few seconds.

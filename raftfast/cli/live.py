@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .._util.printable import joined
+from .._util.wording import joined
 from ..errors import RunError
 from .options import (
     ScenarioSource,
@@ -14,7 +14,6 @@ from .options import (
     combined,
     examples,
     keys_option,
-    option,
     point_option,
     preset_option,
     seconds,
@@ -46,13 +45,13 @@ PRESETS = ("availsim", "default", "gist-2015", "paper")
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
     point_option,
 )
-@option(
-    "--for TIME", "Stop after this time, such as 500ms, 30s or 2m.  [default: run until Ctrl-C]",
-    seconds, to="duration_s",
+@click.option(
+    "--for", "duration_s", type=seconds, metavar="TIME",
+    help="Stop after this time, such as 500ms, 30s or 2m.  [default: run until Ctrl-C]",
 )  # fmt: skip
-@option(
-    "--kill-leader-every TIME", "Crash the leader at this interval, to see new elections.", seconds,
-    to="kill_leader_every_s",
+@click.option(
+    "--kill-leader-every", "kill_leader_every_s", type=seconds, metavar="TIME",
+    help="Crash the leader at this interval, to see new elections.",
 )  # fmt: skip
 @seed_option
 def command(

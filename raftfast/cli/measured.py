@@ -28,8 +28,8 @@ from .output import show
 from .variants import sides_of, variants
 
 if TYPE_CHECKING:
+    from .._util.array_types import Floats
     from ..runs.result import Result
-    from ..statistics.summary import Floats
     from ..sweeps.specs.axes import Axis
     from .variants import Variant
 
@@ -148,7 +148,7 @@ def compare_with_measured(
             for side, result in results
         ]  # fmt: skip
         fits.append(Fit(path, sorted(by_scenario, key=lambda fit: fit[2].statistic)))
-    best = fits[0].found[0][1]
+    best = fits[0].fits[0][1]
     show(FitReport(fits), best.trials, best.seed)
     unsafe = [(side, result) for side, result in results if result.violations]
     for side, result in unsafe:

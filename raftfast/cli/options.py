@@ -13,7 +13,8 @@ import click
 from .._util import units
 from .._util.error_messages import suggestions
 from .._util.limits import INT64_MAX, SEED_MAX
-from .._util.printable import in_line, joined, without_commands, without_login
+from .._util.printable import in_line, without_commands, without_login
+from .._util.wording import joined
 from ..errors import InputError
 from ..output.formats import FORMATS
 from ..readers.reading import readings
@@ -268,37 +269,16 @@ def complete_key(ctx: click.Context, param: click.Parameter, incomplete: str) ->
     return [f"{key}=" for key in (*KEYS, *known()) if key.startswith(incomplete)]
 
 
-def option(usage: str, text: str, kind: Any = None, default: Any = None, **how: Any) -> Decorator:
-    """An option of a command.
-
-    usage: its names and what stands for its value, as --help shows them: "-n, --trials N". Without
-    a value it is a flag, and one such as "a|b" has the choices a and b unless it has a `kind`. how:
-    arguments of `click.option`; `to` is the parameter that gets the value, by default that of the
-    long name, and with `kept`, no parameter gets it, but `asked` returns it.
-    """
-    words = usage.split()
-    names = [word.rstrip(",") for word in words if word.startswith("-")]
-    metavar = None if len(names) == len(words) else words[-1]
-    if metavar is None and kind is None:
-        how["is_flag"] = True
-    elif kind is None and "|" in (metavar or ""):
-        kind, metavar = click.Choice((metavar or "").split("|")), None
-    if default is not None:
-        how |= {"default": default, "show_default": True}
-    if how.pop("kept", False):
-        how |= {"callback": keep, "expose_value": False}
-    to = how.pop("to", None)
-    return click.option(*names, *filter(None, [to]), type=kind, metavar=metavar, help=text, **how)
-
-
 def preset_option(help_text: str) -> Decorator:
     """--preset NAME, passed to the command as `preset`."""
-    return option("--preset NAME", help_text, shell_complete=complete_preset)
+    return click.option("--preset", metavar="NAME", shell_complete=complete_preset, help=help_text)
 
 
 def builtin_option(help_text: str) -> Decorator:
     """--scenario NAME, passed to the command as `builtin`."""
-    return option("--scenario NAME", help_text, to="builtin", shell_complete=complete_builtin)
+    return click.option(
+        "--scenario", "builtin", metavar="NAME", shell_complete=complete_builtin, help=help_text,
+    )  # fmt: skip
 
 
 def strategy_option(help_text: str = "", **how: Any) -> Decorator:
@@ -308,14 +288,16 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
         "-p timeouts.parameters.k=5, or FILE.py:Class."
     )
     text = f"Timeout strategy: {kinds} {help_text}"
-    return option("--strategy NAME", text, shell_complete=complete_strategy, **how)
+    return click.option(
+        "--strategy", metavar="NAME", shell_complete=complete_strategy, help=text, **how,
+    )  # fmt: skip
 
 
 def keys_option(help_text: str) -> Decorator:
     """-p KEY=VALUE, which may be repeated, passed to the command as `overrides`."""
-    return option(
-        "-p KEY=VALUE", help_text, to="overrides", multiple=True, shell_complete=complete_key,
-        callback=_with_values,
+    return click.option(
+        "-p", "overrides", metavar="KEY=VALUE", multiple=True, shell_complete=complete_key,
+        callback=_with_values, help=help_text,
     )  # fmt: skip
 
 
@@ -346,9 +328,9 @@ def combined(
     return add
 
 
-point_option = option(
-    "--point N", "Replay this point of a sweep; give its results file instead of a scenario.",
-    whole(0, INT64_MAX),
+point_option = click.option(
+    "--point", type=whole(0, INT64_MAX), metavar="N",
+    help="Replay this point of a sweep; give its results file instead of a scenario.",
 )  # fmt: skip
 scenario_options = combined(
     "source",
@@ -366,7 +348,10 @@ scenario_options = combined(
 def format_option(*formats: str) -> Decorator:
     """--format, one of these, by default the first, for `output.show`."""
     kind = click.Choice(formats)
-    return option("--format", "Output format.", kind, formats[0], to="form", kept=True)
+    return click.option(
+        "--format", "form", type=kind, default=formats[0], show_default=True, callback=keep,
+        expose_value=False, help="Output format.",
+    )  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -378,29 +363,35 @@ class RunOptions:
     jobs: int | None
 
 
-where_option = option(
-    "--where CONDITION", "Only points that meet this, such as 'rate.split_first_term<1% and "
-    "election_ms.p99<1.5s' or cluster.nodes=3,5; also with <=, >, >= and !=. Repeatable.",
-    multiple=True,
+where_option = click.option(
+    "--where", metavar="CONDITION", multiple=True,
+    help="Only points that meet this, such as 'rate.split_first_term<1% and election_ms.p99<1.5s' "
+    "or cluster.nodes=3,5; also with <=, >, >= and !=. Repeatable.",
 )  # fmt: skip
-quiet_option = option("-q, --quiet", _QUIET, kept=True)
-seed_option = option(
-    "-s, --seed S", "Random seed.  [default: from the scenario]", whole(0, SEED_MAX)
-)
+quiet_option = click.option(
+    "-q", "--quiet", is_flag=True, callback=keep, expose_value=False, help=_QUIET,
+)  # fmt: skip
+seed_option = click.option(
+    "-s", "--seed", type=whole(0, SEED_MAX), metavar="S",
+    help="Random seed.  [default: from the scenario]",
+)  # fmt: skip
 
 
 def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command:
     """-n -s -j, passed to the command as `settings`, a Settings; --format, -q and --progress."""
-    trials = option(
-        "-n, --trials N", "Number of trials, such as 1e6.  [default: from the scenario]",
-        whole(1, INT64_MAX),
+    trials = click.option(
+        "-n", "--trials", type=whole(1, INT64_MAX), metavar="N",
+        help="Number of trials, such as 1e6.  [default: from the scenario]",
     )  # fmt: skip
-    jobs = option(
-        "-j, --jobs J", "Number of workers; does not change the result.  [default: all cores]",
-        whole(1, _JOBS_MAX),
+    jobs = click.option(
+        "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
+        help="Number of workers; does not change the result.  [default: all cores]",
     )  # fmt: skip
     about = "Progress on stderr; auto is a bar on a terminal, else a line every 5 s."
-    progress = option("--progress", about, click.Choice(MODES), MODES[0], to="mode", kept=True)
+    progress = click.option(
+        "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
+        callback=keep, expose_value=False, help=about,
+    )  # fmt: skip
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
     return combined("settings", RunOptions, *options)(command)
 
@@ -417,24 +408,25 @@ def examples(*commands: str) -> str:
     return "\n  ".join(["\b\nExamples:", *commands])
 
 
-clients_option = option(
-    "--clients kubernetes|patroni|pd|cockroachdb",
-    "Also count how often outages cost such a client of the cluster its lease.",
-)
+clients_option = click.option(
+    "--clients", type=click.Choice(["kubernetes", "patroni", "pd", "cockroachdb"]),
+    help="Also count how often outages cost such a client of the cluster its lease.",
+)  # fmt: skip
 
 
 column_options = together(
-    option(
-        "--column NAME", "The column of the measured times, by its heading or its number from 1; "
-        "or a sheet, a benchmark or its metric.", kept=True,
+    click.option(
+        "--column", metavar="NAME", callback=keep, expose_value=False,
+        help="The column of the measured times, by its heading or its number from 1; or a sheet, "
+        "a benchmark or its metric.",
     ),
-    option(
-        "--unit UNIT", "The unit of measured times whose file names none: ns, us, ms or s.  "
-        "[default: ms]", unit_ms, kept=True,
+    click.option(
+        "--unit", type=unit_ms, metavar="UNIT", callback=keep, expose_value=False,
+        help="The unit of measured times whose file names none: ns, us, ms or s.  [default: ms]",
     ),
-    option(
-        "--per COLUMN", "Group the rows of measured times by the setting in this column; none "
-        "pools all rows.", kept=True,
+    click.option(
+        "--per", metavar="COLUMN", callback=keep, expose_value=False,
+        help="Group the rows of measured times by the setting in this column; none pools all rows.",
     ),
 )  # fmt: skip
 """--column, --unit and --per, for files of measured times."""

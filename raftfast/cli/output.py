@@ -11,7 +11,7 @@ from .._util import extras
 from .._util.files import check_name
 from ..errors import InputError, RunError
 from ..output import formats
-from .options import advise_readings, asked, keep, option, repeat, together
+from .options import advise_readings, asked, keep, repeat, together
 
 if TYPE_CHECKING:
     from ..output.plots.heat_map import Layout
@@ -91,20 +91,29 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
 
 
 picture_options = together(
-    option(
-        "--plot FILE", "Also draw the result, to a .svg, .png or .pdf file.",
-        callback=_can_write, expose_value=False,
+    click.option(
+        "--plot", metavar="FILE", callback=_can_write, expose_value=False,
+        help="Also draw the result, to a .svg, .png or .pdf file.",
     ),
-    option(
-        "--report FILE", "Also write a page to send to others, to an .html file.",
-        callback=_can_write, expose_value=False,
+    click.option(
+        "--report", metavar="FILE", callback=_can_write, expose_value=False,
+        help="Also write a page to send to others, to an .html file.",
     ),
 )  # fmt: skip
 """--plot and --report, for `draw`."""
 
 axes_options = together(
-    option("--x KEY", "Draw this key along the horizontal axis.", kept=True),
-    option("--y KEY", "Draw this key along the vertical axis.", kept=True),
-    option("--facet KEY", "Draw a panel for each value of this key.", kept=True),
-)
+    click.option(
+        "--x", metavar="KEY", callback=keep, expose_value=False,
+        help="Draw this key along the horizontal axis.",
+    ),
+    click.option(
+        "--y", metavar="KEY", callback=keep, expose_value=False,
+        help="Draw this key along the vertical axis.",
+    ),
+    click.option(
+        "--facet", metavar="KEY", callback=keep, expose_value=False,
+        help="Draw a panel for each value of this key.",
+    ),
+)  # fmt: skip
 """--x, --y and --facet, for `layout`."""

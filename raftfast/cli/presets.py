@@ -13,7 +13,7 @@ import click
 from ..output import formats
 from ..output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
 from ..output.reports.words import WIDTH
-from .options import complete_preset, format_option, option
+from .options import complete_preset, format_option
 from .output import show
 
 if TYPE_CHECKING:
@@ -29,7 +29,10 @@ _HEADINGS = {
 
 @click.command("presets", short_help="List the presets, or show one.")
 @click.argument("name", required=False, shell_complete=complete_preset)
-@option("--all", "Also list the presets of older versions. JSON and CSV always do.", to="lists_all")
+@click.option(
+    "--all", "lists_all", is_flag=True,
+    help="Also list the presets of older versions. JSON and CSV always do.",
+)  # fmt: skip
 @format_option(*formats.FORMATS)
 def command(name: str | None, lists_all: bool) -> None:
     """List the presets, or show NAME: its source, what it leaves out, and its TOML."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ..output.reports.words import amount, duration
+from .._util.wording import amount, duration
 from .options import advise_readings, asked
 
 if TYPE_CHECKING:

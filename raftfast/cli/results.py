@@ -8,13 +8,13 @@ from pathlib import Path
 import click
 
 from .._util.files import is_special, whole_file
+from .._util.wording import amount, duration
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Item, Lines, Listing, Table
-from ..output.reports.words import amount, duration, shell
-from ..sweeps.export import FORMATS as EXPORT_FORMATS
-from ..sweeps.export import export as write_rows
-from .options import as_argument, examples, format_option, is_given, option, where_option, whole
+from ..output.reports.words import shell
+from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
+from .options import as_argument, examples, format_option, is_given, where_option, whole
 from .output import axes_options, layout, picture_options, show
 
 _FAILURES_SHOWN = 5
@@ -66,32 +66,38 @@ def status(results: str) -> None:
     ),
 )
 @_results
-@option(
-    "--by COLUMN", "Sort by this column.  [default: election_ms.p99, or unavailable_ms.mean if "
-    "trials have a fixed duration]",
+@click.option(
+    "--by", metavar="COLUMN",
+    help="Sort by this column.  [default: election_ms.p99, or unavailable_ms.mean if trials have "
+    "a fixed duration]",
 )  # fmt: skip
-@option(
-    "--per KEY,KEY,...", "Show the best point for each combination of these keys, such as "
+@click.option(
+    "--per", metavar="KEY,KEY,...",
+    help="Show the best point for each combination of these keys, such as "
     "network.latency_ms,network.loss.",
 )  # fmt: skip
-@option(
-    "--frontier COLUMN", "Show the points that no other point beats in both --by and this column, "
-    "such as rate.split_first_term.",
+@click.option(
+    "--frontier", metavar="COLUMN",
+    help="Show the points that no other point beats in both --by and this column, such as "
+    "rate.split_first_term.",
 )  # fmt: skip
-@option(
-    "-n N", "Number of points, with --per for each combination.  [default: 10; 1 with --per; all "
-    "with --frontier]", whole(1, 10000), to="count",
+@click.option(
+    "-n", "count", type=whole(1, 10000), metavar="N",
+    help="Number of points, with --per for each combination.  [default: 10; 1 with --per; all "
+    "with --frontier]",
 )  # fmt: skip
 @click.option(
     "--largest/--smallest", "largest", default=None,
     help="Which values are best.  [default: smallest, but largest for rate.availability]",
 )  # fmt: skip
 @where_option
-@option(
-    "-c, --columns A,B,...", "Other columns to show; `raftfast export` lists all.  [default: what "
-    "fits the terminal]",
+@click.option(
+    "-c", "--columns", metavar="A,B,...",
+    help="Other columns to show; `raftfast export` lists all.  [default: what fits the terminal]",
 )  # fmt: skip
-@option("--importance", "Show instead how much each key matters for the column.")
+@click.option(
+    "--importance", is_flag=True, help="Show instead how much each key matters for the column.",
+)  # fmt: skip
 @picture_options
 @axes_options
 @format_option(*formats.FORMATS)
@@ -139,17 +145,20 @@ def top(
 
 @click.command(short_help="Write the points of a sweep as csv, json, jsonl, parquet or md.")
 @_results
-@option(
-    "--format", "Output format.  [default: from the suffix of --out, or csv]",
-    click.Choice(EXPORT_FORMATS), to="form",
+@click.option(
+    "--format", "form", type=click.Choice(EXPORT_FORMATS),
+    help="Output format.  [default: from the suffix of --out, or csv]",
 )  # fmt: skip
-@option("-o, --out FILE", "Output file.  [default: stdout]")
-@option("-c, --columns A,B,...", "Write only these columns, such as election_ms.p99.")
+@click.option("-o", "--out", metavar="FILE", help="Output file.  [default: stdout]")
+@click.option(
+    "-c", "--columns", metavar="A,B,...", help="Write only these columns, such as election_ms.p99.",
+)  # fmt: skip
 @where_option
-@option(
-    "--point K", "Write the samples of point K to the file of --samples instead.", whole(0, 2**31)
-)
-@option("--samples FILE", "A .csv, .npz or .parquet file for --point.")
+@click.option(
+    "--point", type=whole(0, 2**31), metavar="K",
+    help="Write the samples of point K to the file of --samples instead.",
+)  # fmt: skip
+@click.option("--samples", metavar="FILE", help="A .csv, .npz or .parquet file for --point.")
 def export(
     results: str,
     form: str | None,

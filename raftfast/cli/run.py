@@ -20,7 +20,6 @@ from .options import (
     advise_once,
     clients_option,
     examples,
-    option,
     run_options,
     scenario_options,
     tell,
@@ -57,9 +56,9 @@ class _WithScenarios(click.Command):
 )
 @scenario_options
 @run_options
-@option(
-    "--samples FILE", "Also write the measurements of every trial to a .csv, .npz or .parquet "
-    "file.", FILE,
+@click.option(
+    "--samples", type=FILE, metavar="FILE",
+    help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
 @clients_option
 @picture_options

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from .._util.printable import joined
 from .._util.toml import inline, pairs
+from .._util.wording import joined
 from ..output import formats
 from ..output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
 from ..output.reports.words import WIDTH
@@ -190,7 +190,7 @@ def _best() -> list[Item]:
 
 
 def _cost(cost: Sequence[float]) -> str:
-    from ..output.reports.rates import time
+    from .._util.wording import time
 
     return f"{time(cost[0])}, {cost[1]:.0f}/month"
 

@@ -15,12 +15,10 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from .._util import cores
-from .._util.printable import counted
+from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
-from ..output.reports.words import duration
-from ..sweeps.export import FORMATS as EXPORT_FORMATS
-from ..sweeps.export import export
+from ..sweeps.export import FORMATS as EXPORT_FORMATS, export
 from .options import (
     RunOptions,
     advise,
@@ -29,7 +27,6 @@ from .options import (
     builtin_option,
     examples,
     keys_option,
-    option,
     preset_option,
     repeat,
     run_options,
@@ -75,28 +72,31 @@ def _shard(text: str) -> tuple[int, int]:
     ),
 )
 @click.argument("file", required=False, metavar="[FILE]")
-@option(
-    "-o, --out FILE", "Results file.  [default: the one to continue, or a spec's name with .db; "
-    "otherwise none]",
+@click.option(
+    "-o", "--out", metavar="FILE",
+    help="Results file.  [default: the one to continue, or a spec's name with .db; otherwise none]",
 )  # fmt: skip
 @preset_option("Start from a preset, without a spec.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
 @strategy_option("To vary it: -L strategy=A,B.")
 @keys_option("Set a key of every point. Repeatable.")
-@option(
-    "-P KEY=START..STOP[:STEP]", "Vary a key over a range that includes STOP, such as "
-    "network.loss=0%..5%:1%. Repeatable.", to="ranges", multiple=True,
+@click.option(
+    "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
+    help="Vary a key over a range that includes STOP, such as network.loss=0%..5%:1%. Repeatable.",
 )  # fmt: skip
-@option("-L KEY=A,B,...", "Vary a key over these values. Repeatable.", to="lists", multiple=True)
-@option(
-    "--executor processes|threads|dask", "Where to run the points; does not change the results.",
-    default="processes",
+@click.option(
+    "-L", "lists", metavar="KEY=A,B,...", multiple=True,
+    help="Vary a key over these values. Repeatable.",
 )  # fmt: skip
-@option("--scheduler ADDRESS", "Dask scheduler, such as tcp://host:8786.")
-@option("--shard K/N", "Run part K of N; see `raftfast merge`.", _shard)
-@option("--samples", "Also save the measurements of every trial.")
-@option("--fail-fast", "Stop at the first point that fails.")
-@option("--dry-run", "Show some points and the estimated duration.")
+@click.option(
+    "--executor", type=click.Choice(["processes", "threads", "dask"]), default="processes",
+    show_default=True, help="Where to run the points; does not change the results.",
+)  # fmt: skip
+@click.option("--scheduler", metavar="ADDRESS", help="Dask scheduler, such as tcp://host:8786.")
+@click.option("--shard", type=_shard, metavar="K/N", help="Run part K of N; see `raftfast merge`.")
+@click.option("--samples", is_flag=True, help="Also save the measurements of every trial.")
+@click.option("--fail-fast", is_flag=True, help="Stop at the first point that fails.")
+@click.option("--dry-run", is_flag=True, help="Show some points and the estimated duration.")
 @picture_options
 @axes_options
 @run_options

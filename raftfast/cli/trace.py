@@ -15,7 +15,6 @@ from .options import (
     ScenarioSource,
     advise,
     examples,
-    option,
     run_options,
     scenario_options,
     whole,
@@ -45,11 +44,11 @@ def _trial(text: str) -> int | str:
     ),
 )
 @scenario_options
-@option(
-    "--trial K|worst", "Number of the trial, from 0, or the slowest of the run.", _trial,
-    required=True,
+@click.option(
+    "--trial", type=_trial, metavar="K|worst", required=True,
+    help="Number of the trial, from 0, or the slowest of the run.",
 )  # fmt: skip
-@option("--summary", "Write a line for each term, not for each event.")
+@click.option("--summary", is_flag=True, help="Write a line for each term, not for each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
 @picture_options
 def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summary: bool) -> None:

@@ -19,7 +19,6 @@ from .options import (
     examples,
     format_option,
     keys_option,
-    option,
     preset_option,
     quiet_option,
     repeat,
@@ -38,38 +37,52 @@ from .output import picture_options, show
     ),
 )
 @click.argument("files", nargs=-1)
-@option("--prometheus URL", "A Prometheus that scrapes the members, such as http://localhost:9090.")
-@option("--since DURATION", "How much of its history to read.", seconds, "90d")
-@option("--demo", "Use the included sample data.")
-@option("--needless RATE", "How many needless elections you accept.", rate_or_zero, "1/month")
-@option(
-    "--goal failover|availability", "The shortest failover for --needless, or the least time "
-    "without a leader.", default="failover",
+@click.option(
+    "--prometheus", metavar="URL",
+    help="A Prometheus that scrapes the members, such as http://localhost:9090.",
 )  # fmt: skip
-@option("--crashes RATE", "How often the leader crashes.", rate, "1/month")
+@click.option(
+    "--since", type=seconds, metavar="DURATION", default="90d", show_default=True,
+    help="How much of its history to read.",
+)  # fmt: skip
+@click.option("--demo", is_flag=True, help="Use the included sample data.")
+@click.option(
+    "--needless", type=rate_or_zero, metavar="RATE", default="1/month", show_default=True,
+    help="How many needless elections you accept.",
+)  # fmt: skip
+@click.option(
+    "--goal", type=click.Choice(["failover", "availability"]), default="failover",
+    show_default=True,
+    help="The shortest failover for --needless, or the least time without a leader.",
+)  # fmt: skip
+@click.option(
+    "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,
+    help="How often the leader crashes.",
+)  # fmt: skip
 @clients_option
-@option(
-    "--lost-leases RATE", "How often that client may lose its lease, such as 1/year. Without "
-    "--clients, the client is Kubernetes.",
-    rate,
+@click.option(
+    "--lost-leases", type=rate, metavar="RATE",
+    help="How often that client may lose its lease, such as 1/year. Without --clients, the client "
+    "is Kubernetes.",
 )  # fmt: skip
 @preset_option("The system, instead of that of the files; without files, needs --stalls.")
 @keys_option("Set a key or a setting, such as the current election-timeout=2500. Repeatable.")
-@option(
-    "--stalls RATE", "How often the leader stalls. With five servers, that is a fifth of all "
-    "stalls.", rate_or_zero,
+@click.option(
+    "--stalls", type=rate_or_zero, metavar="RATE",
+    help="How often the leader stalls. With five servers, that is a fifth of all stalls.",
 )  # fmt: skip
-@option("--stall-ms LOW..HIGH", "For how long; all lengths between are equally likely.", lengths_ms)
-@option(
-    "--save FILE", "Write the cluster as a scenario, for `raftfast run` and other commands.",
-    FILE,
+@click.option(
+    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
+    help="For how long; all lengths between are equally likely.",
 )  # fmt: skip
-@option(
-    "--for",
-    "Where you set the options of etcd, which also tells its defaults.",
-    click.Choice(PLACES),
-    to="place",
-)
+@click.option(
+    "--save", type=FILE, metavar="FILE",
+    help="Write the cluster as a scenario, for `raftfast run` and other commands.",
+)  # fmt: skip
+@click.option(
+    "--for", "place", type=click.Choice(PLACES),
+    help="Where you set the options of etcd, which also tells its defaults.",
+)  # fmt: skip
 @picture_options
 @format_option(*formats.FORMATS)
 @quiet_option

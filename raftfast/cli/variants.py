@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._util.toml import inline
 from ..errors import InputError
-from ..scenarios.named_strategies import is_parameter
-from ..scenarios.named_strategies import named as named_strategies
+from ..scenarios.named_strategies import is_parameter, named as named_strategies
 from ..scenarios.preset import is_file
 from ..sweeps.storage.database import is_database
 from .options import ScenarioSource, advise, advise_once

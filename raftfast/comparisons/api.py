@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -11,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.aliases import Progress
 from .._util.error_messages import hint
 from .._util.interrupts import interruptible
-from ..errors import InputError
-from ..runs.batch import Progress
+from ..errors import InputError, Interrupted, Notice
 from ..runs.result import Result, check_memory, run
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
@@ -57,7 +58,7 @@ def compare(
     seed: int | None = None,
     jobs: int | None = None,
     band: float = BAND,
-    correction: str = "holm",
+    correction: Literal["holm", "bh", "none"] = "holm",
     metrics: Sequence[str] = (),
     until: str | None = None,
     max_trials: int | None = None,
@@ -99,6 +100,9 @@ def compare(
     scenarios without "own" stalls, and invalid options.
     """
     check_options(band, correction, until)
+    if band >= 1:
+        warnings.warn(f"band is a share, so {band:g} means {100 * band:g} %", Notice, stacklevel=2)
+    metrics = [metrics] if isinstance(metrics, str) else metrics
     if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple)]:
         if len(times) < len(sides):
             raise InputError("measured times can only be compared with each other", key="compare")
@@ -138,7 +142,7 @@ def compare(
     simulated.insert(0, simulated.pop(first))
     labels.insert(0, labels.pop(first))
     check_stops(labels, [_scenario(side) for side in simulated])
-    begin = trials or _scenario(simulated[0]).trials
+    begin = _scenario(simulated[0]).replace(**{} if trials is None else {"trials": trials}).trials
     most = max(MAX_TRIALS, begin) if max_trials is None else max_trials
     sizes = looks(begin, most) if until == DECIDED else [begin]
     check_memory(sizes[-1], len(simulated), _TRIAL_BYTES)
@@ -166,7 +170,7 @@ def with_prices(
     return replace(compared, prices=prices, stalls=stalls)
 
 
-class ComparisonInterrupted(KeyboardInterrupt):
+class ComparisonInterrupted(Interrupted):
     """Ctrl-C after at least one look; `compared` is the result of the last one."""
 
     def __init__(self, compared: Compared) -> None:

@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Floats
 from ..statistics.differences import ALPHA, UNKNOWN, Ends, z_of
 from ..statistics.effects import (
     VALUES_MAX,
@@ -22,7 +23,6 @@ from ..statistics.effects import (
     levels_of_scattered,
     product_of_scattered,
 )
-from ..statistics.summary import Floats
 from ..sweeps.specs.axes import Axis
 
 _INTERACTING_MAX = 12

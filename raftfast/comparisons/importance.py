@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from .._util.array_types import Floats
 from ..statistics.columns import TIMES
 from ..statistics.intervals import PERCENTILES, Z
-from ..statistics.summary import Floats
 from ..sweeps.results import SweepResult
 from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unknown_effect
 from .selection import GridColumn

@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from .._util.array_types import Floats
 from .._util.error_messages import Origin
-from .._util.printable import number
+from .._util.wording import number
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, default_name, read_elections
 from ..readers.headings import ELECTIONS, Wanted
@@ -20,7 +21,7 @@ from ..statistics.differences import UNKNOWN, Difference, Ends, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import Floats, summarise, wilson
+from ..statistics.summary import summarise, wilson
 from .metric_rows import BAND, Comparison, Differences, judge
 from .result import Compared, PairwiseResult, Side
 from .verdicts import SIGNIFICANT

@@ -8,7 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
-from ..runs.batch import Progress, TrialsDone
+from .._util.aliases import Progress
+from ..runs.batch import TrialsDone
 from ..scenarios.distributions import Distribution
 from ..tuning.expectation import Expectation, Stalling, expect
 from ..tuning.stall_rates import Stalls, of_distribution, of_scenario

@@ -18,7 +18,7 @@ from .metric_rows import Comparison, Differences, Trials, find, judge
 
 if TYPE_CHECKING:
     from ..runs.result import Result
-    from ..scenarios.scenario import Simulated
+    from ..scenarios.simulated import Simulated
     from ..statistics.quantiles import Sample
     from ..tuning.stall_rates import Stalls
     from .prices import Price

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Floats
 from ..errors import InputError
-from ..statistics.summary import Floats
 from ..sweeps.results import SweepResult
 from ..sweeps.specs.grid import Grid
 

@@ -8,21 +8,19 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-from numpy.typing import NDArray
 
+from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
 from ..statistics.columns import TIMES
 from ..statistics.differences import ALPHA, Difference, rate_difference
 from ..statistics.intervals import PERCENTILES
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import RATES, Floats
+from ..statistics.summary import RATES
 from .metrics import AGAINST, COUNTS, ON_REQUEST, Chosen, names, plain
 
 if TYPE_CHECKING:
     from ..runs.result import Result
-
-Bools = NDArray[np.bool_]
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,17 +16,17 @@ from itertools import accumulate, chain, groupby
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .._util.aliases import Progress
+from .._util.array_types import Floats
 from .._util.cores import map_in_processes
 from .._util.error_messages import Origin, hint
 from .._util.toml import inline
 from ..errors import InputError
-from ..runs.batch import Progress
 from ..scenarios.layers import parse_value
 from ..statistics.columns import COLUMNS, digest_of
 from ..statistics.differences import Difference, quotient
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.intervals import Z
-from ..statistics.summary import Floats
 from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from statistics import NormalDist
 
-from .._util.printable import number
+from .._util.wording import number
 from ..statistics.columns import TIMES
 from ..statistics.differences import ALPHA, Difference, z_of
 from ..statistics.intervals import PERCENTILES

@@ -31,7 +31,8 @@ PACKET_REPOLL = 11  # a candidate repeats its request to voters that have not an
 PACKET_WRITE = 12  # a server begins a slow write of clients' entries
 PACKET_CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
 
-# Events that may restart a server's timer. They are bits, because one handler can cause several.
+# Events that may restart a server's timer (ON_). They are bits, because one handler can cause
+# several.
 ON_START = 1  # the server started
 ON_CONTACT = 2  # it accepted an append request of its own or a higher term
 ON_VOTE_GRANTED = 4  # it granted a vote
@@ -168,25 +169,27 @@ COLUMNS_SIZE = 20
     COLUMN_LEASELESS_MS,
 ) = range(COLUMNS_SIZE)
 
-# Invariants of Raft that a trial can violate (bits, safety.py).
+# The ways in which a trial can violate the safety of Raft (bits, safety.py).
 UNSAFE_TERM_WENT_BACK = 1
 UNSAFE_VOTED_TWICE = 2
 UNSAFE_TWO_LEADERS = 4
 UNSAFE_NO_MAJORITY = 8
 
-# How a server decides on pre-votes, how long it refuses votes because it has a leader (STICKY), for
-# which answers a candidate waits although it has enough votes (WAIT), and when a leader asks
-# whether a quorum still answers (QUORUM_CHECK).
+# How a server decides on a pre-vote.
 PRE_VOTE_BY_LEASE = 1
 PRE_VOTE_BY_LOG = 2
 PRE_VOTE_HEARTBEAT_DEAD = 3
+# How long a server refuses votes because it has a leader.
 STICKY_BY_AGE = 1
 STICKY_UNTIL_TIMEOUT = 2
-ANSWER_SILENT = 0  # how a server answers a request for its vote
+# How a server answers a request for its vote.
+ANSWER_SILENT = 0
 ANSWER_GRANTED = 1
 ANSWER_REFUSED = 2
+# The responses for which a candidate waits although it has enough votes.
 WAIT_FOR_ALL = 1
 WAIT_FOR_HIGHER = 2
+# When a leader checks that a quorum still responds.
 QUORUM_CHECK_BY_AGE = 1
 QUORUM_CHECK_PERIODIC = 2
 
@@ -256,13 +259,12 @@ INSTRUCTION_SIZE = 5
 ) = range(13)
 EXP_MAX = 709.0  # Python's `exp` raises an error a little above this
 
-# Dynatune: the fewest measurements to tune by, the most in a list, the deviations in a timeout,
-# how rarely all heartbeats of a timeout may be lost (once in so many), and the shortest interval.
-LIST_MIN = 10
-LIST_MAX = 1000
-TIMEOUT_SIGMAS = 2
-ALL_LOST_ONCE_IN = 1000
-HEARTBEAT_MIN_NS = 1_000_000
+# Dynatune (dynatune.py).
+LIST_MIN = 10  # the number of measured round trips that tuning needs
+LIST_MAX = 1000  # the number of round trips that a follower keeps
+TIMEOUT_SIGMAS = 2  # a timeout is the mean round trip plus this many standard deviations
+ALL_LOST_ONCE_IN = 1000  # all heartbeats within a timeout may be lost once in this many timeouts
+HEARTBEAT_MIN_NS = 1_000_000  # the shortest heartbeat interval
 
 # How the priority that a server needs to campaign decreases (backoff.py).
 PRIORITY_DECAY = 1
@@ -288,9 +290,9 @@ RANDOM_SERVER = -3
 RANDOM_PEER = -4  # the other end of a link whose one end is RANDOM_SERVER
 
 # Sizes and limits, and flags in packets and keys. Times are in ns.
-SERVERS_SIZE = 1048  # of arrays by server: above the maximum, no power of two (cache conflicts)
+SERVERS_SIZE = 1048  # the size of arrays by server; a power of two would cause cache conflicts
 BALLOT_WORDS = 16  # 64-bit words that hold one bit for each server
-TERM_LIMIT = 1 << 23  # all terms are below
+TERM_LIMIT = 1 << 23  # all terms are below this number
 TRANSFER_FLAG = 1 << 35  # in the payload of a vote request: the leader requested the campaign
 PROCESSING = 8  # in a key: the number is for the receiver's processing time, not for the latency
 PAYLOAD_MAX = (1 << 36) - 1
@@ -305,13 +307,14 @@ FIRST_PASS_NS = 1_000_000  # in a cold start, the time at which a polling loop b
 # How long TCP waits at least before it sends a message again, in addition to the round trip. Linux
 # sets its timer to 200 ms (TCP_RTO_MIN), and it fires after 213 (measured with Linux 6.18).
 RETRANSMIT_MIN_NS = 213_000_000
-RECONNECT_NS = 5_000_000_000  # without an answer, until a connection is closed (etcd, rafthttp)
-ENTRY_SHIFT = 15  # entries are numbered by the time at which a leader appends them, in 2^15 ns;
-# in longer steps if a trial lasts more than 13 days
-# Heartbeats skipped at once if each costs a random number: trials must be quick to cancel.
+RECONNECT_NS = 5_000_000_000  # a connection is closed after this silence (etcd, rafthttp)
+# Entries are numbered by the time at which a leader appends them, in steps of 2^15 ns. The steps
+# are longer if a trial lasts more than 13 days.
+ENTRY_SHIFT = 15
+# The most heartbeats to skip at once if each needs a random number, so that Ctrl-C acts quickly.
 ROUNDS_MAX = 1 << 16
-MISSES_MAX = 5  # lost heartbeats in a row that are skipped, if the timeouts allow so many
-DELAY_MAX = 10**18  # of a link; its sum with any time of a trial fits 64 bits
+MISSES_MAX = 5  # the most lost heartbeats in a row that are skipped
+DELAY_MAX = 10**18  # the longest delay of a link; added to any time of a trial, it fits 64 bits
 
 # Lanes (lanes.py).
 LANE_COLUMNS = 20  # the number of columns that `Lanes` writes
@@ -341,11 +344,11 @@ HISTOGRAM_VALUE_END = 1 << 60  # more than three times the longest trial
 HISTOGRAM_BINS = 52225  # 1 for missing values, EXACT_END, and 49 octaves
 HISTOGRAM_TRIALS_MAX = (1 << 31) - 1
 LONG_VALUE = 1 << 51  # from here on, the sums of a block could exceed 64 bits
-LONG_TRIALS_MAX = 1 << 27  # if there are such values
+LONG_TRIALS_MAX = 1 << 27  # the most trials of a histogram that has values above LONG_VALUE
 HISTOGRAM_BLOCK = 1 << 11  # trials whose squared values can be added in 64 bits
 FOLD_SIZE = 4  # trials that are combined into one number of a digest
-LIMB_BITS = 25  # of the lower part of a sum
-TOP_SHIFT = 17  # of the upper part of a long value's higher limb
+LIMB_BITS = 25  # the width of the lower part of a sum
+TOP_SHIFT = 17  # the position of the upper part in a long value's higher limb
 
 # No term, no server, and the receivers of a message to several servers.
 NO_TERM = -1

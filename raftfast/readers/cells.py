@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from .._util import units
 from .._util.error_messages import show
-from .._util.printable import joined
 from .._util.units import MS_MAX, TIMES_MS
+from .._util.wording import joined
 from .text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}

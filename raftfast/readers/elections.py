@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .._util.error_messages import Origin
-from .._util.printable import counted, joined
 from .._util.units import MS_MAX, time_symbol
+from .._util.wording import counted, joined
 from .benchmarks import Benchmark, Output
 from .headings import ELECTIONS, Wanted
 from .reading import Reading, announce

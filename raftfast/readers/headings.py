@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from itertools import chain, islice, takewhile
 from typing import NamedTuple
 
-from .._util.printable import joined
 from .._util.units import TIMES_MS
+from .._util.wording import joined
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
 from .tables import COUNTER, Row, TextTable, counts_up
 

@@ -10,7 +10,7 @@ from pathlib import PurePath
 from typing import NamedTuple
 
 from .._util.error_messages import Origin, show
-from .._util.printable import counted, joined
+from .._util.wording import counted, joined
 from .cells import (
     EMPTY,
     ONE_WAY,

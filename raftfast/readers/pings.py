@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from .._util.printable import counted
 from .._util.units import MS_MAX
+from .._util.wording import counted
 from .reading import Reading
 from .text_files import TextFile
 

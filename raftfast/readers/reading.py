@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
+from .._util.wording import counted
+
 _EXAMPLES = 4
 _EXAMPLE_WIDTH = 30
 
@@ -28,13 +30,13 @@ class Reading(NamedTuple):
     left_out: Mapping[str, list[str]] = {}
 
     def __str__(self) -> str:
-        text = ", ".join(_counted(count, noun) for noun, count in self.used.items()) or "nothing"
+        text = ", ".join(counted(count, noun) for noun, count in self.used.items()) or "nothing"
         text += f" from column {self.column}" if self.column else ""
         text += f", in {self.unit}" if self.unit else ""
         parts = [f"{self.file}: {text}", *self.notes]
         for noun, labels in self.left_out.items():
             examples = f" ({', '.join(shown)})" if (shown := _examples(labels)) else ""
-            parts += [f"{_counted(len(labels), noun)} left out{examples}"] if labels else []
+            parts += [f"{counted(len(labels), noun)} left out{examples}"] if labels else []
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:
@@ -45,11 +47,6 @@ class Reading(NamedTuple):
             if labels
         ]
         return {**self._asdict(), "used": dict(self.used), "left_out": left_out}
-
-
-def _counted(count: int, noun: str) -> str:
-    head, of, rest = noun.partition(" of ")
-    return f"{count:,} {head}{'s' * (count != 1)}{of}{rest}"
 
 
 def _examples(labels: Iterable[str]) -> list[str]:

@@ -8,7 +8,7 @@ from pathlib import PurePath
 from typing import NamedTuple
 
 from .._util.error_messages import Origin
-from .._util.printable import counted, joined
+from .._util.wording import counted, joined
 from ..errors import InputError
 from . import fio
 from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, is_unit, named_unit

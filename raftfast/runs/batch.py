@@ -4,22 +4,18 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
 from .. import engine as engines
 from .._util import cores
+from .._util.aliases import Progress
 from .._util.interrupts import in_threads
 from ..core import constants
 from ..core.config import EngineConfig
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
 from .worker import ChunkResults, Worker
-
-Progress = Callable[[int, int], None]
-"""Called now and then, in the caller's thread, with the numbers of trials done and requested. The
-first one can be a `TrialsDone`."""
 
 
 class TrialsDone(int):

@@ -14,7 +14,7 @@ from msgspec.msgpack import encode
 from msgspec.structs import asdict, replace
 
 from ..core.config import NETWORK_FIELDS, RECONFIGURABLE, EngineConfig
-from ..scenarios.scenario import Simulated
+from ..scenarios.simulated import Simulated
 from .engine_config import environment_fields, environment_inputs, server_fields, server_inputs
 
 Grouped = TypeVar("Grouped")

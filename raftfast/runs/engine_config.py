@@ -28,7 +28,6 @@ from ..core.config import (
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
 from ..scenarios.distributions import Distribution
-from ..scenarios.scenario import Simulated
 from ..scenarios.schema import (
     Cluster,
     Event,
@@ -40,6 +39,7 @@ from ..scenarios.schema import (
     Stop,
     Timeouts,
 )
+from ..scenarios.simulated import Simulated
 from ..scenarios.timer_policies import policy, ranges
 from .distribution_table import DistributionTable, share_above
 from .strategy_config import strategy_config

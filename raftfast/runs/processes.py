@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from .._util.cores import process_pool
 from .._util.interrupts import end_with_parent
 from ..core.config import EngineConfig
-from .worker import Chunks, Worker
+from .worker import ChunkResults, Worker
 
 _worker: Worker | None = None
 
@@ -32,7 +32,9 @@ def _run_in_process(seed: int, first: int, count: int) -> tuple[int, NDArray[np.
     return first, values, events
 
 
-def run_processes(config: EngineConfig, engine: str, seed: int, trials: range, jobs: int) -> Chunks:
+def run_processes(
+    config: EngineConfig, engine: str, seed: int, trials: range, jobs: int
+) -> ChunkResults:
     """Run trials on several processes, which end when the generator is closed."""
     size = max(1, min(1000, len(trials) // (4 * jobs)))
     starts = iter(trials[::size])

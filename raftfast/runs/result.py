@@ -13,19 +13,20 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from .. import engine as engines
+from .._util.aliases import Progress
+from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
 from .._util.interrupts import interruptible
 from ..core import constants
 from ..core.config import EngineConfig
-from ..errors import InputError
+from ..errors import InputError, Interrupted
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
 from ..statistics.columns import Columns
 from ..statistics.histograms.exact import ExactSummary
-from ..statistics.summary import Floats, Ints
 from ..version import VERSION
 from . import sample_files
-from .batch import Batch, Progress, run_batch
+from .batch import Batch, run_batch
 from .engine_config import engine_config
 from .worker import Worker
 
@@ -77,8 +78,8 @@ def run(
         scenario = scenario.replace(trials=trials)
     if seed is not None:
         scenario = scenario.replace(seed=seed)
-    if jobs is not None and jobs < 1:
-        raise InputError(f"{jobs}: must be at least 1", key="jobs")
+    if engine not in (None, engines.COMPILED, engines.PYTHON):
+        raise InputError(f"{engine!r}: must be compiled or python", key="engine")
     check_memory(scenario.trials, trial_bytes=_TRIAL_BYTES)
     if strategy is not None:
         scenario = scenario.with_strategy(strategy)
@@ -101,7 +102,7 @@ def run(
     return Result(scenario, config, batch, engine)
 
 
-class RunInterrupted(KeyboardInterrupt):
+class RunInterrupted(Interrupted):
     """Ctrl-C after some trials; `result` has them."""
 
     def __init__(self, result: Result) -> None:

@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._util.error_messages import Origin, suggestions
-from .._util.printable import joined
 from .._util.units import DAY_MS, MS_MAX
+from .._util.wording import joined
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.

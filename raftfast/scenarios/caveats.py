@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from .scenario import Simulated
     from .schema import Event, Start, Stop  # `raftfast --help` imports this module.
+    from .simulated import Simulated
 
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")

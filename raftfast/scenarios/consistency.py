@@ -15,7 +15,7 @@ from .._util.error_messages import show
 from ..errors import InputError
 from .clients import LEASES, Clients
 from .fault_events import check_events
-from .layers import Given
+from .given import Given
 from .named_strategies import is_code
 from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
 from .timer_policies import POLICIES

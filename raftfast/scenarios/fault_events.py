@@ -9,7 +9,7 @@ from .._util.error_messages import show
 from .._util.limits import ns
 from ..core import constants
 from .distributions import Distribution
-from .layers import Given
+from .given import Given
 from .schema import EVENTS, Cluster, Event, directed
 
 _TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}

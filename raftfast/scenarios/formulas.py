@@ -14,7 +14,7 @@ from functools import lru_cache, reduce
 from itertools import pairwise
 
 from .._util.error_messages import show, suggestion
-from .._util.printable import joined
+from .._util.wording import joined
 from ..core import constants
 from ..core.config import FormulaConfig
 from ..errors import InputError

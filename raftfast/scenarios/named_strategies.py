@@ -11,18 +11,16 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 from msgspec import Struct
 
 from .._util.error_messages import Origin, hint, show
-from .._util.printable import joined
 from .._util.units import MS_MAX
+from .._util.wording import joined
+from .given import Given
 from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
-
-if TYPE_CHECKING:
-    from .layers import Given
 
 CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
 """FILE.py:Class, as the command line names a strategy in Python."""

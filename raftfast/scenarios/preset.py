@@ -12,7 +12,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._util.error_messages import Origin, suggestions
-from .._util.printable import joined
+from .._util.wording import joined
 from ..errors import InputError
 
 if TYPE_CHECKING:

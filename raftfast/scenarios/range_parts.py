@@ -8,15 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from .._util.error_messages import Origin
-from .._util.printable import joined
 from .._util.units import MS_MAX
+from .._util.wording import joined
+from .given import Given
 from .schema import KEYS, Timeouts, checked
-
-if TYPE_CHECKING:
-    from .layers import Given
 
 PARTS = ("low", "high", "width", "ratio")
 

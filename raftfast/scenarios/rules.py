@@ -17,7 +17,8 @@ from ..errors import InputError
 from . import schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
-from .layers import Given, Layer, merge_layers, nested, with_derived_keys
+from .given import Given, Layer
+from .layers import merge_layers, nested, with_derived_keys
 from .notation import integer
 from .preset import is_preset
 from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked

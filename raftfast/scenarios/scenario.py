@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any
 from .._util import toml
 from .._util.error_messages import Origin
 from ..errors import InputError
-from . import builtin, consistency, named_strategies, rules, schema, settings
+from . import builtin, consistency, named_strategies, rules, settings
 from .caveats import CONDITIONS, late_events
-from .clients import Clients
-from .layers import Layer, flatten, from_keys, from_overrides, merge_layers, nested, read_toml
-from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset
-from .preset import load as load_preset
+from .given import SETTINGS, Layer
+from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
+from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset, load as load_preset
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
-from .settings import SETTINGS, Setting
+from .settings import Setting
+from .simulated import Simulated
 from .timer_policies import POLICIES
 
 if TYPE_CHECKING:
@@ -29,29 +29,6 @@ if TYPE_CHECKING:
 
 _REPLACED = "replace"
 TOP_TABLES = tuple(table for table in TABLES if table and "." not in table)
-
-
-@dataclass(frozen=True)
-class Simulated:
-    """What decides the results of a trial: the seed and the tables of a valid scenario."""
-
-    seed: int
-    cluster: schema.Cluster
-    timeouts: schema.Timeouts
-    protocol: schema.Protocol
-    network: schema.Network
-    node: schema.Node
-    scenario: schema.Start
-    stop: schema.Stop
-    clients: Clients
-
-    @property
-    def outage_ms(self) -> float | None:
-        """The length of an outage to assume if none was seen: the longest election timeout.
-
-        None unless trials end after a fixed duration.
-        """
-        return None if self.stop.lasting_ms is None else self.timeouts.election_ms[1]
 
 
 @dataclass(frozen=True, repr=False)

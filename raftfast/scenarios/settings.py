@@ -14,23 +14,19 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, cached_property
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 import msgspec
 from msgspec import Struct
 
 from .._util.error_messages import Origin, unknown_key
-from .._util.printable import joined
 from .._util.units import MS_MAX
+from .._util.wording import joined
 from ..errors import InputError, UnknownKeyError
 from . import notation, preset
+from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
 from .schema import KEYS, STRATEGY, TABLES, checked
-
-if TYPE_CHECKING:
-    from .layers import Given, Layer
-
-SETTINGS = "settings"
 
 _DOT = f"{SETTINGS}."
 _DECLARATION = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\].*((?:\n(?!\[).*)*)', re.MULTILINE)

@@ -18,7 +18,7 @@ from typing import Any
 
 from .. import callbacks
 from .._util.files import read_text
-from .._util.printable import joined
+from .._util.wording import joined
 from ..errors import InputError
 from .named_strategies import CODE_FILE
 

@@ -11,8 +11,8 @@ from msgspec import Meta, Struct
 
 from .._util.error_messages import Origin, show
 from .._util.limits import NODES_MAX, SEED_MAX
-from .._util.printable import joined
 from .._util.units import MS_MAX
+from .._util.wording import joined
 from .distributions import Distribution
 
 DURATION_MS_MAX = 3.2e11

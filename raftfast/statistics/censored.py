@@ -12,8 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Floats, Ints
 from .intervals import INTERVALS, PERCENTILES, Z
-from .summary import SURVIVAL_SLACK, Floats, Ints
+from .summary import SURVIVAL_SLACK
 from .uncensored import interval_ranks
 
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Ends, z_of
-from .summary import Floats
 
 VALUES_MAX = 1000
 """With more values, the effect of a setting in a grid with gaps takes too long to find."""

@@ -8,6 +8,7 @@ from collections.abc import Callable
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Bools, Floats
 from .differences import (
     ALPHA,
     UNKNOWN,
@@ -21,7 +22,6 @@ from .differences import (
     unchanged,
     z_of,
 )
-from .summary import Floats
 
 _ROUNDING = 1e-14
 """A standard error below this share of the means is a rounding error."""
@@ -216,9 +216,6 @@ def _placements(ascending: Floats, values: Floats) -> Floats:
     """The share of `ascending` that is below each value; ties count half."""
     below = np.searchsorted(ascending, values, "left")
     return np.asarray((below + np.searchsorted(ascending, values, "right")) / (2 * ascending.size))
-
-
-Bools = NDArray[np.bool_]
 
 
 def log_rank(

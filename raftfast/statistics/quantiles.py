@@ -16,9 +16,10 @@ from functools import lru_cache
 
 import numpy as np
 
+from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
 from .intervals import quantile_ranks
-from .summary import SURVIVAL_SLACK, Floats, Ordered
+from .summary import SURVIVAL_SLACK, Ordered
 from .uncensored import quantiles
 
 _POINTS, _STEP = 4181, 2584

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from .summary import Floats
+from .._util.array_types import Floats
 
 _RUNS_MIN = 6
 """From this many runs on, their own noise can be estimated."""

@@ -10,13 +10,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.array_types import Floats, Ints
 from . import uncensored
 from .columns import COLUMNS
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
 from .uncensored import IntervalEnds, interval
-
-Floats = NDArray[np.float64]
-Ints = NDArray[np.int64]
 
 FLAGS = ("censored", "split_first_term")
 """Columns that are reported as rates and not as metrics."""

@@ -8,12 +8,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
+from .._util.array_types import Floats, Ints
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 
-Floats = NDArray[np.float64]
-Ints = NDArray[np.int64]
 IntervalEnds = list[float | None] | None
 
 Pick = Callable[[Ints], Floats]

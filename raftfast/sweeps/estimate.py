@@ -10,7 +10,7 @@ from typing import NamedTuple
 from .. import engine
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
-from ..scenarios.scenario import Simulated
+from ..scenarios.simulated import Simulated
 from ..statistics.columns import BLOCK
 from .plan import POINT_S
 from .specs.spec import Spec

@@ -8,16 +8,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from .._util.array_types import Floats
 from ..errors import Notice
 from ..statistics.columns import BLOCK
 from ..statistics.histograms import rows
 from ..statistics.histograms.histograms import Histograms, merge
-from ..statistics.summary import Floats
 from ..version import VERSION
 from .part import DIGEST_BYTES, Part
 from .points import Piece, Runner
-from .specs.adaptive import has_enough, needed_columns
-from .specs.spec import Spec
+from .specs.spec import Spec, has_enough, needed_columns
 from .storage.store import Store
 
 POINT_S = 1e-4

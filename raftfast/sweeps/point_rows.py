@@ -7,13 +7,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..scenarios.scenario import Simulated
+from .._util.array_types import Floats
+from ..scenarios.simulated import Simulated
 from ..statistics.columns import digest_of
 from ..statistics.histograms import rows
 from ..statistics.histograms.batch_summary import BatchSummary
 from ..statistics.histograms.block import HistogramBlock
 from ..statistics.histograms.histograms import Histograms
-from ..statistics.summary import Floats, availabilities, availability
+from ..statistics.summary import availabilities, availability
 
 _NAMES = rows.statistics()
 _RESTRICTED_MEAN = rows.STATISTICS.index("restricted_mean")

@@ -18,7 +18,7 @@ from ..core.config import EngineConfig
 from ..errors import RaftfastError
 from ..runs.config_groups import config_groups
 from ..runs.worker import Worker
-from ..scenarios.scenario import Simulated
+from ..scenarios.simulated import Simulated
 from ..statistics.columns import BLOCK, TRIAL_WEIGHT, weighted_sums
 from ..statistics.histograms.block import Collector, HistogramBlock
 from ..statistics.histograms.histograms import count_block, new_builder

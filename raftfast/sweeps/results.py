@@ -25,8 +25,7 @@ from ..statistics.histograms.rows import COUNTS, METRICS, statistics
 from .conditions import Condition, order, parse_conditions
 from .part import Part
 from .point_rows import summary_of
-from .specs.adaptive import has_enough, needed_columns
-from .specs.spec import Spec
+from .specs.spec import Spec, has_enough, needed_columns
 from .storage.point_table import DERIVED, PointTable
 from .storage.store import RowBlock, Store
 

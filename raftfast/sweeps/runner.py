@@ -13,10 +13,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from .._util.array_types import Floats
 from ..errors import InputError, Notice, RunError
 from ..runs.strategy_config import check_loaded
-from ..statistics.histograms.block import HistogramBlock
-from ..statistics.summary import Floats
+from ..statistics.histograms.histograms import block_of
 from ..version import VERSION
 from .executors import Executor, SchedulerLostError, make
 from .part import Part
@@ -338,7 +338,7 @@ class _Sweep:
             return []
         wholes, records = zip(*map(join, parts_of_points), strict=True)
         scenarios = [self.spec.simulated(whole.point) for whole in wholes]
-        rows = rows_of(HistogramBlock.of(records), [whole.blocks for whole in wholes], scenarios)
+        rows = rows_of(block_of(records), [whole.blocks for whole in wholes], scenarios)
         return [*zip(wholes, *rows, strict=True)]
 
     def _finish(self, points: Sequence[_Whole]) -> None:

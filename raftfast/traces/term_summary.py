@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
 
-from .._util.printable import counted, joined
+from .._util.wording import counted, joined
 from ..scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
 from .events import TraceEvent, link_fault_text, servers_text

@@ -9,6 +9,7 @@ from typing import Any
 from .. import engine as engines
 from .._util.interrupts import interruptible
 from .._util.limits import NS_PER_MS
+from .._util.wording import counted
 from ..errors import InputError
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
@@ -80,10 +81,12 @@ class Transcript:
 
     def _result(self) -> str:
         o = self.outcome
-        counts = f"{_counted(o['campaigns'], 'campaign')}, {_counted(o['messages'], 'message')}"
+        counts = (
+            f"{counted(o['campaigns'] or 0, 'campaign')}, {counted(o['messages'] or 0, 'message')}"
+        )
         counts += f", {o['lost']} lost"
         if o["violations"]:
-            counts += f"; {_counted(o['violations'], 'safety violation')}"
+            counts += f"; {counted(o['violations'], 'safety violation')}"
         if o["censored"]:
             return f"censored at the limit of {self.scenario.stop.limit_ms:g} ms: {counts}"
         if self.scenario.scenario.kind == "steady":
@@ -137,7 +140,3 @@ def trace(
     }
     timers = tuple(timers_of(rows))
     return Transcript(scenario, scenario.seed, trial, engine, events, outcome, timers=timers)
-
-
-def _counted(number: float | None, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.files import whole_file
 from ..errors import InputError
@@ -16,15 +17,14 @@ from ..scenarios.scenario import Scenario
 from . import places
 from .clusters.cluster_files import SINCE_DAYS
 from .inputs import of_steady, read
-from .recommendation import Objective, Progress, Recommendation, recommend
+from .recommendation import Objective, Recommendation, recommend
 from .stall_rates import Stalls
 
 _SAMPLE = Path(__file__).parent / "clusters" / "sample"
-_Path = str | os.PathLike[str]
 
 
 def tune(
-    files: _Path | Iterable[_Path] | Scenario | dict[str, Any] = (),
+    files: FilePath | Iterable[FilePath] | Scenario | dict[str, Any] = (),
     *,
     goal: str = "failover",
     needless_per_month: float = 1.0,
@@ -39,7 +39,7 @@ def tune(
     prometheus: str | None = None,
     since_days: float = SINCE_DAYS,
     demo: bool = False,
-    save: _Path | None = None,
+    save: FilePath | None = None,
     progress: Progress | None = None,
 ) -> Recommendation:
     """Recommend an election timeout, as `raftfast tune` does.
@@ -77,6 +77,8 @@ def tune(
     limit = math.inf if lost_leases_per_month is None else lost_leases_per_month
     objective = Objective(goal, needless_per_month, crashes_per_month, limit)
     stalls = _stalls(stalls_per_day, stall_ms)
+    if not since_days > 0:
+        raise Origin("since_days").wrong(since_days, "must be above 0")
     if place not in (None, *places.PLACES):
         raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
     if isinstance(overrides, str):

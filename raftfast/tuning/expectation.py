@@ -13,9 +13,10 @@ from functools import cached_property
 
 import numpy as np
 
+from .._util.aliases import Progress
 from .._util.units import DAY_MS, MONTH_DAYS
 from ..core.config import EngineConfig
-from ..runs.batch import Progress, run_batch
+from ..runs.batch import run_batch
 from ..runs.engine_config import engine_config
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import Columns

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any
 
+from .._util.aliases import Progress
 from .._util.displayed import Displayed
 from .._util.toml import inline
 from .._util.units import MONTH_DAYS
@@ -25,8 +26,6 @@ from .inputs import TunedCluster
 from .stall_rates import counted_per_day
 
 GOALS = ("failover", "availability")
-Progress = Callable[[int, int], None]
-"""Is called with how many settings were simulated, and about how many there will be."""
 
 _FEW = 20
 """If a setting has at most so many values, as raft_multiplier does, the one before the recommended

@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from build_support.c_types import Declarations
-from raftfast import Scenario
-from raftfast import engine as engines
+from raftfast import Scenario, engine as engines
 from raftfast._compiled import freshness
 from raftfast.core.constants import MESSAGES
 from raftfast.core.primitives.functions import make_packet

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import example, given, strategies as st
 
 from raftfast.checks.thresholds import (
     BREACHED,
@@ -107,7 +106,9 @@ def test_an_invalid_threshold_is_refused_with_its_metric(case: str) -> None:
     assert "\n" not in message
 
 
-@given(st.text(max_size=12) | st.text("<>=+-0159.e_% ", max_size=9))
+@given(st.from_regex(r"(<=|>=|\+-) ?[+-]?[0-9.e_]{1,3}%?", fullmatch=True) | st.text(max_size=12))
+@example("<= +5%")
+@example("+-1%")
 def test_any_text_is_a_threshold_or_refused(text: str) -> None:
     try:
         found = one(text)

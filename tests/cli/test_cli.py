@@ -15,8 +15,7 @@ from typing import Any
 
 import click
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 import raftfast as package
 from raftfast import InputError, RunError, Scenario

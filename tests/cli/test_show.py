@@ -7,8 +7,7 @@ import shlex
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from raftfast._util.printable import markdown_text
 from raftfast.cli import progress

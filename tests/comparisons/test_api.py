@@ -13,8 +13,7 @@ import raftfast
 from raftfast import InputError, Scenario, run
 from raftfast._util.interrupts import interruptible
 from raftfast.comparisons.api import looks
-from raftfast.comparisons.metric_rows import Trials
-from raftfast.comparisons.metric_rows import compare as rows_of
+from raftfast.comparisons.metric_rows import Trials, compare as rows_of
 from raftfast.statistics.corrections import holm
 
 from ..support.time_limits import PATIENCE_S

@@ -12,11 +12,9 @@ from itertools import islice
 
 import numpy as np
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
+from hypothesis import HealthCheck, given, settings, strategies as st
 
-from raftfast import InputError, Scenario
-from raftfast import engine as engines
+from raftfast import InputError, Scenario, engine as engines
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset

@@ -10,12 +10,10 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
+from hypothesis import HealthCheck, given, settings, strategies as st
 
 import raftfast
-from raftfast import InputError, Scenario
-from raftfast import engine as engines
+from raftfast import InputError, Scenario, engine as engines
 from raftfast.core import constants
 from raftfast.runs import worker
 from raftfast.runs.engine_config import engine_config

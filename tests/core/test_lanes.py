@@ -15,8 +15,7 @@ import pytest
 from scipy.special import ndtri
 
 import raftfast
-from raftfast import InputError, RunError, Scenario
-from raftfast import engine as engines
+from raftfast import InputError, RunError, Scenario, engine as engines
 from raftfast.cli import main
 from raftfast.core import constants
 from raftfast.core.config import EngineConfig, TimersConfig

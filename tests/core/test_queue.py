@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import heapq
 
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from raftfast import engine as engines
 from raftfast.core import constants

@@ -12,8 +12,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast import Scenario
-from raftfast import engine as engines
+from raftfast import Scenario, engine as engines
 from raftfast.core import constants
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker

@@ -6,8 +6,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast import Scenario
-from raftfast import engine as engines
+from raftfast import Scenario, engine as engines
 from raftfast.core import constants
 from raftfast.core.config import StrategyConfig, VotingConfig
 from raftfast.scenarios.timer_policies import policy

@@ -6,8 +6,7 @@ import os
 from contextlib import suppress
 
 import pytest
-from hypothesis import assume, given, settings
-from hypothesis import strategies as st
+from hypothesis import assume, given, settings, strategies as st
 
 from raftfast import InputError, Scenario, run
 from raftfast.runs.engine_config import engine_config

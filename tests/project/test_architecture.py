@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import ast
-import tomllib
+import re
+from collections import Counter
 from functools import cache
 from pathlib import Path
 
@@ -12,45 +13,25 @@ import pytest
 import raftfast
 
 ROOT = Path(raftfast.__file__).parent
-LAYERS = (
-    "core",
-    "readers",
-    "scenarios",
-    "clusters",
-    "statistics",
-    "histograms",
-    "runs",
-    "tuning",
-    "live",
-    "specs",
-    "sweeps",
-    "comparisons",
-    "checks",
-    "plots",
-    "reports",
-    "formats",
-    "pages",
-    "cli",
-)
-NO_LAYERS = {"presets", "_compiled"}
-ENTRY_POINTS = ("__init__.py", "__main__.py")
-"""They import all layers, but only when they are used."""
+DIAGRAM = re.search(r"```text\n(.*?)```", (ROOT.parent / "CONTRIBUTING.md").read_text(), re.S)[1]
+ROWS = [re.findall(r"(\w+)/", line[:26]) for line in DIAGRAM.splitlines() if "/" in line[:26]]
+LEVELS = {name: -row for row, names in enumerate(ROWS) for name in names}
+"""The folders in the diagram of CONTRIBUTING.md. Each may import those with a lower level."""
+PUBLIC_MODULES = {"callbacks", "engine", "errors", "version"}
+OUTPUT = ("plots", "reports", "formats", "pages")
 
 
 @cache
-def modules(path: Path, *, with_types: bool = True) -> set[str]:
+def modules(path: Path) -> set[str]:
     """The modules of raftfast that a module imports, such as "core.raft", also inside functions.
 
-    with_types: also those imported for annotations alone. The package itself is "".
+    Imports for annotations count, too. The package itself is "".
     """
     folder = path.relative_to(ROOT).parent.parts
     names = set()
     waiting: list[ast.AST] = [*_tree(path).body]
     while waiting:
         node = waiting.pop()
-        if isinstance(node, ast.If) and getattr(node.test, "id", "") == "TYPE_CHECKING":
-            waiting += node.body if with_types else []
-            continue
         waiting += (x for x in ast.iter_child_nodes(node) if not isinstance(x, ast.expr))
         if isinstance(node, ast.Import):
             found = [one.name for one in node.names]
@@ -83,35 +64,36 @@ def imported(path: Path) -> set[str]:
     return {name.partition(".")[0] for name in modules(path)}
 
 
-def test_every_package_has_a_layer() -> None:
-    folders = {path.parent.name for path in ROOT.glob("*/*.py")}
-    assert folders - NO_LAYERS == set(LAYERS)
+def test_the_top_level_is_that_of_the_diagram() -> None:
+    assert {path.parent.name for path in ROOT.glob("*/__init__.py")} == LEVELS.keys()
+    assert len(LEVELS) <= 14
+    assert {path.stem for path in ROOT.glob("[!_]*.py")} == PUBLIC_MODULES
 
 
-def test_every_package_is_installed() -> None:
-    project = tomllib.loads((ROOT.parent / "pyproject.toml").read_text(encoding="utf-8"))
-    packages = {f"raftfast.{name}" for name in (*LAYERS, *NO_LAYERS)}
-    assert {*project["tool"]["setuptools"]["packages"]} == {"raftfast", *packages}
+@pytest.mark.parametrize("layer", LEVELS)
+def test_a_folder_imports_only_lower_ones(layer: str) -> None:
+    forbidden = {name for name, level in LEVELS.items() if level >= LEVELS[layer]} - {layer}
+    for path in sorted((ROOT / layer).rglob("*.py")):
+        assert not forbidden & imported(path), path
 
 
-@pytest.mark.parametrize("layer", LAYERS)
-def test_no_layer_imports_a_higher_one(layer: str) -> None:
-    above = set(LAYERS[LAYERS.index(layer) + 1 :])
-    for path in sorted((ROOT / layer).glob("*.py")):
-        assert not above & imported(path), path.name
+@pytest.mark.parametrize("part", OUTPUT)
+def test_the_parts_of_the_output_are_layers_too(part: str) -> None:
+    above = tuple(f"output.{name}" for name in OUTPUT[OUTPUT.index(part) + 1 :])
+    for path in (ROOT / "output" / part).glob("*.py"):
+        assert not [name for name in modules(path) if name.startswith(above)], path
 
 
-def test_top_level_modules_import_no_layer() -> None:
-    for path in sorted(ROOT.glob("*.py")):
-        if path.name not in ENTRY_POINTS:
-            assert not set(LAYERS) & imported(path), path.name
+def test_loose_modules_import_only_helpers() -> None:
+    for name in PUBLIC_MODULES:
+        assert imported(ROOT / f"{name}.py") <= {"_util", *PUBLIC_MODULES}, name
 
 
 def test_no_module_imports_itself_through_others() -> None:
-    """Not even when a function of it is called: a circle hides which module needs which."""
+    """Not even for a type or inside a function: a circle hides which module needs which."""
     graph = {
-        path: {_file(name) for name in modules(path, with_types=False) if name}
-        for path in ROOT.glob("**/*.py")
+        path: {_file(name) for name in modules(path) if name}
+        for path in ROOT.rglob("*.py")
         if path.name != "__main__.py"
     }
     while leaves := [path for path, needs in graph.items() if not needs & graph.keys()]:
@@ -122,10 +104,11 @@ def test_no_module_imports_itself_through_others() -> None:
 
 def test_no_module_imports_the_package() -> None:
     """It imports every layer, and so would whoever uses it."""
-    assert [path.name for path in ROOT.glob("*/*.py") if "" in modules(path)] == []
+    assert [path.name for path in ROOT.glob("*/**/*.py") if "" in modules(path)] == []
 
 
-def test_no_module_is_long() -> None:
-    """But for the state machine, which is read as a whole."""
-    long = [path.name for path in ROOT.glob("**/*.py") if path.read_bytes().count(b"\n") > 600]
-    assert long == ["raft.py"]
+def test_classes_have_names_of_their_own() -> None:
+    """The exceptions are tables of a scenario, and the parts of the core that simulate them."""
+    bodies = (node for path in ROOT.rglob("*.py") for node in _tree(path).body)
+    names = Counter(node.name for node in bodies if isinstance(node, ast.ClassDef))
+    assert {name for name, count in names.items() if count > 1} == {"Network", "Stop", "Timeouts"}

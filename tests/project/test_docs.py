@@ -42,8 +42,7 @@ import raftfast
 from raftfast.scenarios import builtin, schema
 
 from ..support.checks import shorten_turns
-from ..support.command import ROOT, environment
-from ..support.command import raftfast as run
+from ..support.command import ROOT, environment, raftfast as run
 from ..support.key_reference import default_file, entries
 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]

@@ -2,6 +2,14 @@
 
 from __future__ import annotations
 
+import ast
+import base64
+import gzip
+import importlib
+import inspect
+import json
+import pickle
+import re
 import shutil
 import subprocess
 import sys
@@ -12,8 +20,9 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, Spec
+from raftfast._util import moved
 
-from ..support.command import environment
+from ..support.command import ROOT, environment
 
 SMALL = {"name": "small", "cluster": {"nodes": 3}, "trials": 50}
 SWEEP = {"name": "two", "trials": 50, "sweep": {"cluster.nodes": [3, 5]}}
@@ -77,3 +86,71 @@ def test_a_spec_and_its_results_print_as_what_they_hold() -> None:
     with raftfast.sweep(SWEEP, jobs=1) as result:
         assert repr(result) == "<SweepResult :memory:, 2 of 2 points, 100 trials>"
     assert "closed" in repr(result)
+
+
+def test_type_checkers_see_the_same_names():
+    tree = ast.parse(Path(raftfast.__file__).read_text())
+    block = next(node for node in tree.body if isinstance(node, ast.If))
+    imports = [node for node in block.body if isinstance(node, ast.ImportFrom)]
+    assert {x.asname: node.module for node in imports for x in node.names} == raftfast._MODULES
+    assert all(hasattr(raftfast, name) for name in raftfast.__all__)
+
+
+def test_every_type_of_the_public_functions_can_be_imported():
+    sources = (path.read_text() for path in Path(raftfast.__file__).parent.rglob("*.py"))
+    classes = {name for text in sources for name in re.findall(r"^class (\w+)", text, re.M)}
+    functions = [x for x in map(raftfast.__getattr__, raftfast._MODULES) if inspect.isfunction(x)]
+    for name in ("Scenario", "Spec", "Result", "SweepResult", "Compared", "Verdict", "Raft"):
+        members = (x for key, x in vars(getattr(raftfast, name)).items() if key[0] != "_")
+        functions += [getattr(x, "fget", getattr(x, "__func__", x)) for x in members]
+    texts = (str(getattr(function, "__annotations__", "")) for function in functions)
+    used = {word for text in texts for word in re.findall(r"\w+", text)}
+    assert used & classes <= {*raftfast.__all__}
+
+
+@pytest.mark.parametrize(
+    ("call", "key"),
+    [
+        (lambda: raftfast.run(SMALL, engine="Compiled"), "engine"),
+        (lambda: raftfast.run(SMALL, jobs=0), "jobs"),
+        (lambda: raftfast.run(SMALL, jobs=1.5), "jobs"),
+        (lambda: raftfast.compare(SMALL, "paper", trials=0), "trials"),
+        (lambda: raftfast.compare(SMALL, "paper", jobs=-1), "jobs"),
+        (lambda: raftfast.compare(SMALL, "paper", correction="bonf"), "correction"),
+        (lambda: raftfast.sweep(SWEEP, jobs=-1), "jobs"),
+        (lambda: raftfast.tune(demo=True, since_days=0), "since_days"),
+    ],
+)
+def test_arguments_are_checked_as_options_are(call, key):
+    with pytest.raises(InputError) as caught:
+        call()
+    assert caught.value.key == key
+
+
+def test_one_metric_needs_no_list_and_a_band_is_a_share():
+    with pytest.warns(raftfast.Notice, match="5 means 500 %"):
+        compared = raftfast.compare(SMALL, "paper", metrics="election_ms.p99", band=5)
+    assert [row["metric"] for row in compared.rows()] == ["election_ms.p99"]
+
+
+@pytest.mark.parametrize("old", moved.MODULES)
+def test_an_old_path_warns_and_has_the_same_objects(old, monkeypatch):
+    monkeypatch.delitem(sys.modules, f"raftfast.{old}", raising=False)
+    with pytest.warns(DeprecationWarning, match="is now raftfast"):
+        module = importlib.import_module(f"raftfast.{old}")
+    current = importlib.import_module(f"raftfast.{moved.MODULES[old]}")
+    classes = {name: x for name, x in vars(current).items() if isinstance(x, type)}
+    assert all(getattr(module, name) is x for name, x in classes.items() if name != "Interrupted")
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_pickles_of_the_last_release_load():
+    stored = json.loads(
+        gzip.decompress((ROOT / "tests/released/9de3b53/pickles.json.gz").read_bytes())
+    )
+    old = {name: pickle.loads(base64.b64decode(text)) for name, text in stored.items()}
+    again = raftfast.run(old["scenario"], 60)
+    assert old["result"].extended(60).digest == again.digest
+    assert old["result"].summary()["trials"] == 50
+    assert "election_ms" in str(old["compared"]) and old["spec"].size == 2
+    assert isinstance(old["ready"].messages[0], raftfast.VoteRequest)

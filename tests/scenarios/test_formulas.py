@@ -6,8 +6,7 @@ import math
 import re
 
 import pytest
-from hypothesis import assume, given, settings
-from hypothesis import strategies as st
+from hypothesis import assume, given, settings, strategies as st
 
 import raftfast
 from raftfast import InputError, Scenario, Spec

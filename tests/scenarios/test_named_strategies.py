@@ -8,8 +8,7 @@ import json
 import re
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 import raftfast
 from raftfast import InputError, Scenario

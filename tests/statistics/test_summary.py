@@ -9,8 +9,7 @@ from itertools import pairwise
 import numpy as np
 import pytest
 import scipy.stats
-from hypothesis import assume, given, settings
-from hypothesis import strategies as st
+from hypothesis import assume, given, settings, strategies as st
 
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import t_quantile

@@ -16,8 +16,7 @@ from collections.abc import Iterator
 import msgspec
 import pytest
 
-from raftfast import InputError, Scenario
-from raftfast import engine as engines
+from raftfast import InputError, Scenario, engine as engines
 from raftfast.core.shortcuts.lane_config import lane_config, obstacle
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker

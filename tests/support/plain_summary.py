@@ -7,8 +7,9 @@ from typing import Any
 
 import numpy as np
 
+from raftfast._util.array_types import Floats
 from raftfast.statistics.columns import FINAL, FINAL_IF_LASTING, TIMES, event_size
-from raftfast.statistics.summary import METRICS, RATES, Floats, rate, summarise
+from raftfast.statistics.summary import METRICS, RATES, rate, summarise
 
 
 def plain_summary(

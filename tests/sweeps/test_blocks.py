@@ -14,8 +14,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 import raftfast
 from raftfast import InputError, Spec, SweepResult, sweep

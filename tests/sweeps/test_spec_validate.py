@@ -7,12 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from raftfast.errors import InputError
-from raftfast.scenarios.scenario import Simulated
 from raftfast.scenarios.schema import KEYS
+from raftfast.scenarios.simulated import Simulated
 from raftfast.sweeps.specs.axes import scenario_key
 from raftfast.sweeps.specs.spec import Spec
 

@@ -15,7 +15,7 @@ class LaneServers:
 
     Each running server has a *slot*, which is its index in the arrays. Servers change slots, so
     that those who campaign are in the first slots of all lanes. `start` corresponds to
-    `TrialStart.start_trial`, and the timers correspond to timeouts.py and clock.py.
+    `Ensemble.start_trial`, and the timers correspond to timeouts.py and clock.py.
     """
 
     def __init__(self, links: LaneLinks, config: LaneConfig) -> None:

@@ -27,7 +27,7 @@ class Faults:
                          for FAULT_PARTITION, the group of `who`. If both ends of a link are random,
                          they are RANDOM_SERVER and RANDOM_PEER
         duration         distribution of how long it lasts, or NONE if it does not end by itself
-        amount           for "slow", the extra delay in ns; for a partition, the first index in `groups`
+        amount           the extra delay of "slow" in ns; for a partition, its index in `groups`
 
     The payload of a PACKET_FAULT packet is the row, or row + `rows` for the end of the fault. Its
     receiver and sender are then the servers that `who` and `to` stood for.

@@ -12,8 +12,9 @@ from shutil import get_terminal_size
 import click
 
 from ..._util.printable import in_line
+from ..._util.wording import decimals
 from ..reports.document import Aside, Chart, CodeText, Heading, Item, Lines, Report, Strong, Table
-from ..reports.words import WIDTH, decimals
+from ..reports.words import WIDTH
 
 _WIDTH_MIN = 40
 _PROSE_MIN = 15

@@ -10,11 +10,11 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.printable import number
+from ..._util.array_types import Floats
+from ..._util.wording import number
 from ...comparisons.metrics import is_rate
 from ...comparisons.ranking import PointRow, Ranking
 from ...scenarios.range_parts import short_name
-from ...statistics.summary import Floats
 from ...sweeps.results import SweepResult
 from .readouts import explain
 from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, shorten, style

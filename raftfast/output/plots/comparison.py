@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.printable import number
+from ..._util.wording import number
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric

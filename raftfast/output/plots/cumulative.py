@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.printable import number
+from ..._util.wording import number
 from ...runs.result import Result
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson

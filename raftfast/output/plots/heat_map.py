@@ -19,7 +19,7 @@ from matplotlib.ticker import LogLocator
 from numpy.typing import NDArray
 
 from ..._util.error_messages import show, suggestion
-from ..._util.printable import number
+from ..._util.wording import number
 from ...errors import InputError
 from ...scenarios.range_parts import short_name
 from ...sweeps.specs.axes import Axis

@@ -12,9 +12,9 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
-from ..._util.printable import number
+from ..._util.array_types import Floats
+from ..._util.wording import number
 from ...comparisons.selection import FILTERED
-from ...statistics.summary import Floats
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered

@@ -12,12 +12,12 @@ import numpy as np
 from matplotlib.axes import Axes
 from numpy.typing import NDArray
 
-from ..._util.printable import number
+from ..._util.array_types import Floats
 from ..._util.toml import inline
+from ..._util.wording import number
 from ...comparisons.metrics import is_rate
 from ...comparisons.selection import MISSING, GridColumn
 from ...scenarios.range_parts import short_name
-from ...statistics.summary import Floats
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.spec import Spec
 from .readouts import explain

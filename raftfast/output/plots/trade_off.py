@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from matplotlib.figure import Figure
 
-from ..._util.printable import number
+from ..._util.wording import number
 from ...comparisons.prices import Price
 from ...tuning.expectation import Expectation
 from ...tuning.recommendation import Option, Recommendation

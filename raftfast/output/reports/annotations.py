@@ -15,8 +15,9 @@ from ...checks.key_lines import Place
 from ...checks.thresholds import DIGEST, THROUGHPUT, UNDECIDED
 from ...comparisons.metrics import is_rate
 from ...errors import InputError, RaftfastError
-from ...scenarios.layers import Layer, merge_layers
-from ...scenarios.settings import SETTINGS, in_force
+from ...scenarios.given import SETTINGS, Layer
+from ...scenarios.layers import merge_layers
+from ...scenarios.settings import in_force
 from .metrics import listed, value
 from .rates import DAYS, often
 

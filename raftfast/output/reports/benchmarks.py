@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._util.printable import counted, joined
+from ..._util.wording import counted, joined
 from ...comparisons.measured import CENSORED
 from ...comparisons.metric_rows import Comparison
 from ...readers.elections import default_name

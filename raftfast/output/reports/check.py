@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._util.printable import counted, joined
+from ..._util.wording import counted, joined
 from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun

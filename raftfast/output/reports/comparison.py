@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ..._util.printable import joined
+from ..._util.wording import joined, plural, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averages, text_of
@@ -15,7 +15,7 @@ from ...scenarios.range_parts import short_name
 from ...sweeps.export import as_text
 from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
-from .rates import DAYS, often, time, without_leader
+from .rates import DAYS, often, without_leader
 from .words import describe
 
 if TYPE_CHECKING:
@@ -224,7 +224,7 @@ class ComparisonReport(Report):
         compared = self.compared
         many = {side.trials for side in compared.sides}
         count = f"{min(many):,}" if len(many) == 1 else f"{min(many):,} to {max(many):,}"
-        head = f"{count} trial{'s' * (many != {1})} each"
+        head = f"{count} {plural('trial', max(many))} each"
         if compared.paired:
             seed = compared.sides[0].seed
             return f"{head}, paired: all use the same random numbers (seed {seed})"

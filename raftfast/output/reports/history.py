@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._util.printable import counted
-from ...checks.evaluate import change_text, number_text, unit_of
+from ..._util.wording import counted, number_text
+from ...checks.evaluate import change_text, unit_of
 from ...checks.history import History, HistoryStep, Trend
 from ...statistics.differences import UNKNOWN
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table

@@ -7,14 +7,14 @@ from dataclasses import asdict, dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from ..._util.printable import counted, number
+from ..._util.wording import between, counted, decimals, number
 from ...comparisons.metrics import is_rate
 from ...comparisons.sweep_points import text_of
 from ...scenarios.range_parts import short_name
 from ...sweeps.export import as_text
 from ..plots.style import shorten
 from .document import Document, Item, Report, Strong, Table
-from .words import WIDTH, between, decimals
+from .words import WIDTH
 
 if TYPE_CHECKING:
     from ...comparisons.effect_grid import Effect, Interaction, Ratio

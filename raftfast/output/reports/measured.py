@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from ..._util.wording import between, decimals, numbers
 from ...comparisons.measured import CENSORED, QUANTILES
 from ...readers.reading import readings
 from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
-from .words import between, decimals, describe, numbers
+from .words import describe
 
 if TYPE_CHECKING:
     from ...comparisons.measured import MeasuredComparison, MeasuredQuantile

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence
 
+from ..._util.wording import decimals, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
 from .document import Aside, CodeText, Item, Strong, Table
-from .words import decimals, numbers
 
 BEST, MAYBE = "*", "~"
 

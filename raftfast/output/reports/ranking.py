@@ -10,15 +10,14 @@ from functools import cached_property
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
-from ..._util.printable import counted, joined
+from ..._util.wording import amount, between, counted, decimals, joined, plural
 from ...comparisons.metrics import is_rate
 from ...comparisons.ranking import Group, PointRow, Ranking, rank
 from ...sweeps.export import as_text
 from . import importance
 from .document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
-from .metrics import listed
-from .metrics import value as metric_value
-from .words import amount, between, decimals, describe
+from .metrics import listed, value as metric_value
+from .words import describe
 
 if TYPE_CHECKING:
     from ...comparisons.importance import Importance
@@ -94,7 +93,7 @@ def facts(result: SweepResult) -> str:
     """The name of the sweep, if it has one, and what was simulated."""
     spec = result.spec
     more = " or more" if spec.adaptive else ""
-    trials = f"{spec.trials:,}{more} trial{'s' * (spec.trials != 1)} per point"
+    trials = f"{spec.trials:,}{more} {plural('trial', spec.trials)} per point"
     if "seed" not in spec.keys:
         trials += f", seed {spec.seed}"
     what = "; ".join(filter(None, [", ".join(_common(spec)), trials]))

@@ -7,13 +7,13 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
 
-from ..._util.printable import counted
+from ..._util.wording import amount, between, counted, decimals, duration, numbers, percent
 from ...runs.result import Result
 from ...scenarios.caveats import begins_too_late
 from ...scenarios.clients import LEASES
 from ...statistics.summary import rate
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
-from .words import WIDTH, amount, between, decimals, describe, duration, numbers, percent
+from .words import WIDTH, describe
 
 _BARS = 10
 _DIGEST_SHOWN = 16

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.toml import inline
+from ..._util.wording import time
 from ...errors import InputError
 from ...tuning.clusters.cluster_data import ClusterData
 from ...tuning.places import PROFILES
 from ...tuning.recommendation import Option, Recommendation
 from .document import Document, Figure, Item, Lines, Report, Strong, Table
-from .rates import often, time, without_leader, yearly
+from .rates import often, without_leader, yearly
 from .tuning_answer import answer, days
 from .tuning_findings import diagnosis
 from .tuning_remarks import basis, check, current_settings, remarks

@@ -6,14 +6,12 @@ import math
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from ..._util.printable import counted
 from ..._util.units import DAY_S
+from ..._util.wording import counted, duration, time, time_range
 from ...tuning.choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
 from ...tuning.decision import VOUCHING_DAYS
 from ...tuning.places import PROFILES, profile_of
-from .rates import often, time, yearly
-from .tuning_findings import time_range
-from .words import duration
+from .rates import often, yearly
 
 if TYPE_CHECKING:
     from ...tuning.recommendation import Option, Recommendation

@@ -7,11 +7,9 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
-from ..._util.printable import counted, joined
 from ..._util.units import DAY_S
+from ..._util.wording import counted, duration, joined, time, time_range
 from ...tuning.findings import SYNC_P99_MS, Finding
-from .rates import time
-from .words import duration
 
 if TYPE_CHECKING:
     from ...tuning.clusters.cluster_data import Stall
@@ -67,13 +65,6 @@ def diagnosis(finding: Finding) -> Diagnosis:
         "because pre-vote is off.",
         "Start all members with --pre-vote=true, which is the default from etcd 3.5 on.",
     )
-
-
-def time_range(low_ms: float, high_ms: float) -> str:
-    """Return two times with one unit if possible, such as "2.5 to 3.1 s"."""
-    low, high = time(low_ms), time(high_ms)
-    unit = f" {high.rpartition(' ')[2]}"
-    return high if low == high else f"{low.removesuffix(unit)} to {high}"
 
 
 _RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))

@@ -6,13 +6,13 @@ import math
 import shlex
 from typing import TYPE_CHECKING
 
-from ..._util.printable import counted, joined
 from ..._util.toml import inline
+from ..._util.wording import counted, joined, time
 from ...scenarios import preset
 from ...tuning.choices import ELECTION
 from ...tuning.places import HEARTBEAT
 from .document import Lines
-from .rates import DAYS, RARE, often, time, yearly
+from .rates import DAYS, RARE, often, yearly
 from .tuning_answer import NEEDLESS, named, recorded
 from .tuning_findings import habit
 

@@ -12,12 +12,13 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from ..._util.array_types import Floats, Ints
 from ..._util.limits import NS_PER_MS
 from ...core.constants import EXACT_END, HISTOGRAM_BINS
 from .. import censored, uncensored
 from ..censored import Tallies, running_sum
 from ..columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
-from ..summary import RATES, Floats, Ints, wilson
+from ..summary import RATES, wilson
 from .bins import bin_centers, exact_moments, merged_bins
 from .block import SERIES_COUNT, HistogramBlock
 from .rows import METRICS, PERCENTILES

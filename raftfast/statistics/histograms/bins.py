@@ -7,8 +7,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..._util.array_types import Floats, Ints
 from ...core import constants
-from ..summary import Floats, Ints, Ordered
+from ..summary import Ordered
 
 
 class LargeValues(NamedTuple):

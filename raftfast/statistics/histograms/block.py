@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ... import engine
+from ..._util.array_types import Ints
 from ...core.constants import HISTOGRAM_BINS, LIMB_BITS, TOP_SHIFT
 from ..censored import running_sum
 from ..columns import COLUMNS
-from ..summary import Ints
 from .bins import series_starts
-
-if TYPE_CHECKING:
-    from .histograms import Histograms
 
 SERIES_COUNT = 2 * len(COLUMNS)
 """A series is a column over the trials that ended (2 * column), or over those that were censored
@@ -44,19 +40,6 @@ class HistogramBlock:
     counts: Ints
     large_series: Ints
     large: NDArray[np.object_]
-
-    @classmethod
-    def of(cls, records: Sequence[Histograms]) -> HistogramBlock:
-        """Return the block of one or more points."""
-        large = [
-            (point * SERIES_COUNT + series, *values)
-            for point, record in enumerate(records)
-            for series, values in sorted(record.large.items())
-        ]
-        table = np.array(large, dtype=object).reshape(-1, 5).T
-        keys = np.concatenate([x.keys + point * POINT_KEYS for point, x in enumerate(records)])
-        counts = np.concatenate([record.counts for record in records])
-        return cls(len(records), keys, counts, table[0].astype(np.int64), table[1:])
 
     @cached_property
     def starts(self) -> Ints:

@@ -17,6 +17,7 @@ from typing import Any
 import numpy as np
 
 from ... import engine as engines
+from ..._util.array_types import Floats, Ints
 from ..._util.cores import map_on_cores
 from ...core.constants import EXACT_END
 from .. import summary
@@ -32,7 +33,7 @@ from ..columns import (
     event_size,
 )
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
-from ..summary import Floats, Ints, Ordered
+from ..summary import Ordered
 from .bins import BinnedSeries, bin_edges
 from .histograms import Histograms, count_block, merge, new_builder
 

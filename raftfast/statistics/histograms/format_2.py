@@ -14,8 +14,8 @@ import zlib
 
 import numpy as np
 
+from ..._util.array_types import Ints
 from ...core import constants
-from ..summary import Ints
 from .bins import LargeValues, series_starts
 from .histograms import Histograms
 from .packing import TRIALS_MAX, inflate, pack_samples

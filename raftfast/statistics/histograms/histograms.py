@@ -17,15 +17,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import engine as engines
+from ..._util.array_types import Floats, Ints
 from ..._util.deprecation import warn_renamed
 from ..._util.limits import NS_PER_MS
 from ...core import constants
 from .. import summary, uncensored
 from ..columns import COLUMNS, TIMES, weights
-from ..summary import Floats, Ints
 from .batch_summary import BatchSummary
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
-from .block import SERIES_COUNT, Collector, HistogramBlock
+from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock
 from .packing import TRIALS_MAX, pack, unpack
 from .rows import METRICS, PERCENTILES
 
@@ -83,7 +83,7 @@ class Histograms:
 
     def to_bytes(self) -> bytes:
         """Return the histograms as bytes: a thousand for 100 trials, some thousand for many."""
-        return pack(HistogramBlock.of([self]))[0]
+        return pack(block_of([self]))[0]
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Histograms):
@@ -153,7 +153,7 @@ class Histograms:
         life table, and a quantile may be a neighbour of the sample's. This happens only for counts
         of 2048 and more, and for `unavailable_ms` if trials continue after the first leader.
         """
-        batch = BatchSummary(HistogramBlock.of([self]), [outage_ms], [limit_ms])
+        batch = BatchSummary(block_of([self]), [outage_ms], [limit_ms])
         table, restricted = batch.statistics()
         entries = [uncensored.entry(row, PERCENTILES) for row in table[0].tolist()]
         for i, mean in enumerate(restricted[0].tolist() if self.censored else ()):
@@ -225,3 +225,16 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
     for series, total in sorted(sums):
         large[series] = large[series].joined(total) if series in large else total
     return Histograms(*merged_bins(keys, counts), large)
+
+
+def block_of(records: Sequence[Histograms]) -> HistogramBlock:
+    """Return the block of one or more points."""
+    large = [
+        (point * SERIES_COUNT + series, *values)
+        for point, record in enumerate(records)
+        for series, values in sorted(record.large.items())
+    ]
+    table = np.array(large, dtype=object).reshape(-1, 5).T
+    keys = np.concatenate([x.keys + point * POINT_KEYS for point, x in enumerate(records)])
+    counts = np.concatenate([record.counts for record in records])
+    return HistogramBlock(len(records), keys, counts, table[0].astype(np.int64), table[1:])

@@ -12,9 +12,9 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
+from ..._util.array_types import Ints
 from ...core import constants
 from ..columns import BLOCK, COLUMNS
-from ..summary import Ints
 from .bins import LargeValues, bin_of, series_starts
 from .block import SERIES_COUNT, HistogramBlock
 

@@ -4,14 +4,10 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from ..._util.error_messages import Origin
 from ...scenarios.schema import checked
 from ...statistics.columns import COLUMNS, stop_rule_of
-
-if TYPE_CHECKING:
-    from .spec import Spec
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -82,18 +78,6 @@ class Adaptive:
         value, low, high = (math.nan if cell is None else cell for cell in cells)
         # Comparing with nan gives False: an unknown value is never precise enough.
         return (high - low) / 2 <= self.precision * (abs(value) or 1.0)
-
-
-def needed_columns(spec: Spec) -> tuple[str, ...]:
-    """Return the columns of a point's row that `has_enough` takes."""
-    return ("trials", *(spec.adaptive.columns if spec.adaptive else ()))
-
-
-def has_enough(spec: Spec, trials: int, *cells: float | None) -> bool:
-    """Return whether a point needs no more trials; the arguments are its `needed_columns`."""
-    if trials < spec.trials:
-        return False
-    return spec.adaptive is None or spec.adaptive.is_enough(trials, *cells)
 
 
 def metrics() -> list[str]:

@@ -18,6 +18,7 @@ from ..._util.error_messages import Origin
 from ..._util.units import compound_ms, split
 from ...errors import InputError, Notice
 from ...scenarios import settings
+from ...scenarios.given import SETTINGS
 from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.notation import takes_whole_numbers
@@ -130,7 +131,7 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
 def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
     for name, value in table.items():
         key = dotted(prefix, str(name))
-        is_table = key in TABLES or key in (settings.SETTINGS, PARAMETERS)
+        is_table = key in TABLES or key in (SETTINGS, PARAMETERS)
         if key and is_table and isinstance(value, Mapping):
             yield from _walk(value, key)
         else:

@@ -15,14 +15,8 @@ from typing import Any, NamedTuple
 from ..._util.error_messages import Origin, show
 from ...errors import InputError
 from ...scenarios import builtin
-from ...scenarios.layers import (
-    Layer,
-    flatten,
-    from_keys,
-    merge_layers,
-    read_toml,
-    with_derived_keys,
-)
+from ...scenarios.given import Layer
+from ...scenarios.layers import flatten, from_keys, merge_layers, read_toml, with_derived_keys
 from ...scenarios.scenario import preset_layers, table_layers
 from ...scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis

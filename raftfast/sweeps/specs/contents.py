@@ -16,7 +16,8 @@ from ..._util.units import MS_MAX
 from ...errors import InputError
 from ...readers.latencies import Latencies
 from ...scenarios.distributions import Distribution, is_valid
-from ...scenarios.layers import Layer, from_keys
+from ...scenarios.given import Layer
+from ...scenarios.layers import from_keys
 from ...scenarios.rules import ParsedFiles, names_file, parse_value
 from ...scenarios.schema import KEYS
 from .axes import BASE_KEYS, canonical

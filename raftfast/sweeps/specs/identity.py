@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from ..._util.error_messages import show
-from ...scenarios.layers import Layer, merge_layers
+from ...scenarios.given import SETTINGS, Layer
+from ...scenarios.layers import merge_layers
 from ...scenarios.rules import ParsedFiles, names_file
-from ...scenarios.settings import SETTINGS, is_setting, keys_behind, without_advice
+from ...scenarios.settings import is_setting, keys_behind, without_advice
 from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
 from .base import Base
 from .contents import comparable_value, digest

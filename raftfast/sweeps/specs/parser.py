@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import asdict
 
 from ..._util.error_messages import Origin, show, unknown_key
-from ..._util.printable import joined
+from ..._util.wording import joined
 from ...errors import InputError
-from ...scenarios.layers import Layer, from_overrides
+from ...scenarios.given import SETTINGS, Layer
+from ...scenarios.layers import from_overrides
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.rules import ParsedFiles
 from ...scenarios.schema import KEYS, TABLES, Top, checked
-from ...scenarios.settings import SETTINGS, is_setting, keys_behind, of_preset, whole_key
+from ...scenarios.settings import is_setting, keys_behind, of_preset, whole_key
 from ...scenarios.value_types import convert
 from . import contents
 from .adaptive import Adaptive

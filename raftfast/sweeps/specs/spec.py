@@ -16,18 +16,21 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from ..._util.aliases import Progress
 from ..._util.deprecation import warn_renamed
 from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios import builtin
 from ...scenarios.consistency import CHECKS, uses_parameter
-from ...scenarios.layers import Layer, read_toml
+from ...scenarios.given import Layer
+from ...scenarios.layers import read_toml
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.preset import is_preset
 from ...scenarios.rules import DEPENDENT
-from ...scenarios.scenario import Scenario, Simulated
+from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts, checked
 from ...scenarios.settings import is_setting
+from ...scenarios.simulated import Simulated
 from . import identity
 from .adaptive import Adaptive
 from .axes import (
@@ -49,8 +52,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "template"]
 
-Progress = Callable[[int, int], None]
-"""Called now and then with the number of points checked and the number of all points."""
 
 _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
@@ -550,3 +551,15 @@ def _shown(point: Point) -> str:
 def template() -> str:
     """Return the text of an example spec, with comments that explain what else can be set."""
     return (resources.files(__package__) / "template.toml").read_text(encoding="utf-8")
+
+
+def needed_columns(spec: Spec) -> tuple[str, ...]:
+    """Return the columns of a point's row that `has_enough` takes."""
+    return ("trials", *(spec.adaptive.columns if spec.adaptive else ()))
+
+
+def has_enough(spec: Spec, trials: int, *cells: float | None) -> bool:
+    """Return whether a point needs no more trials; the arguments are its `needed_columns`."""
+    if trials < spec.trials:
+        return False
+    return spec.adaptive is None or spec.adaptive.is_enough(trials, *cells)

@@ -14,12 +14,12 @@ from msgspec import Struct
 
 from ..._util.error_messages import Origin
 from ...errors import InputError
-from ...scenarios.layers import Layer
+from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import KEYS, checked
-from ...scenarios.settings import SETTINGS, is_setting, read
+from ...scenarios.settings import is_setting, read
 from . import contents
 from .adaptive import Adaptive
 from .axes import TOP_KEYS, Axis, check_key

@@ -15,10 +15,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..._util.array_types import Floats
 from ...errors import InputError
 from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
 from ...statistics.histograms.rows import COUNTS
-from ...statistics.summary import Floats
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse

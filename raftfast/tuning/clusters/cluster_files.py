@@ -12,8 +12,9 @@ from itertools import chain, islice
 from statistics import median
 
 from ..._util.error_messages import Origin
-from ..._util.printable import counted, in_line
+from ..._util.printable import in_line
 from ..._util.units import DAY_S
+from ..._util.wording import counted
 from ...errors import InputError
 from ...readers import fio, pings
 from ...readers.reading import Reading, announce
@@ -105,8 +106,8 @@ class Files:
     @property
     def system(self) -> str | None:
         """The preset of the program that has written the logs; None for etcd itself."""
-        logs = (*self.hashicorp_logs, *self.logs)
-        return next(filter(None, (log.system for log in logs)), None)
+        systems = [log.system for log in self.hashicorp_logs] + [log.system for log in self.logs]
+        return next(filter(None, systems), None)
 
     def data(
         self, system: str | None = None, present: Mapping[str, float] | None = None

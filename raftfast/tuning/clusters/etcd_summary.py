@@ -11,8 +11,8 @@ from datetime import UTC, datetime
 from itertools import chain
 from typing import Any
 
-from ..._util.printable import joined
 from ..._util.units import DAY_S
+from ..._util.wording import joined
 from ...scenarios import preset
 from ...scenarios.scenario import Scenario
 from .cluster_data import ClusterData, Election, Histogram, Member, Stall, needless

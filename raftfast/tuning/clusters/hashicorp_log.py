@@ -102,7 +102,8 @@ class HashicorpLog:
 
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
         """Return the stalls of known length, and the times at which the server stepped down."""
-        stalls, warned_s = [], {}
+        stalls = []
+        warned_s: dict[str, float] = {}
         contacts = [event for event in self.events if event.kind == "contact"]
         for check in _checks(contacts):
             # A follower that is down gets a line at every check, and only the first one tells how
@@ -125,8 +126,8 @@ def _contact(line: bytes) -> tuple[str, float]:
     try:
         fields = json.loads(line[line.index(b"{") :])
         time = fields["time"]
-        silent_ms = compound_ms(time) if isinstance(time, str) else time / _NS_PER_MS
-        return str(fields["server-id"]), silent_ms if 0 < (silent_ms or 0) < math.inf else 0.0
+        silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS
+        return str(fields["server-id"]), silent_ms if 0 < silent_ms < math.inf else 0.0
     except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
         return "", 0.0
 

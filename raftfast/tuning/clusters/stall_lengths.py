@@ -12,9 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
-from numpy.typing import NDArray
 
-Floats = NDArray[np.float64]
+from ..._util.array_types import Floats
 
 # In the shortest stall that is counted:
 _GRID = np.geomspace(1, 400, 300)

@@ -1,0 +1,10 @@
+"""The types of numpy arrays. They are apart from aliases.py, because numpy is slow to import."""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+Bools = NDArray[np.bool_]
+Floats = NDArray[np.float64]
+Ints = NDArray[np.int64]

@@ -1,0 +1,77 @@
+"""Keeps the modules of earlier releases importable under their old paths, with a warning."""
+
+from __future__ import annotations
+
+import importlib
+import importlib.machinery
+import sys
+import warnings
+from functools import partial
+from types import ModuleType
+from typing import Any
+
+MODULES = {
+    "checks.checking": "checks.runner",
+    "checks.verdict": "checks.api",
+    "clusters": "tuning.clusters",
+    "clusters.cluster_data": "tuning.clusters.cluster_data",
+    "clusters.reading": "tuning.clusters.cluster_files",
+    "comparisons.compared": "comparisons.result",
+    "comparisons.comparing": "comparisons.api",
+    "comparisons.comparison": "comparisons.metric_rows",
+    "histograms": "statistics.histograms",
+    "histograms.histograms": "statistics.histograms.histograms",
+    "live": "runs.live",
+    "live.cluster": "runs.live.cluster",
+    "live.machine": "runs.live.machine",
+    "live.messages": "runs.live.messages",
+    "notebook": "_util.displayed",
+    "specs": "sweeps.specs",
+    **{f"specs.{x}": f"sweeps.specs.{x}" for x in ("adaptive", "axes", "base", "grid", "parser")},
+    "specs.spec": "sweeps.specs.spec",
+    "sweeps.store": "sweeps.storage.store",
+    "sweeps.sweeping": "sweeps.runner",
+    "tuning.tune": "tuning.api",
+}
+"""The old paths that documents, pickles and the types of the public API have used, below
+`raftfast`, each with its current path."""
+
+_NAMES = {
+    ("comparisons.comparing", "Interrupted"): "ComparisonInterrupted",
+    ("sweeps.sweeping", "Progress"): "SweepProgress",
+    ("sweeps.sweeping", "Report"): "OnProgress",
+}
+"""The current names of classes that were renamed when their module moved."""
+
+
+class _Importer:
+    """Finds an old module, and loads it as a view of the current one."""
+
+    def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
+        package, _dot, old = name.partition(".")
+        if package != "raftfast" or old not in MODULES:
+            return None
+        return importlib.machinery.ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]
+
+    def create_module(self, spec: importlib.machinery.ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        old = module.__name__.partition(".")[2]
+        message = f"{module.__name__} is now raftfast.{MODULES[old]}"
+        warnings.warn(message, DeprecationWarning, stacklevel=2)
+        vars(module)["__getattr__"] = partial(_attribute, old)
+
+
+def _attribute(old: str, name: str) -> Any:
+    path = f"{old}.{name}"
+    if path in MODULES:
+        return importlib.import_module(f"raftfast.{path}")
+    return getattr(
+        importlib.import_module(f"raftfast.{MODULES[old]}"), _NAMES.get((old, name), name)
+    )
+
+
+def install() -> None:
+    """Let `import` find the old paths, after all paths that really exist."""
+    sys.meta_path.append(_Importer())

@@ -23,6 +23,17 @@ def main() -> int:
             os._exit(128 + number)
         raise KeyboardInterrupt
 
+    def unraisable(error: "sys.UnraisableHookArgs") -> None:
+        if not isinstance(error.exc_value, KeyboardInterrupt):
+            sys.__unraisablehook__(error)
+            return
+        # Python drops an exception that is raised in a finaliser, so raise it again a bit later.
+        import _thread
+        import threading
+
+        threading.Timer(0.05, _thread.interrupt_main).start()
+
+    sys.unraisablehook = unraisable
     try:
         signal.signal(signal.SIGTERM, interrupt)
         from .cli import main as run

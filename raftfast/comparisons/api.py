@@ -101,7 +101,7 @@ def compare(
     """
     check_options(band, correction, until)
     if band >= 1:
-        warnings.warn(f"band is a share, so {band:g} means {100 * band:g} %", Notice, stacklevel=2)
+        warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 2)
     metrics = [metrics] if isinstance(metrics, str) else metrics
     if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple)]:
         if len(times) < len(sides):

@@ -42,7 +42,7 @@ def _mutant(folder: Path, before: str, after: str) -> None:
     the state machine."""
     ignored = shutil.ignore_patterns("*.so")
     shutil.copytree(ROOT / "raftfast", folder / "raftfast", ignore=ignored)
-    module = folder / "raftfast" / "core" / "raft.py"
+    module = folder / "raftfast" / "core" / "protocol" / "raft.py"
     text = module.read_text(encoding="utf-8")
     assert text.count(before) == 1
     module.write_text(text.replace(before, after), encoding="utf-8")

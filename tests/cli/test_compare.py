@@ -168,7 +168,7 @@ def test_markdown(here, capsys):
 )
 def test_differences_within_the_band_are_equal(here, capsys, band, verdicts):
     words = ["before.toml", "after.toml", "-n", "3000", "--metrics", "election_ms.mean,messages"]
-    found = document(capsys, *words, "--band", band)
+    found = document(capsys, *words, "--band", band, "-q")
     assert found["band"] == float(band) / 100
     assert {row["verdict"] for row in found["comparisons"]} <= verdicts
 

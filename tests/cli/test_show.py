@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from hypothesis import given, strategies as st
 
+from raftfast._util import wording
 from raftfast._util.printable import markdown_text
 from raftfast.cli import progress
 from raftfast.output.formats import table
@@ -40,14 +41,14 @@ WORDS = st.lists(
     ],
 )
 def test_durations_for_people(seconds: float, text: str) -> None:
-    assert show.duration(seconds) == text
+    assert wording.duration(seconds) == text
 
 
 @pytest.mark.parametrize(
     ("value", "text"), [(833_777, "834,000"), (999.6, "1,000"), (99.96, "100"), (1.234, "1.23")]
 )
 def test_amounts_keep_three_digits(value: float, text: str) -> None:
-    assert show.amount(value) == text
+    assert wording.amount(value) == text
 
 
 @pytest.mark.parametrize(
@@ -63,19 +64,19 @@ def test_amounts_keep_three_digits(value: float, text: str) -> None:
     ],
 )
 def test_decimals_suit_the_narrowest_interval(intervals: list[Any], places: int) -> None:
-    assert show.decimals(intervals) == places
+    assert wording.decimals(intervals) == places
 
 
 @given(st.floats(0, 1e9), st.floats(1e-6, 1e3))
 def test_an_interval_as_shown_has_a_width(low: float, width: float) -> None:
     high = low + width
-    first, _, last = show.between([low, high], show.decimals([[low, high]])).partition(" to ")
+    first, _, last = wording.between([low, high], wording.decimals([[low, high]])).partition(" to ")
     assert high == low or high - low < 1e-5 or first != last
 
 
 @given(st.lists(st.none() | st.just(0.0) | st.floats(1e-6, 1e9), min_size=1), st.integers(0, 6))
 def test_numbers_fit_and_are_true(values: list[float | None], places: int) -> None:
-    texts = show.numbers(values, places, 8)
+    texts = wording.numbers(values, places, 8)
     assert all(len(text) <= 8 for text in texts)
     for value, text in zip(values, texts, strict=True):
         assert (text == "-") == (value is None)
@@ -93,12 +94,12 @@ def test_numbers_fit_and_are_true(values: list[float | None], places: int) -> No
     ],
 )
 def test_rates_are_percentages(rate: dict[str, Any], shown: tuple[str, str]) -> None:
-    assert show.percent(rate) == shown
+    assert wording.percent(rate) == shown
 
 
 def test_an_unknown_end_is_a_question_mark() -> None:
-    assert show.between([12.5, None], 1) == "12.5 to ?"
-    assert show.between(None, 1) == ""
+    assert wording.between([12.5, None], 1) == "12.5 to ?"
+    assert wording.between(None, 1) == ""
 
 
 @given(WORDS)

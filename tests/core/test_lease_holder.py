@@ -206,7 +206,7 @@ scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
 def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     stall = 'do = "disk-stall", for_ms = 15_000'
     text = tuned(tmp_path, "nomad", "kubernetes", stall, "--lost-leases", "1/year")
-    assert "No election timeout keeps to 1 lost lease a year. The election timeout hardly" in text
+    assert "meets your limit of 1 lost lease a year. The election timeout hardly" in text
     lost = [int(number) for number in re.findall(r"(\d+) a year", text)]
     assert lost and all(300 < number < 430 for number in lost)
 
@@ -214,7 +214,7 @@ def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
 def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tmp_path):
     options = ["--needless", "2/day", "--lost-leases", "2/month"]
     text = tuned(tmp_path, "etcd-3.5", "pd", 'do = "pause", for_ms = 1200', *options)
-    found = re.match(r"(\d+) ms is about the shortest election timeout with at most 24 lost", text)
+    found = re.match(r"Use (\d+) ms, which is about the shortest .* with at most 24 lost", text)
     assert 1000 <= int(found[1]) <= 1500
 
 
@@ -224,7 +224,7 @@ STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-inte
 def test_tune_keeps_lost_leases_rare():
     command = ["tune", "--preset", "etcd-3.5", "-p", "election-timeout=7500", *STALLS]
     shown = " ".join(run_command(*command, "--clients", "kubernetes").stdout.split())
-    assert "loses far fewer: to count that, add --lost-leases 1/year" in shown
+    assert "loses far fewer; to limit them, add --lost-leases 1/year" in shown
     rare = json.loads(run_command(*command, "--lost-leases", "1/year", "--format", "json").stdout)
     assert rare["recommended"]["lost_leases_per_month"] <= 1 / 12
     # A shorter timeout replaces a stalled leader before the client gives up.

@@ -51,7 +51,7 @@ def broken_raftfast(tmp_path: Path):
         source = Path(raftfast.__file__).parent
         copy = tmp_path / "raftfast"
         shutil.copytree(source, copy, ignore=shutil.ignore_patterns("*.so"))
-        module = copy / "core" / f"{name}.py"
+        (module,) = copy.glob(f"core/*/{name}.py")
         text = module.read_text()
         assert text.count(old) == 1
         module.write_text(text.replace(old, new))

@@ -128,7 +128,7 @@ def test_arguments_are_checked_as_options_are(call, key):
 
 
 def test_one_metric_needs_no_list_and_a_band_is_a_share():
-    with pytest.warns(raftfast.Notice, match="5 means 500 %"):
+    with pytest.warns(raftfast.Notice, match="5 is 500 %"):
         compared = raftfast.compare(SMALL, "paper", metrics="election_ms.p99", band=5)
     assert [row["metric"] for row in compared.rows()] == ["election_ms.p99"]
 

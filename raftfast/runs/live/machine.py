@@ -357,9 +357,7 @@ class Raft:
         became = None
         if timer_events := raft.timer_events:
             if unknown := timer_events & ~_TIMER_EVENTS:
-                raise NotImplementedError(
-                    f"timer events {unknown:#x}: unknown to raftfast.runs.live"
-                )
+                raise NotImplementedError(f"timer events {unknown:#x}: unknown to raftfast.live")
             self._timeouts.apply(self._server, timer_events, now_ns)
             role = Role(raft.role[self._server])
             if role != self._role:
@@ -374,7 +372,7 @@ class Raft:
         raft = self._raft
         receivers = self._peers if raft.out_to == constants.ALL_PEERS else (raft.out_to,)
         if receivers and receivers[0] < 0:
-            raise NotImplementedError(f"receivers {raft.out_to}: unknown to raftfast.runs.live")
+            raise NotImplementedError(f"receivers {raft.out_to}: unknown to raftfast.live")
         return tuple(from_packet(raft.out_packet, to, raft.out_term) for to in receivers)
 
 

@@ -2,8 +2,8 @@
 
     pip install simpy && python bench/speed.py --save
 
-prints a table, and writes it into docs/performance.md, with its picture. All programs take turns,
-as the speed of a machine drifts; the table has the medians. It needs a C compiler.
+prints a table, and writes it into docs/background/performance.md, with its picture. All programs
+take turns, as the speed of a machine drifts; the table has the medians. It needs a C compiler.
 """
 
 from __future__ import annotations
@@ -34,8 +34,8 @@ from raftfast.output.plots.style import COLOURS, new_figure, style, write
 from raftfast.scenarios import preset
 
 BENCH = Path(__file__).resolve().parent
-DOCUMENT = BENCH.parent / "docs" / "performance.md"
-PICTURE = DOCUMENT.parent / "images" / "speed.svg"
+DOCUMENT = BENCH.parent / "docs/background/performance.md"
+PICTURE = DOCUMENT.parents[1] / "images" / "speed.svg"
 FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*(?=<!-- end -->)", re.DOTALL)
 
 MEAN_MS = 180.8
@@ -219,7 +219,7 @@ def main() -> None:
     )
     parser.add_argument("--presets", action="store_true", help="leader crashes of all presets")
     parser.add_argument("--rounds", type=int, default=7, metavar="N")
-    parser.add_argument("--save", action="store_true", help="renew docs/performance.md")
+    parser.add_argument("--save", action="store_true", help="renew docs/background/performance.md")
     options = parser.parse_args()
     presets = ("etcd-3.5", "etcd-3.4", "consul", "tikv", "mongodb", "kafka")
     with tempfile.TemporaryDirectory() as name:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from .callbacks import Draw as Draw, Strategy as Strategy
     from .checks.api import Verdict as Verdict, check as check
     from .checks.evaluate import CheckResult as CheckResult
+    from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
     from .comparisons.metric_rows import Comparison as Comparison
     from .comparisons.prices import Price as Price
@@ -58,7 +59,6 @@ if TYPE_CHECKING:
     from .sweeps.specs.spec import Point as Point, Spec as Spec
     from .sweeps.storage.store import RowBlock as RowBlock
     from .tuning.api import tune as tune
-    from .tuning.clusters.cluster_data import ClusterData as ClusterData
     from .tuning.expectation import Expectation as Expectation
     from .tuning.findings import Finding as Finding
     from .tuning.recommendation import (
@@ -100,7 +100,7 @@ _NAMES = {
     "sweeps.specs.spec": "Point Spec",
     "sweeps.storage.store": "RowBlock",
     "tuning.api": "tune",
-    "tuning.clusters.cluster_data": "ClusterData",
+    "clusters.cluster_data": "ClusterData",
     "tuning.expectation": "Expectation",
     "tuning.findings": "Finding",
     "tuning.recommendation": "Objective Option Recommendation",

@@ -38,7 +38,7 @@ def _later_field(index: int) -> Any:
 
 
 class Draw(_FirstFields):
-    """What a strategy knows when a server starts its timer with a new timeout.
+    """The values that a strategy can use when a server starts its timer with a new timeout.
 
     As a tuple, a `Draw` has the first seven fields. The others are attributes only.
 

@@ -2,7 +2,7 @@
 
     python validation/figure16.py
 
-It prints the table of docs/validation.md, which takes about a minute.
+It prints the table of docs/background/validation.md, which takes about a minute.
 """
 
 from __future__ import annotations

@@ -38,8 +38,8 @@ from real_etcd import (
 
 import raftfast
 from raftfast._util.units import DAY_MS, MONTH_DAYS
-from raftfast.tuning.clusters.cluster_data import ClusterData
-from raftfast.tuning.clusters.cluster_files import read_cluster
+from raftfast.clusters.cluster_data import ClusterData
+from raftfast.clusters.cluster_files import read_cluster
 from raftfast.tuning.expectation import Stalling
 from raftfast.tuning.stall_rates import of_scenario
 

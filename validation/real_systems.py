@@ -4,7 +4,7 @@
 
 Each system that is named, or else each that is installed, runs as three members on this machine for
 --minutes. It needs Linux, the programs `unshare` and `ip`, and root or the right to create user
-namespaces. docs/validation.md says how to install the systems.
+namespaces. docs/background/validation.md says how to install the systems.
 
 Nothing stays behind: the members have loopback and nothing else, and the kernel ends them with this
 program.

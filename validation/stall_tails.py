@@ -35,7 +35,7 @@ import numpy as np
 import raftfast
 from raftfast import Scenario
 from raftfast._util.units import MONTH_DAYS
-from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
+from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.decision import decide
 from raftfast.tuning.inputs import evidence_of
 from raftfast.tuning.stall_rates import StallRate, of_cluster
@@ -174,7 +174,7 @@ def main() -> None:
     )
     parser.add_argument("--logs", type=int, default=150, help="for each case (%(default)s)")
     logs = parser.parse_args().logs
-    print("| present, logs | worse | over 2 by advice | over 2 in all | timeout / best |")
+    print("| current timeout, logs | worse | over 2 by advice | over 2 in all | timeout / best |")
     print("|---|---:|---:|---:|---:|")
     for present_ms in PRESENT_MS:
         for days in DAYS:

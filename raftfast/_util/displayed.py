@@ -24,7 +24,8 @@ class Displayed:
     this, and no result imports what is above it."""
 
     def __str__(self) -> str:
-        """What the command prints; the `repr` if that is nothing, for example of a closed sweep."""
+        """Return the text that the command prints, or the `repr` if there is none, as for a closed
+        sweep."""
         text: str | None = self.viewer().text(self)
         return text or repr(self)
 

@@ -13,9 +13,7 @@ from typing import Any
 MODULES = {
     "checks.checking": "checks.runner",
     "checks.verdict": "checks.api",
-    "clusters": "tuning.clusters",
-    "clusters.cluster_data": "tuning.clusters.cluster_data",
-    "clusters.reading": "tuning.clusters.cluster_files",
+    "clusters.reading": "clusters.cluster_files",
     "comparisons.compared": "comparisons.result",
     "comparisons.comparing": "comparisons.api",
     "comparisons.comparison": "comparisons.metric_rows",

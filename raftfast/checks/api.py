@@ -17,7 +17,12 @@ from .thresholds import read_measured
 
 
 class Verdict:
-    """The outcome of a check. It is true if the check has passed, and its text says why."""
+    """The outcome of a check. It is true if the check has passed, and its text says why.
+
+    Example:
+        >>> bool(check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 100"}))
+        False
+    """
 
     def __init__(self, report: runner.CheckRun) -> None:
         self._report = report
@@ -29,7 +34,7 @@ class Verdict:
 
     @property
     def exit_code(self) -> int:
-        """That of `raftfast check`: 0, 1 for a violation of safety, or 3 for a breach."""
+        """The exit code of `raftfast check`: 0, 1 for a violation of safety, or 3 for a breach."""
         return self._report.exit_code
 
     @property
@@ -72,13 +77,27 @@ def check(
 ) -> Verdict:
     """Check scenarios, measured elections or both, as `raftfast check` does.
 
-    checks: a file of scenarios and thresholds. against: a baseline, also as REVISION:PATH.
-    measured: a file, or times in ms, which may be given by name; inf stands for an election
-    without a leader. thresholds: those of measured elections, as in [measured.thresholds]. save:
-    where to write a new baseline. allow_changed, trials, jobs: as the options of the command.
+    Args:
+        checks: A file of scenarios and thresholds.
+        against: A baseline file, or one in git as "REVISION:PATH".
+        measured: A file of measured elections, their times in ms, or a dict of such times by name.
+            inf stands for an election without a leader.
+        thresholds: The thresholds for measured elections, as in [measured.thresholds].
+        save: A file to which the results are written as a new baseline.
+        allow_changed: Whether to compare scenarios that differ from the baseline's scenarios.
+        trials: The number of trials for every scenario, instead of its own.
+        jobs: The number of workers, by default one for each core.
 
-    Raises InputError for invalid input and for a check that could not fail, and RaftfastError if
-    the baseline is missing or cannot be compared.
+    Returns:
+        A verdict, which is true if the check has passed.
+
+    Raises:
+        InputError: An argument or a file is invalid, or the check could never fail.
+        BaselineError: The baseline is missing or cannot be compared.
+
+    Example:
+        >>> check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 800"}).passed
+        True
     """
     if checks is None and measured is None:
         raise InputError("needs a file of scenarios, measured times, or both", key="check")

@@ -306,7 +306,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     @property
     def renew(self) -> str:
-        """What to do about a baseline that is no longer that of the scenarios."""
+        """Return the advice for a baseline that no longer matches the scenarios."""
         return f"save a new baseline with --save {shlex.quote(self.path)}"
 
 

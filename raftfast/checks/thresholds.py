@@ -38,7 +38,7 @@ MEASURED = "measured elections"
 """The name of measured elections in reports, beside those of scenarios."""
 
 MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED)
-"""What a threshold of measured elections can be about: their times, and the share without a
+"""The metrics that a threshold of measured elections can name: their times, and the share without a
 leader."""
 
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
@@ -102,8 +102,8 @@ DEFAULTS_MEASURED = (
     _NO_MORE_FAILURES,
     *(Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")),
 )
-"""What is slower at all: a margin would hide most of what is a little beyond it. The mean finds
-more than the median, unless there are split votes."""
+"""The default thresholds, which fail on any slowdown: a margin would also hide most slowdowns that
+are slightly larger than it. The mean detects more slowdowns than the median, unless votes split."""
 
 
 def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:

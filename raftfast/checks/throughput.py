@@ -30,7 +30,7 @@ ROUNDS = 11
 
 TURN_S = 0.01
 TURN_MAX_S = 0.1
-"""How long a turn should take, and the longest that it may take, in seconds of CPU time."""
+"""The intended and the longest duration of a turn, in seconds of CPU time."""
 
 _ROUNDS_SLOW = 6
 _TRIALS_MAX = 1 << 20

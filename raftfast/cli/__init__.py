@@ -23,7 +23,8 @@ _COMMANDS = (
     "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "history",
     "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
-"""In the order of the help text. Each is in the module of its name, but some are in results.py."""
+"""The commands, in the order of the help text. Most are in a module of the same name; the others
+are in results.py."""
 
 _FAILED, _INTERRUPTED, _PIPE_CLOSED = 1, 130, 141
 
@@ -61,6 +62,7 @@ class _Group(click.Group):
 
             if problem := usage.long_dash(args):
                 raise click.UsageError(problem, ctx)
+        args = ["--format=json" if word == "--json" else word for word in args]
         ctx.meta[options.TYPED] = args[1:]
         return super().resolve_command(ctx, args)
 

@@ -59,8 +59,7 @@ _SHOWN = 3
 )  # fmt: skip
 @click.option(
     "--measured", type=FILE, metavar="FILE.csv", multiple=True,
-    help="Also check elections that you measured. Repeatable, for the elections of several files "
-    "together.",
+    help="Also check elections that you measured. If you repeat this, the files are pooled.",
 )  # fmt: skip
 @column_options
 @click.option(
@@ -106,13 +105,14 @@ def command(
 
     With --measured, the elections of your own Raft are compared with those of the baseline, too:
     they must not be slower or fail more often, unless [measured.thresholds] in the file says
-    otherwise. Every benchmark is compared by its name. Without a file, only they are checked.
+    otherwise. Every benchmark is compared by its name. Without a file, nothing else is checked.
 
-    Only the thresholds of the file can be breached. A scenario without any has "*" = "+-1%".
+    Only the thresholds of the file can be breached. A scenario without a threshold relative to
+    the baseline also gets "*" = "+-1%".
     Throughput is in trials per run of a fixed zlib workload, so that machines can be compared.
 
-    Format csv has a row per threshold and changed metric; json is customSmallerIsBetter of
-    github-action-benchmark.
+    The csv format has a row for each threshold and each changed metric. The json format is the one
+    that github-action-benchmark reads as customSmallerIsBetter.
 
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline, 130 interrupted.

@@ -102,7 +102,7 @@ def _complete_side(
 @click.argument("words", nargs=-1, metavar="REFERENCE OTHER ...", shell_complete=_complete_side)
 @click.option(
     "-L", "lists", metavar="KEY=A,B,...", multiple=True,
-    help="Compare these values of a key in one scenario. Repeatable, for all combinations.",
+    help="Compare these values of a key in one scenario. Repeat it to compare all combinations.",
 )  # fmt: skip
 @click.option(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
@@ -124,36 +124,37 @@ def _complete_side(
 @where_option
 @click.option(
     "--measured", type=FILE, metavar="FILE.csv", multiple=True,
-    help="Measured elections: compare them with each other or with a scenario, or find the "
-    "scenario that fits best. Repeatable.",
+    help="A file of measured elections, to compare with other such files or with scenarios. "
+    "Repeatable.",
 )  # fmt: skip
 @column_options
 @click.option(
-    "--metrics", metavar="A,B,...", help="Metrics such as election_ms.p99,messages,rate, or all.",
+    "--metrics", metavar="A,B,...",
+    help="The metrics to compare, such as election_ms.p99,messages,rate, or all.",
 )  # fmt: skip
 @click.option(
     "--band", type=_percent, metavar="PERCENT", default="1", show_default=True,
-    help="Treat differences below this share of the reference as equal.",
+    help="Ignore differences below this percentage of the reference.",
 )  # fmt: skip
 @click.option(
     "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
-    help="Correction of p for the number of metrics.",
+    help="How to correct p for the number of metrics: Holm, Benjamini-Hochberg, or not at all.",
 )  # fmt: skip
 @click.option(
     "--stalls", type=_stalls, metavar="RATE",
-    help="Also say what each costs while its leader stalls so often, such as 1/day, or as its "
-    "scenario says: own.",
+    help="Also estimate needless elections and downtime at this rate of leader stalls, such as "
+    "1/day. The value own uses each scenario's stalls.",
 )  # fmt: skip
 @click.option(
     "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="For how long; all lengths between are equally likely.",
+    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
 )  # fmt: skip
 @click.option(
     "--until", type=click.Choice(("decided",)), help="Add trials until no verdict is undecided.",
 )  # fmt: skip
 @click.option(
     "--max-trials", "most", type=whole(1, INT64_MAX), metavar="N",
-    help="Limit of --until for each scenario.  [default: 1e6]",
+    help="The most trials that --until may run for each scenario.  [default: 1e6]",
 )  # fmt: skip
 @picture_options
 @run_options

@@ -23,7 +23,7 @@ _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/ra
 )  # fmt: skip
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
 def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
-    """Write sweep.toml, a commented spec for `raftfast sweep`, or with --check an example for
+    """Write sweep.toml, a commented sweep file for `raftfast sweep`, or with --check an example for
     `raftfast check`. Both run unchanged in a few seconds.
     """
     from ..checks import checklist

@@ -46,7 +46,7 @@ PRESETS = ("availsim", "default", "gist-2015", "paper")
     point_option,
 )
 @click.option(
-    "--for", "duration_s", type=seconds, metavar="TIME",
+    "--for", "--duration", "duration_s", type=seconds, metavar="TIME",
     help="Stop after this time, such as 500ms, 30s or 2m.  [default: run until Ctrl-C]",
 )  # fmt: skip
 @click.option(

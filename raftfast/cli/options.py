@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 FILE = click.Path(dir_okay=False)
 MODES = ("auto", "bar", "plain", "none")
 
-_QUIET = "Write only errors on stderr, no progress or advice."
+_QUIET = "Write only errors on stderr, without progress or advice."
 _WITHOUT_EFFECT = (
     "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "quiet", "mode",
 )  # fmt: skip
@@ -35,7 +35,7 @@ _WITHOUT_EFFECT = (
 
 _READINGS_TOLD = "raftfast.readings_told"
 TYPED = "raftfast.typed"
-"""Where the context of a command has its arguments as they were typed."""
+"""The key under which the context of a command keeps the arguments as they were typed."""
 
 _JOBS_MAX = 1024
 _DURATION_S_MAX = 1e9
@@ -113,6 +113,8 @@ class ScenarioSource:
 
         if self.point is not None:
             scenario = self._point_of_sweep(self.point)
+        elif self.preset is None and is_preset_name(self.path):
+            scenario = Scenario.preset(str(self.path), self.overrides)
         elif self.path is not None:
             _check_path(self.path)
             scenario = Scenario.load(self.path, self.overrides, self.preset)
@@ -144,6 +146,13 @@ class ScenarioSource:
         words += [] if self.builtin is None else ["--scenario", self.builtin]
         words += [] if self.strategy is None else ["--strategy", self.strategy]
         return words + [word for text in self.overrides for word in ("-p", text)]
+
+
+def is_preset_name(argument: str | None) -> bool:
+    """Return whether an argument names a preset. A file of the same name takes precedence."""
+    from ..scenarios import preset
+
+    return argument in preset.names() and not os.path.isfile(argument)
 
 
 def as_argument(path: str) -> str:
@@ -287,7 +296,7 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
         "-p timeouts.parameters.k=5, or FILE.py:Class."
     )
-    text = f"Timeout strategy: {kinds} {help_text}"
+    text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(
         "--strategy", metavar="NAME", shell_complete=complete_strategy, help=text, **how,
     )  # fmt: skip
@@ -330,13 +339,13 @@ def combined(
 
 point_option = click.option(
     "--point", type=whole(0, INT64_MAX), metavar="N",
-    help="Replay this point of a sweep; give its results file instead of a scenario.",
+    help="Replay this point of a sweep. Give the sweep's results file instead of a scenario.",
 )  # fmt: skip
 scenario_options = combined(
     "source",
     ScenarioSource,
-    click.argument("path", required=False, metavar="[SCENARIO.toml]"),
-    preset_option("Start from a preset, instead of that of the file."),
+    click.argument("path", required=False, metavar="[SCENARIO.toml|PRESET]"),
+    preset_option("Start from this preset, instead of the one that the file names."),
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
     strategy_option(),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
@@ -350,13 +359,13 @@ def format_option(*formats: str) -> Decorator:
     kind = click.Choice(formats)
     return click.option(
         "--format", "form", type=kind, default=formats[0], show_default=True, callback=keep,
-        expose_value=False, help="Output format.",
+        expose_value=False, help="Output format. --json is short for --format json.",
     )  # fmt: skip
 
 
 @dataclass(frozen=True)
 class RunOptions:
-    """What `run_options` passes on: None for trials and seed means those of the scenario."""
+    """The values of -n, -s and -j. If trials or seed is None, the scenario's own value applies."""
 
     trials: int | None
     seed: int | None
@@ -365,8 +374,9 @@ class RunOptions:
 
 where_option = click.option(
     "--where", metavar="CONDITION", multiple=True,
-    help="Only points that meet this, such as 'rate.split_first_term<1% and election_ms.p99<1.5s' "
-    "or cluster.nodes=3,5; also with <=, >, >= and !=. Repeatable.",
+    help="Use only the points that meet a condition, such as 'rate.split_first_term<1% and "
+    "election_ms.p99<1.5s' or cluster.nodes=3,5. The operators <=, >, >= and != work, too. "
+    "Repeatable.",
 )  # fmt: skip
 quiet_option = click.option(
     "-q", "--quiet", is_flag=True, callback=keep, expose_value=False, help=_QUIET,
@@ -385,9 +395,9 @@ def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command
     )  # fmt: skip
     jobs = click.option(
         "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
-        help="Number of workers; does not change the result.  [default: all cores]",
+        help="Number of workers, which does not change the result.  [default: all cores]",
     )  # fmt: skip
-    about = "Progress on stderr; auto is a bar on a terminal, else a line every 5 s."
+    about = "How to show progress on stderr; auto picks a bar on a terminal, and otherwise lines."
     progress = click.option(
         "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
         callback=keep, expose_value=False, help=about,
@@ -410,23 +420,25 @@ def examples(*commands: str) -> str:
 
 clients_option = click.option(
     "--clients", type=click.Choice(["kubernetes", "patroni", "pd", "cockroachdb"]),
-    help="Also count how often outages cost such a client of the cluster its lease.",
+    help="Also count how often this kind of client loses its lease because of an outage.",
 )  # fmt: skip
 
 
 column_options = together(
     click.option(
         "--column", metavar="NAME", callback=keep, expose_value=False,
-        help="The column of the measured times, by its heading or its number from 1; or a sheet, "
-        "a benchmark or its metric.",
+        help="The column with the measured times, by its heading or its number from 1. It can "
+        "also name a sheet, a benchmark or a metric.",
     ),
     click.option(
         "--unit", type=unit_ms, metavar="UNIT", callback=keep, expose_value=False,
-        help="The unit of measured times whose file names none: ns, us, ms or s.  [default: ms]",
+        help="The unit of measured times if their file does not state one: ns, us, ms or s.  "
+        "[default: ms]",
     ),
     click.option(
         "--per", metavar="COLUMN", callback=keep, expose_value=False,
-        help="Group the rows of measured times by the setting in this column; none pools all rows.",
+        help="Group the measured times by the setting in this column. The value none pools all "
+        "rows.",
     ),
 )  # fmt: skip
 """--column, --unit and --per, for files of measured times."""

@@ -1,4 +1,4 @@
-"""What a command writes: its report on stdout, and the files of --plot and --report."""
+"""Writes a command's report on stdout, and the files of --plot and --report."""
 
 from __future__ import annotations
 
@@ -93,11 +93,11 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
 picture_options = together(
     click.option(
         "--plot", metavar="FILE", callback=_can_write, expose_value=False,
-        help="Also draw the result, to a .svg, .png or .pdf file.",
+        help="Also save a plot of the result as a .svg, .png or .pdf file.",
     ),
     click.option(
         "--report", metavar="FILE", callback=_can_write, expose_value=False,
-        help="Also write a page to send to others, to an .html file.",
+        help="Also save a self-contained HTML report.",
     ),
 )  # fmt: skip
 """--plot and --report, for `draw`."""

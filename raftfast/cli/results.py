@@ -83,20 +83,22 @@ def status(results: str) -> None:
 )  # fmt: skip
 @click.option(
     "-n", "count", type=whole(1, 10000), metavar="N",
-    help="Number of points, with --per for each combination.  [default: 10; 1 with --per; all "
-    "with --frontier]",
+    help="Number of points to show; with --per, for each combination.  [default: 10; 1 with "
+    "--per; all with --frontier]",
 )  # fmt: skip
 @click.option(
     "--largest/--smallest", "largest", default=None,
-    help="Which values are best.  [default: smallest, but largest for rate.availability]",
+    help="Whether the largest or the smallest values are best.  [default: smallest, but largest "
+    "for rate.availability]",
 )  # fmt: skip
 @where_option
 @click.option(
-    "-c", "--columns", metavar="A,B,...",
+    "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
     help="Other columns to show; `raftfast export` lists all.  [default: what fits the terminal]",
 )  # fmt: skip
 @click.option(
-    "--importance", is_flag=True, help="Show instead how much each key matters for the column.",
+    "--importance", is_flag=True,
+    help="Show how much each key matters for the column, instead of the best points.",
 )  # fmt: skip
 @picture_options
 @axes_options
@@ -151,12 +153,13 @@ def top(
 )  # fmt: skip
 @click.option("-o", "--out", metavar="FILE", help="Output file.  [default: stdout]")
 @click.option(
-    "-c", "--columns", metavar="A,B,...", help="Write only these columns, such as election_ms.p99.",
+    "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
+    help="Write only these columns, such as election_ms.p99.",
 )  # fmt: skip
 @where_option
 @click.option(
     "--point", type=whole(0, 2**31), metavar="K",
-    help="Write the samples of point K to the file of --samples instead.",
+    help="Instead of the points, write the trials of point K to the file that --samples names.",
 )  # fmt: skip
 @click.option("--samples", metavar="FILE", help="A .csv, .npz or .parquet file for --point.")
 def export(
@@ -168,7 +171,7 @@ def export(
     point: int | None,
     samples: str | None,
 ) -> None:
-    """Write one row per finished point, in the order of the spec.
+    """Write one row per finished point, in the order of the sweep.
 
     Columns: the number of the point, its swept keys, trials, censored, violations, digest, the
     statistics of every metric (election_ms.mean, election_ms.p99, ...; .low and .high are the ends
@@ -215,7 +218,7 @@ def _format_of(out: str | None) -> str:
 @click.argument("out", metavar="OUT.db")
 @click.argument("parts", nargs=-1, required=True, metavar="PART.db...")
 def merge(out: str, parts: tuple[str, ...]) -> None:
-    """Copy the points of results files of the same spec into OUT.db, which may exist.
+    """Copy the points of results files of the same sweep into OUT.db, which may exist.
 
     To run the missing points: raftfast sweep OUT.db
     """

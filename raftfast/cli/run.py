@@ -67,8 +67,9 @@ def command(
 ) -> None:
     """Simulate the elections of a scenario file, a preset, or the defaults.
 
-    Format csv has one row per statistic (metric,statistic,value,ci95_low,ci95_high): those of the
-    run, of every metric, then the rates, from 0 to 1. A missing value is empty.
+    The csv format has a row for each statistic of the run and of every metric, and then for each
+    rate, as a share from 0 to 1. Its columns are metric, statistic, value, ci95_low and ci95_high.
+    A missing value is left empty.
     """
     from ..output.reports.run import RunReport
     from ..runs.result import RunInterrupted

@@ -196,7 +196,7 @@ def _cost(cost: Sequence[float]) -> str:
 
 
 def _costs(entry: CatalogEntry) -> str:
-    """What a strategy costs in each situation, beside the default."""
+    """Return the cost of a strategy in each situation, beside the cost of the default."""
     from ..scenarios.strategy_catalog import costs
 
     parts = (
@@ -224,7 +224,7 @@ def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
 
 
 def _details(entry: CatalogEntry) -> list[tuple[str, str]]:
-    """What is said of a strategy after what it does, each with its title."""
+    """Return the paragraphs that follow the description of a strategy, each with its title."""
     titles = "Who uses it", "When it hurts", "What it costs"
     return [*zip(titles, (f"{entry.who}.", entry.hurts, _costs(entry)), strict=True)]
 

@@ -26,6 +26,7 @@ from .options import (
     asked,
     builtin_option,
     examples,
+    is_preset_name,
     keys_option,
     preset_option,
     repeat,
@@ -71,14 +72,15 @@ def _shard(text: str) -> tuple[int, int]:
         "raftfast sweep results.db",
     ),
 )
-@click.argument("file", required=False, metavar="[FILE]")
+@click.argument("file", required=False, metavar="[FILE|PRESET]")
 @click.option(
     "-o", "--out", metavar="FILE",
-    help="Results file.  [default: the one to continue, or a spec's name with .db; otherwise none]",
+    help="Save the results in this file.  [default: the file that is resumed, or the sweep file's "
+    "name with .db; otherwise they are not saved]",
 )  # fmt: skip
-@preset_option("Start from a preset, without a spec.")
+@preset_option("Start from this preset, instead of a sweep file.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
-@strategy_option("To vary it: -L strategy=A,B.")
+@strategy_option("To vary it, use -L strategy=A,B.")
 @keys_option("Set a key of every point. Repeatable.")
 @click.option(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
@@ -90,10 +92,16 @@ def _shard(text: str) -> tuple[int, int]:
 )  # fmt: skip
 @click.option(
     "--executor", type=click.Choice(["processes", "threads", "dask"]), default="processes",
-    show_default=True, help="Where to run the points; does not change the results.",
+    show_default=True, help="Where to run the points. This does not change the results.",
 )  # fmt: skip
-@click.option("--scheduler", metavar="ADDRESS", help="Dask scheduler, such as tcp://host:8786.")
-@click.option("--shard", type=_shard, metavar="K/N", help="Run part K of N; see `raftfast merge`.")
+@click.option(
+    "--scheduler", metavar="ADDRESS",
+    help="Address of the Dask scheduler, such as tcp://host:8786.",
+)  # fmt: skip
+@click.option(
+    "--shard", type=_shard, metavar="K/N",
+    help="Run only share K of N of the points. `raftfast merge` joins the results.",
+)  # fmt: skip
 @click.option("--samples", is_flag=True, help="Also save the measurements of every trial.")
 @click.option("--fail-fast", is_flag=True, help="Stop at the first point that fails.")
 @click.option("--dry-run", is_flag=True, help="Show some points and the estimated duration.")
@@ -115,17 +123,18 @@ def command(
     settings: RunOptions,
     **how: Any,
 ) -> None:
-    """Run every point of a spec, or every combination of the keys that -P and -L vary.
+    """Simulate every point of a sweep file, or every combination of the keys that -P and -L vary.
 
-    FILE is a spec, which `raftfast init` writes to start from; a scenario as for `raftfast run`, to
-    vary with -P and -L; or the results file of an interrupted sweep, to continue it. With a larger
-    -n, its points get more trials. `raftfast top`, `compare --by` and `export` read results files.
+    FILE can be a sweep file, such as the one that `raftfast init` writes. It can also be a scenario
+    file or a preset, whose keys -P and -L vary. If it is the results file of an interrupted sweep,
+    that sweep is resumed, and a larger -n adds trials to its points. `raftfast top`, `compare --by`
+    and `export` read results files.
 
     A range such as timeouts.election_ms has the parts .low, .high, .width and .ratio (high divided
     by low), which can vary like keys. If only .low is given, the ratio stays the same.
 
-    Format table shows the best three points and how much each key matters; csv and md are those of
-    `raftfast export`, json that of `raftfast status`.
+    The table shows the best three points and how much each key matters. The formats csv and md
+    print the same as `raftfast export`, and json prints the same as `raftfast status`.
     """
     from ..output.reports.ranking import SweepReport
     from ..scenarios.settings import of_preset
@@ -135,6 +144,7 @@ def command(
     from .progress import reporting
     from .strategy_options import Loader
 
+    preset, file = (file, None) if preset is None and is_preset_name(file) else (preset, file)
     loader = Loader(strategy)
     with of_preset(preset):
         axes = loader.axes([*map(parse_range, ranges), *map(parse_list, lists)])
@@ -191,7 +201,7 @@ def _new_spec(
     if file is not None:
         return Spec.load(file, overrides, axes, preset, builtin)
     if not axes:
-        problem = "give a spec (`raftfast init` writes one), or vary keys with -P or -L"
+        problem = "give a sweep file (`raftfast init` writes one), or vary keys with -P or -L"
         raise InputError(problem, key="sweep")
     base = {} if preset is None else {"base": {"preset": preset}}
     return Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)

@@ -46,24 +46,24 @@ def _trial(text: str) -> int | str:
 @scenario_options
 @click.option(
     "--trial", type=_trial, metavar="K|worst", required=True,
-    help="Number of the trial, from 0, or the slowest of the run.",
+    help="Number of the trial, counted from 0, or worst for the slowest trial of the run.",
 )  # fmt: skip
-@click.option("--summary", is_flag=True, help="Write a line for each term, not for each event.")
+@click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
 @picture_options
 def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summary: bool) -> None:
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
     The slowest trial has the longest election or, with stop.on = "duration", the longest time
-    without a leader. Options -n, -j and --progress are for the run that finds it.
+    without a leader. The options -n, -j and --progress apply to the run that finds it.
 
-    Formats text and table are the same.
+    The formats text and table are the same.
     """
     scenario = source.load()
     if scenario.strategy_note:
         advise(scenario.strategy_note)
     from ..output.reports.trace import TraceReport
-    from ..traces.trace import trace
+    from ..runs.traces.trace import trace
 
     if isinstance(trial, int):
         transcript = trace(scenario, trial, settings.seed)

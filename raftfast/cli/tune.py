@@ -18,6 +18,7 @@ from .options import (
     clients_option,
     examples,
     format_option,
+    is_preset_name,
     keys_option,
     preset_option,
     quiet_option,
@@ -39,21 +40,23 @@ from .output import picture_options, show
 @click.argument("files", nargs=-1)
 @click.option(
     "--prometheus", metavar="URL",
-    help="A Prometheus that scrapes the members, such as http://localhost:9090.",
+    help="Read the metrics from this Prometheus, such as http://localhost:9090.",
 )  # fmt: skip
 @click.option(
     "--since", type=seconds, metavar="DURATION", default="90d", show_default=True,
-    help="How much of its history to read.",
+    help="How much Prometheus history to read.",
 )  # fmt: skip
 @click.option("--demo", is_flag=True, help="Use the included sample data.")
 @click.option(
     "--needless", type=rate_or_zero, metavar="RATE", default="1/month", show_default=True,
-    help="How many needless elections you accept.",
+    help="Highest acceptable rate of needless elections, that is, changes of leader without a "
+    "crash.",
 )  # fmt: skip
 @click.option(
     "--goal", type=click.Choice(["failover", "availability"]), default="failover",
     show_default=True,
-    help="The shortest failover for --needless, or the least time without a leader.",
+    help="failover seeks the fastest failover within the limit of --needless; availability seeks "
+    "the least total time without a leader.",
 )  # fmt: skip
 @click.option(
     "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,
@@ -62,26 +65,27 @@ from .output import picture_options, show
 @clients_option
 @click.option(
     "--lost-leases", type=rate, metavar="RATE",
-    help="How often that client may lose its lease, such as 1/year. Without --clients, the client "
-    "is Kubernetes.",
+    help="Highest acceptable rate of lost leases, such as 1/year. The client is Kubernetes unless "
+    "--clients names another.",
 )  # fmt: skip
-@preset_option("The system, instead of that of the files; without files, needs --stalls.")
+@preset_option("The system, instead of the one recognised in the files.")
 @keys_option("Set a key or a setting, such as the current election-timeout=2500. Repeatable.")
 @click.option(
     "--stalls", type=rate_or_zero, metavar="RATE",
-    help="How often the leader stalls. With five servers, that is a fifth of all stalls.",
+    help="How often the leader stalls, such as 1/day. Count only the leader's stalls, which are "
+    "about a fifth of the total with five servers.",
 )  # fmt: skip
 @click.option(
     "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="For how long; all lengths between are equally likely.",
+    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
 )  # fmt: skip
 @click.option(
     "--save", type=FILE, metavar="FILE",
     help="Write the cluster as a scenario, for `raftfast run` and other commands.",
 )  # fmt: skip
 @click.option(
-    "--for", "place", type=click.Choice(PLACES),
-    help="Where you set the options of etcd, which also tells its defaults.",
+    "--for", "--place", "place", type=click.Choice(PLACES),
+    help="Write the settings for this place or distribution, and assume its defaults.",
 )  # fmt: skip
 @picture_options
 @format_option(*formats.FORMATS)
@@ -106,9 +110,9 @@ def command(
     """Recommend an election timeout from a cluster's logs and metrics.
 
     FILES are the members' logs (of etcd, k3s, RKE2, PD, Consul, Nomad or Vault), the /metrics pages
-    of etcd, and output of `ping` or `fio`, in any mixture, also in folders and archives. Or give
-    one scenario file whose leader stalls repeatedly. --stalls and --stall-ms replace the stalls in
-    any of these files.
+    of etcd, and output of `ping` or `fio`, in any mixture. They can be in folders and archives.
+    You can also give one scenario file in which the leader stalls repeatedly, or only a preset.
+    --stalls and --stall-ms replace the stalls in the files; a preset alone needs both.
 
     A shorter timeout replaces a crashed leader faster. But a leader also stalls now and then, and
     every stall that outlasts the timeout costs a needless election. If the files show why leaders
@@ -119,6 +123,8 @@ def command(
     from ..tuning.api import tune
     from .progress import reporting
 
+    if preset is None and files and is_preset_name(files[0]):
+        preset, files = files[0], files[1:]
     if demo and files:
         raise click.UsageError("--demo cannot be combined with files")
     if (stalls is None) != (stall_ms is None) and stalls != 0:

@@ -10,6 +10,12 @@ import click
 from .._util.error_messages import hint
 
 _NAME = "raftfast"
+_NO_COMMANDS = {
+    "resume": f"to resume a sweep, run {_NAME} sweep RESULTS.db",
+    "plot": "add --plot FILE.svg to run, compare, top, check, trace or tune",
+    "report": "add --report FILE.html to run, compare, top, check, trace or tune",
+}
+"""Advice for words that people take for commands."""
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
@@ -22,6 +28,8 @@ def line(error: click.UsageError, words: Sequence[str]) -> str:
 
 def unknown_command(name: str, known: Sequence[str]) -> str:
     """The message for an unknown command, with the one that was probably meant."""
+    if name in _NO_COMMANDS:
+        return f"{name}: unknown command; {_NO_COMMANDS[name]}"
     otherwise = f"must be one of {', '.join(known)}"
     if name.endswith(".toml"):
         otherwise = f"to simulate a file: {_NAME} run {name}"
@@ -52,7 +60,7 @@ def _problem(error: click.UsageError) -> str:
 def _called(param: click.Parameter) -> str:
     """The long name of an option, or the name of an argument in the usage."""
     if isinstance(param, click.Option):
-        return max(param.opts, key=len)
+        return next((name for name in param.opts if name.startswith("--")), param.opts[0])
     return (param.metavar or param.human_readable_name).strip("[].")
 
 
@@ -60,6 +68,8 @@ def _meant(error: click.NoSuchOption) -> str:
     """A hint for an unknown option: the key of the scenario or the option that was meant."""
     params = error.ctx.command.params if error.ctx else []
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
+    if error.option_name == "--by" and "--shard" in known:
+        return f"; did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?"
     if "-p" in known and (keys := _keys_called(error.option_name)):
         return f"; did you mean {' or '.join(f'-p {key}=VALUE' for key in keys)}?"
     meant = hint(error.option_name, (name for name in known if name.startswith("--")))

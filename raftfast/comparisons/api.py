@@ -66,38 +66,43 @@ def compare(
     stalls: Stalls | Literal["own"] | None = None,
     progress: Progress | None = None,
 ) -> Compared:
-    """Compare scenarios, or results of `run`, with one of them, metric by metric.
+    """Compare scenarios, results or measured times with a reference, metric by metric.
 
-    Scenarios are given as for `run`. The reference is the first side, or the one that `reference`
-    names. names: by default those of the presets, files, scenarios or strategies.
-    trials, seed: for scenarios,
-    by default those of the reference. With equal seeds trial k uses the same random numbers on all
-    sides, and trials are compared in pairs. Results are not run again; they are paired if their
-    seeds are equal.
+    With equal seeds, trial k uses the same random numbers on all sides, and trials are compared in
+    pairs. A result with too few trials is extended.
 
-    band: a difference within this share of the reference does not matter. correction: "holm", "bh"
-    or "none", over all metrics of all comparisons. metrics: such as "election_ms.p99", "messages"
-    or "rate", by default all. `comparison.find` describes the metrics, `comparison.judge` and
-    `verdicts.verdict` the verdicts.
+    Args:
+        *sides: Scenarios as for `run`, or results of `run`. They can also be arrays of measured
+            times in ms, with inf for an election without a leader; only `names`, `reference` and
+            `band` apply to those. Or give one `SweepResult`, together with `by`.
+        names: The names of the sides. By default, their presets, files or strategies name them.
+        reference: The name of the side with which the others are compared; by default the first.
+        trials: The number of trials for each side; by default the reference's own.
+        seed: The random seed for scenarios; by default the reference's own.
+        jobs: The number of workers, by default one for each core.
+        band: A difference within this share of the reference counts as none; 0.01 is 1 %.
+        correction: How p is corrected over all metrics of all sides: "holm", "bh" or "none".
+        metrics: The metrics to compare, such as "election_ms.p99", "messages" or "rate"; by default
+            all of them.
+        until: "decided" doubles the trials until no shown verdict is undecided. The 5 % of false
+            alarms are divided among the planned rounds, so the result holds wherever it ends.
+        max_trials: The most trials that `until` may run for each side; by default a million.
+        by: A key of the sweep. The points that differ only in this key are compared.
+        stalls: The number of leader stalls a day and their range of lengths in ms, such as
+            (1, (200, 2000)), or "own" for each scenario's stalls. The result then has `prices`.
+        progress: Is called now and then with the numbers of finished and of all trials.
 
-    until="decided" doubles the trials until no shown row needs more, up to `max_trials` per side
-    (by default a million). Each of the L planned looks has 1/L of the 5 %: p_corrected is L times
-    as large, and intervals have a level of 1 - 0.05 / L. So the result holds with 95 % wherever it
-    ends, even on Ctrl-C, which raises Interrupted with the last look as `compared`.
+    Returns:
+        The difference in each metric, with its interval, its p-value and a verdict.
 
-    stalls: also say what each side costs while its leader stalls so often a day, for so many ms,
-    such as (1, (200, 2000)); "own" means the repeated stalls of the leader in each scenario. The
-    result has them as `prices`.
+    Raises:
+        InputError: There are fewer than two sides, two have the same name, their stop rules cannot
+            be compared, or an argument is invalid.
+        ComparisonInterrupted: Ctrl-C was pressed. The exception has the last finished round.
 
-    Elections that you measured are given as arrays of their times in ms, with inf for one that
-    elected nobody. They can be compared with each other only, and of the options have names,
-    reference and band.
-
-    A `SweepResult` needs `by`, one of its keys: `sweep_points.compare_points` then compares the
-    points that differ in this key only.
-
-    Raises InputError for fewer than two sides, equal names, stop rules that cannot be compared,
-    scenarios without "own" stalls, and invalid options.
+    Example:
+        >>> compare("etcd-3.4", "etcd-3.5", metrics=["election_ms.p99"]).rows()[0]["verdict"]
+        'lower'
     """
     check_options(band, correction, until)
     if band >= 1:

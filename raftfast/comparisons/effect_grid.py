@@ -26,7 +26,8 @@ from ..statistics.effects import (
 from ..sweeps.specs.axes import Axis
 
 _INTERACTING_MAX = 12
-"""Interactions are sought among so many axes, those that matter most."""
+"""The largest number of axes that are searched for interactions. The most important ones are
+taken."""
 
 _GOOD_SHARE = 0.1
 """The good points are this share of all points, the best ones."""
@@ -249,7 +250,8 @@ class _Scattered:
         return math.inf if levels is None else levels.spread()[2]
 
     def interactions(self) -> Iterator[Interaction]:
-        """Those of each two keys, if the effect of one changes evenly with that of the other."""
+        """Return the interaction of each pair of keys, assuming that one key's effect changes
+        linearly with the other key."""
         spreads = {i: levels.spread() for i, levels in enumerate(self.levels) if levels is not None}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = [*combinations(order, 2)]

@@ -374,7 +374,7 @@ def _words(
 
 
 def _hidden(measured: Sample, simulated: Sample, rows: Sequence[MeasuredQuantile]) -> str | None:
-    """What to do if one of these quantiles is beyond the limit."""
+    """Return advice if one of these quantiles is beyond the limit."""
     if any(row.simulated is None for row in rows):
         cut = 1 - simulated.seen / simulated.size
         return f"{100 * cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"

@@ -1,5 +1,5 @@
-"""What each side of a comparison costs while leaders stall, beside how fast it replaces a crashed
-one: a short timeout is fast, and takes many stalls for crashes."""
+"""Estimates the needless elections of each compared scenario while its leaders stall. A short
+timeout replaces a crashed leader fast, but mistakes many stalls for crashes."""
 
 from __future__ import annotations
 
@@ -24,8 +24,9 @@ _SAME = 0.03, 0.1
 
 @dataclass(frozen=True)
 class Price:
-    """What to expect of one side. `beaten_by` is another side that is better in one of failover and
-    needless elections, and not worse in the other; None if there is none."""
+    """The failover time and the needless elections of one scenario. `beaten_by` names another
+    scenario that is better in one of the two and not worse in the other; it is None if there is
+    none."""
 
     name: str
     expectation: Expectation

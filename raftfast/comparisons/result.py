@@ -85,6 +85,10 @@ class Compared(Displayed):
     groups without the reference or without another point. prices: what each side costs while
     leaders stall, if that was asked for; stalls: how often and for how long, or "own".
     only_shown: whether only the headline metrics were compared, although none were asked for.
+
+    Example:
+        >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
+        ['etcd-3.4', 'etcd-3.5']
     """
 
     reference: str
@@ -163,7 +167,8 @@ class Compared(Displayed):
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """What `raftfast compare --format json` prints, as a dict that strict JSON can hold."""
+        """Return the output of `raftfast compare --format json`, as a dict that strict JSON can
+        hold."""
         by = {} if self.by is None else {"by": self.by}
         return {
             "raftfast": {"version": VERSION},

@@ -163,7 +163,7 @@ def text_of(value: object) -> str:
 
 
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
-    """Finished points that meet `where`, grouped by their other keys, in the order of the spec."""
+    """Finished points that meet `where`, grouped by their other keys, in the order of the sweep."""
     by_key: dict[str, _PointGroup] = {}
     spec = result.spec
     failed = result.failures

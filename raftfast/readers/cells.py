@@ -1,4 +1,4 @@
-"""What the cells of a table mean: numbers, times, units, and the words for missing values."""
+"""Interprets the cells of a table: numbers, times, units, and the words for missing values."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from .._util.wording import joined
 from .text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}
-"""What stands in cells without a value, in lower case."""
+"""The texts of cells that have no value, in lower case."""
 NEVER = re.compile(
     r"\+?inf(?:inity)?|∞|never|dnf|no (?:leader|election|quorum).*|not elected"
     r"|timed? ?out(?![_.(\[]|\s*[(\[][^\W\d]+[)\]]|ms$|s$).*|failed|failure|error|[>≥].*",
     re.IGNORECASE,
 )
-"""What stands in place of the time of an election that elected nobody."""
+"""Matches the words that stand for an election without a leader."""
 STATISTIC = re.compile(
     r"(?:grand |column )?(?:totals?|totale|sum|average|avg|mean|median|geomean|count|variance|var"
     r"|s\.?d|st(?:d|andard)?\.?[ _]?(?:dev\w*|err\w*)|stdev\.[ps]|std|sem?|iqr|summe|mittelwert"
@@ -38,7 +38,7 @@ ROUND_TRIP = re.compile(r"rtt|round.?trip|\bping", re.IGNORECASE)
 ONE_WAY = re.compile(r"one.?way", re.IGNORECASE)
 
 _LATENCY_MAX_MS = 5000
-"""No network is always slower."""
+"""A network whose latencies are all above this limit is implausible."""
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
 _CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")

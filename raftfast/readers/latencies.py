@@ -42,7 +42,7 @@ class Latencies(NamedTuple):
 
     matrix: tuple[tuple[float, ...], ...]
     names: tuple[str, ...]
-    """Of the rows and columns; empty if the table has none."""
+    """The names of the rows and columns; empty if the table has none."""
     within_ms: tuple[float, ...]
     """The diagonal, between two servers at the same place: half a millisecond if it is empty."""
 

@@ -15,7 +15,8 @@ from .text_files import TextFile
 
 _SEQUENCES = 2**16
 _SHARE = 1 / 8
-"""Of replies among lines, at least; logs of other programs can have a few."""
+"""At least this share of the lines must be replies, because logs of other programs can contain a
+few."""
 _PING_FORM = "'64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.43 ms'"
 
 # The output of ping on Linux (iputils), macOS and BSD, busybox and Windows. Other languages, and

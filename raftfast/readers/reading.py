@@ -15,7 +15,7 @@ _EXAMPLE_WIDTH = 30
 
 
 class Reading(NamedTuple):
-    """What was read from one file.
+    """The amounts that were used and left out of one file.
 
     used: how many things of each kind, such as {"time": 300}. column, unit: those of the values.
     notes: how they were interpreted. left_out: a label for each row, column or other part that was

@@ -23,7 +23,7 @@ _CELL_LINES_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
 """Digits and letters as wide as Chinese ones, and a space without any width."""
 _BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
-"""What terminals draw around cells."""
+"""A translation table for the box-drawing characters that terminals put around cells."""
 _LIST = re.compile(r"\[([^\[\]{}]*)\]")
 
 _Lines = list[tuple[int, list[str]]]

@@ -64,8 +64,8 @@ _QUORUM_CHECKS = {
 
 _BLOCKING = ("pause", "disk-stall")
 _SLOW_WRITE = 0.2
-"""Shorter writes of entries are not simulated, as a share of the heartbeat interval: they delay a
-heartbeat by less than that, which costs no leader its office."""
+"""Writes of entries that are shorter than this share of the heartbeat interval are not simulated.
+They delay a heartbeat too little to cost a leader its leadership."""
 _DECAYS = {
     "decay": constants.PRIORITY_DECAY,
     "decay-fixed": constants.PRIORITY_DECAY_FIXED,
@@ -389,7 +389,8 @@ def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[in
 
 
 def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
-    """What ESCAPE (arXiv 2202.09434) adds to every server's timeouts for its priority."""
+    """Return the delay that ESCAPE (arXiv 2202.09434) adds to each server's timeouts for its
+    priority."""
     if protocol.priority != "escape":
         return [0] * nodes
     step = _in_timer_units(timeouts.escape_ms, timeouts)

@@ -56,22 +56,34 @@ def run(
     engine: str | None = None,
     strategy: object = None,
 ) -> Result:
-    """Simulate a scenario and return its `Result`.
+    """Simulate the trials of a scenario.
 
-    scenario: a `Scenario`, the name of a preset, the path of a scenario file, or its tables as a
-        dict. None means the defaults.
-    trials, seed: replace those of the scenario.
-    jobs: the number of workers, by default one per core. The results do not depend on it.
-    progress: `progress(done, trials)` is called now and then.
-    engine: "compiled" or "python", by default `raftfast.backend`.
-    strategy: draws the timeouts instead of the scenario. It is a name such as "slots", a formula,
-        a class with a method `timeout_ms(draw)` (see `Draw`), an instance of one, "FILE.py:Class",
-        or a compiled function with the signature `raftfast.callbacks.SIGNATURE` (numba cfunc,
-        ctypes, Cython or scipy.LowLevelCallable).
+    Trial k depends only on the scenario, the seed and k. It stays the same in later releases,
+    unless the changelog names a correction.
 
-    The outcome of trial k depends only on the scenario, the seed and k; it is stable within a minor
-    version. Raises InputError for an invalid scenario or argument, or for more trials than fit into
-    this machine's memory, RunError if a trial exceeds a limit, and `RunInterrupted` on Ctrl-C.
+    Args:
+        scenario: A `Scenario`, the name of a preset, the path of a scenario file, or its tables as
+            a dict. None stands for the defaults.
+        trials: The number of trials, instead of the scenario's own.
+        seed: The random seed, instead of the scenario's own.
+        jobs: The number of workers, by default one for each core. It does not change the result.
+        progress: Is called now and then with the numbers of finished and of all trials.
+        engine: "compiled" or "python"; by default `raftfast.backend`.
+        strategy: Chooses the timeouts instead of the scenario. It is a name such as "slots", a
+            formula, a class with a method `timeout_ms(draw)`, an instance of such a class,
+            "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
+
+    Returns:
+        The measurements of every trial, with their summary and digest.
+
+    Raises:
+        InputError: The scenario or an argument is invalid, or the trials do not fit into memory.
+        RunError: A trial has exceeded a limit of the simulator.
+        RunInterrupted: Ctrl-C was pressed. The exception has the finished trials.
+
+    Example:
+        >>> run("etcd-3.5", trials=100_000, seed=7)
+        <Result of 'etcd-3.5': 100000 trials, seed 7, election_ms p50 1073.8>
     """
     scenario = Scenario.of(scenario)
     if trials is not None:
@@ -147,6 +159,10 @@ class Result(Displayed):
         election_ms of a censored trial.
     elapsed_s: the duration of the simulation, without parsing and statistics.
     events: how many message deliveries and timers were handled.
+
+    Example:
+        >>> run("etcd-3.5", trials=100).samples["election_ms"].shape
+        (100,)
     """
 
     def __init__(self, scenario: Scenario, config: EngineConfig, batch: Batch, engine: str) -> None:
@@ -235,7 +251,7 @@ class Result(Displayed):
 
     @cached_property
     def digest(self) -> str:
-        """SHA-256 of all columns.
+        """The SHA-256 of all measurements but the longest outage and those of leases.
 
         It is the same for the same scenario, seed and number of trials, on both backends and for
         any number of workers.

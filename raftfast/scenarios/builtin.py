@@ -1,7 +1,8 @@
 """The built-in scenarios: faults to simulate with any cluster.
 
 Times are multiples of the longest election timeout, so that the scenarios suit every preset. The
-docstrings of the functions are what `raftfast run --help` and docs/scenarios.md say of them.
+docstrings of the functions are what `raftfast run --help` and docs/reference/scenarios.md say of
+them.
 """
 
 from __future__ import annotations
@@ -40,6 +41,8 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
     Raises InputError for an unknown name, and for too few servers.
     """
     at = Origin("scenario")
+    if name in ("cold-start", "steady"):
+        raise at.wrong(name, f"is a kind of start; use -p scenario.kind={name}")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
         meant = f"did you mean {joined(near, 'or')}? " if near else ""
@@ -135,7 +138,7 @@ def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Like rolling-restart, but the leader is last, and hands over its leadership before."""
+    """Like rolling-restart, but the leader is last and first hands over its leadership."""
     spacing_ms = _spacing_ms(cluster, timeout_ms)
     leader = _leader(cluster, max)
     able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
@@ -165,7 +168,7 @@ def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
-    """No crash, unlike slow-disk: one disk stalls about every ten timeouts, for a fifth of one."""
+    """One disk stalls about every ten timeouts, for a fifth of a timeout. Nobody crashes."""
     tables = _steady(
         400 * timeout_ms,
         {

@@ -1,4 +1,4 @@
-"""What the reader of a result must know about its scenario: rules left out, and missed events."""
+"""Warnings about a scenario: rules that its preset leaves out, and events that never happen."""
 
 from __future__ import annotations
 

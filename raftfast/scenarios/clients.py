@@ -10,21 +10,24 @@ from .value_types import Ms, MsOrZero
 class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[clients]: somebody who holds a lease in the cluster, and can lose it in an outage.
 
-    lease: Whose lease it is, which [decides the keys below](above-the-cluster.md#the-leases).
+    lease: Whose lease it is, which [decides the keys
+    below](../guides/above-the-cluster.md#the-leases).
     holder: `"client"`: outside the cluster. `"leader"`: its leader, which loses the lease with its
-        office. `"replica"`: the leader's server, which renews it elsewhere; the others begin an
+        leadership. `"replica"`: the leader's server, which renews it elsewhere; the others begin an
         election only when it has expired.
     renew_ms: The holder renews its lease this long after the last success.
-    deadline_ms: It gives up after this time.
-    deadline_from: That counts from the beginning of a `"renewal"`, or from the last `"success"`.
-    request_ms: It asks again after this time; what went to an old leader gets no answer. Unset: in
-        time before the deadline.
-    expires_ms: Others can take the lease when it is so old, and the cluster is available.
-    new_leader: What a new leader does with leases: `"nothing"`; it `"renews"` them (Consul); or it
-        also `"extends"` them by an election timeout (etcd).
-    retry_ms: Others look at such intervals whether they can take the lease.
-    contenders: So many clients want the lease, the holder among them, and count `expires_ms` from
-        when they first saw its last renewal (Kubernetes). 0: it counts from the renewal.
+    deadline_ms: The holder gives up its lease if it could not renew it for this long.
+    deadline_from: The deadline counts from the beginning of a `"renewal"`, or from the last
+        `"success"`.
+    request_ms: The holder repeats its request after this time, because a request to an old leader
+        gets no response. Unset: it repeats the request in time before the deadline.
+    expires_ms: Other clients can take the lease once it is this old and the cluster is available.
+    new_leader: A new leader does `"nothing"` with leases, `"renews"` them (Consul), or also
+        `"extends"` them by an election timeout (etcd).
+    retry_ms: Interval at which other clients check whether they can take the lease.
+    contenders: Number of clients that compete for the lease, including the holder. They count
+        `expires_ms` from when they first saw the last renewal (Kubernetes). With 0, it counts from
+        the renewal itself.
     """
 
     lease: Literal["none", "kubernetes", "patroni", "pd", "cockroachdb"] = "none"
@@ -59,7 +62,7 @@ class Lease(Struct, frozen=True):
     system: str
     renew_ms: float
     deadline_ms: float | None
-    """None: `expires_ms`."""
+    """If this is None, the holder gives up after `expires_ms`."""
     expires_ms: float
     retry_ms: float
     holder: str = "client"

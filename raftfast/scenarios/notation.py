@@ -17,6 +17,9 @@ from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
 from .schema import KEYS, checked
 
+_SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
+"""A key that takes one way to write a switch takes the other one, too."""
+
 
 def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
     """Return the value of a scenario key or a setting with numbers in place of texts with units.
@@ -31,6 +34,9 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
 
 
 def _in_numbers(key: str, value: object, is_time: bool) -> object:
+    is_switch = key in KEYS and isinstance(value, bool | str) and value in _SWITCHES
+    if is_switch and not _takes(key, value) and _takes(key, _SWITCHES[value]):
+        value = _SWITCHES[value]
     if type(value) in (int, bool):
         return value
     if key in PART_KEYS or is_parameter(key):

@@ -38,6 +38,10 @@ class Scenario(Simulated):
     Create one with `load`, `from_dict` or `preset`. The attributes are the tables of a scenario
     file, with its keys as attributes (see `schema`), defaults included. Ranges are (low, high).
     Scenarios are equal if all these values are.
+
+    Example:
+        >>> Scenario.preset("etcd-3.5").replace(**{"cluster.nodes": 3}).cluster.nodes
+        3
     """
 
     name: str
@@ -59,6 +63,8 @@ class Scenario(Simulated):
         File names in the file are relative to its folder, those in overrides to the working
         directory. Raises InputError, one line, for an invalid scenario.
         """
+        if is_preset(os.fspath(path)):  # Otherwise its layer would be taken for a preset.
+            path = f"./{os.fspath(path)}"
         source = os.fspath(path)
         tables = read_toml(path)
         base: tuple[Layer, ...] = ()
@@ -242,8 +248,13 @@ class Scenario(Simulated):
 
     @property
     def given_settings(self) -> dict[str, float]:
-        """Those of `settings` that a file or an option gives; the others are the preset's."""
+        """The `settings` that a file or an option gives. The others come from the preset."""
         return settings.given(self._resolved.given)
+
+    @property
+    def stated_keys(self) -> set[str]:
+        """The dotted keys that a preset, a file or an option sets."""
+        return {key for key in self._resolved.given.values if key in self._resolved.given}
 
     def is_given(self, key: str) -> bool:
         """Return whether a file or an option, not just a preset, gives a key or a part of it."""
@@ -279,7 +290,7 @@ class Scenario(Simulated):
 
     @property
     def declared_settings(self) -> Mapping[str, Setting]:
-        """What one can set in the system of this scenario."""
+        """The settings that the system of this scenario offers, by name."""
         return self._resolved.given.declared
 
     def value(self, key: str) -> Any:

@@ -1,7 +1,7 @@
 """The tables and keys of a scenario: the type, the limits, the default and the effect of each.
 
 All else that is said of a key comes from here: the messages about wrong values, the preset
-"default", and the tables of docs/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest
+"default", and the tables of docs/reference/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest
 tests/project/test_docs.py` writes the last two, with the entries of the docstrings in their order.
 """
 
@@ -67,13 +67,13 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
     nodes: Number of servers.
     down: Servers that never run. At least one server must run.
     witnesses: Servers that vote but never become leader.
-    learners: Servers that follow the leader and neither vote nor lead. Majorities are of the
-        others.
+    learners: Servers that follow the leader and neither vote nor lead. They do not count
+        towards a majority.
     log: Length of each server's log, such as `[3, 3, 2, 1, 1]`; `"equal"`; or `"distinct"`, a
         random order in each trial. Nobody votes for a candidate with a shorter log.
     quorum: Votes needed to win: `"majority"`, a number, or `"gist"` (half of the other voters and
-        one's own vote: wrong for an even number of voters). The safety check reports what fewer
-        than a majority break.
+        one's own vote: wrong for an even number of voters). A quorum below a majority is unsafe;
+        the safety check reports the violations.
     leader: The server that leads at the start. Unset: a random one of those with the longest log.
     terms: The term of each server at the start, such as `[3, 6, 3]`. A server in another term than
         the leader's does not know the leader. Unset: 0, or 1 if the trial starts with a leader.
@@ -143,7 +143,7 @@ class Server(Struct, frozen=True, kw_only=True):
     """One [[timeouts.server]]: the timeouts of one server, also for its leases.
 
     id: The server that has these timeouts.
-    election_ms: Range of its election timeout. Unset: that of `[timeouts]`.
+    election_ms: Range of its election timeout. Unset: the range in `[timeouts]`.
     candidate_ms: Range of its timeout as a candidate.
     """
 
@@ -159,9 +159,10 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     election_ms: Range of the election timeout.
     candidate_ms: Range for candidates. Unset: the same as `election_ms`.
-    strategy: A [named strategy](strategies.md) or a formula. `strategy` before the first table, or
+    strategy: A [named strategy](../guides/strategies.md) or a formula. `strategy` before the first
+    table, or
         in an option, is the same key.
-    formula: A [formula](strategies.md#formulas) that gives each timeout in milliseconds.
+    formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
     parameters: Numbers for the formula or the class of a strategy, by name.
     heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, it must
         be below the lowest election timeout.
@@ -171,7 +172,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     tick_phase: `"aligned"`: all servers tick at the same moments. `"random"`: each at its own.
     poll_ms: Range of the interval at which timers are checked. 0: at once.
     polled_by: With `poll_ms`, each `"server"` checks its own timer, or one `"loop"` [visits all
-        servers](model.md#timers) in random order and then sleeps.
+        servers](../background/model.md#timers) in random order and then sleeps.
     poll_step_ms: The loop sleeps for the lowest interval plus a multiple of this time. 0: for any
         time in the range.
     first_ms: Range for the first timeout after a start. Unset: `election_ms`.
@@ -181,11 +182,11 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     rank_ms: Added to a server's timeouts for each server that has a longer log and could lead.
     detector: Learns the lowest timeout from the heartbeats received: `"ewma"`, `"phi"`, `"aten"`,
         or `"dynatune"`, which follows round trips and losses and tunes the heartbeat interval, too.
-        `"none"`: it is that of `election_ms`. A detector replaces a preset's timer and ticks by
+        `"none"`: `election_ms` applies. A detector replaces a preset's timer and ticks by
         `timer = "redraw"` and `tick_ms = 0`.
     backoff: Longer timeouts after lost elections.
-    backoff_factor: Factor for each loss.
-    backoff_ms: Time added for each loss; with `"kafka-2024"`, the unit of the delay.
+    backoff_factor: Factor for each lost election.
+    backoff_ms: Time added per lost election; with `"kafka-2024"`, the unit of the delay.
     backoff_max_ms: The longest timeout or delay that a backoff gives.
     escape_ms: Added for each step of priority below the highest.
     """
@@ -249,17 +250,18 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
         `"periodic"` (etcd): it checks this only once in that time.
     check_quorum_ms: How long a leader goes on without answers. 0: `check_quorum_factor` times its
         lowest election timeout.
-    check_quorum_factor: See `check_quorum_ms`.
+    check_quorum_factor: The factor that applies if `check_quorum_ms` is 0.
     recheck_ms: A distribution: a leader without a quorum first sends heartbeats, and looks again
         after this time. Unset: it steps down at once.
     catch_up_ms: A new leader first waits for an answer of the old one, at most until it has not
         heard from it for this long. A crashed one counts as an answer: its host refuses at once.
     sticky: Refuse votes for some time after hearing from a leader: `"min"` or `"max"` of the
         election timeout, `"until-own-timer"`, or a number of milliseconds. `"off"`: do not.
-    refusals: `"silent"`: no answer to such a request, nor to vote requests of an older term.
-        `"explicit"`: an answer that refuses.
-    repoll_ms: Interval at which a candidate asks again who has not answered. 0: never.
-    repoll_denied: Also ask again who refused.
+    refusals: `"silent"`: a server does not respond to a request that `sticky` refuses, or to a vote
+        request of an older term. `"explicit"`: it responds with a refusal.
+    repoll_ms: Interval at which a candidate repeats its request to voters that have not responded.
+        0: never.
+    repoll_denied: Also repeat the request to voters that have refused.
     step_down_timer: Timer of a candidate that steps down for a higher term: `"keep"` lets it run
         on, `"redraw"` starts it anew.
     redraw_on_precandidate: Whether a pre-candidate draws a new timeout. Unset: depends on
@@ -350,12 +352,13 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
         it, too: (1 - loss)^2 of the pings were answered.
     duplicate: Share of messages that arrive twice.
     ordered: Messages on one link arrive in the order in which they were sent.
-    transport: `"tcp"`: lost messages are [sent again](model.md#messages), and arrive late.
+    transport: `"tcp"`: lost messages are [sent again](../background/model.md#messages), and arrive
+    late.
         `"datagram"`: they are not.
     idle_timeout_ms: A server that has heard nothing from another for this long loses its next
         message to it. 0: never.
     matrix_ms: File with a table of one-way latencies between all servers, instead of `latency_ms`.
-    matrix_rtt_ms: The same with round trips, which are halved.
+    matrix_rtt_ms: Like `matrix_ms`, but with round trips, which are halved.
     places: Where each server is, if the table has regions: `["eu-west-1", "eu-west-1",
         "us-east-1"]`. Two servers at one place have the latency on the diagonal, or half a
         millisecond.
@@ -377,10 +380,10 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
 class Persist(Struct, frozen=True, kw_only=True):
     """[node.persist]: the time that each kind of write takes, in ms, instead of `persist_ms`.
 
-    candidate: What a candidate writes before it asks for votes, a distribution.
-    term: A voter's new term.
-    vote: A voter's vote.
-    lead: What a new leader writes before its first message.
+    candidate: Time for a candidate's write before it asks for votes, a distribution.
+    term: Time for a voter to write a new term.
+    vote: Time for a voter to write its vote.
+    lead: Time for a new leader's write before its first message.
     """
 
     candidate: Distribution
@@ -394,13 +397,14 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     process_ms: Time to process a message or an expired timer, a distribution.
     persist_ms: Time to write a term, a vote or a client's entry to disk, a distribution.
-    writes_block: What [waits](model.md#logs-and-clients) while clients' entries are written:
+    writes_block: What [waits](../background/model.md#logs-and-clients) while clients' entries are
+    written:
         `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
     candidacy: `"before"`: a candidate writes its own vote before it starts its timer and asks for
         votes. `"timer-first"`: it starts its timer, writes, and then asks. `"overlapped"`: it asks
         while it writes.
     persistence: `"none"`: nothing is written, and a restarted server has forgotten its term and
-        vote. This is unsafe; the safety check reports what it breaks. `"durable"`: both are kept.
+        vote. This is unsafe; the safety check reports the violations. `"durable"`: both are kept.
     drift_ppm: Each server's clock is fast or slow by up to this many parts per million.
     """
 
@@ -422,11 +426,11 @@ class Event(Struct, frozen=True, kw_only=True):
     do: `"crash"`, `"restart"`, `"pause"`, `"resume"` of a server; `"disk-stall"`: its next write
         takes `for_ms`; `"isolate"`: all its links are cut; `"transfer"` of leadership;
         `"partition"`, `"heal"`; `"block"`, `"unblock"`, `"slow"` of links.
-    at_ms: When: a time, or a range.
-    every_ms: Instead of `at_ms`: repeatedly, at random intervals of this mean.
-    for_ms: Undo it after this time, a distribution. Unset: it lasts.
-    who: `"leader"`, `"random"`, a server, or a list of servers. A random one is running; to restart
-        or resume, it is down or paused.
+    at_ms: The time of the event, or a range from which that time is drawn.
+    every_ms: Repeat the event at random intervals with this mean, instead of `at_ms`.
+    for_ms: Undo the event after this time, a distribution. Unset: it is never undone.
+    who: `"leader"`, `"random"`, a server, or a list of servers. A random server is chosen from
+        the running ones, or for a restart or resumption from those that are down or paused.
     from: Servers at one end of the links, `"leader"`, or `"random"` for one server.
     to: Servers at the other end, `"leader"` or `"random"`; of a transfer, the new leader. If both
         ends are random, they are two different servers.
@@ -561,7 +565,7 @@ RECORDS: Mapping[str, type[Struct]] = {LINKS: Link, SERVERS: Server, EVENTS: Eve
 RECORD_KEYS: Mapping[str, Mapping[str, Key]] = {
     key: keys_of(struct) for key, struct in RECORDS.items()
 }
-"""The keys of these tables."""
+"""The keys of each table in `RECORDS`."""
 
 KEYS: Mapping[str, Key] = {
     dotted(name, key): shape

@@ -10,7 +10,8 @@ from .clients import Clients
 
 @dataclass(frozen=True)
 class Simulated:
-    """What decides the results of a trial: the seed and the tables of a valid scenario."""
+    """The values that decide the results of a trial: the seed and the tables of a valid
+    scenario."""
 
     seed: int
     cluster: schema.Cluster

@@ -1,4 +1,4 @@
-"""What is measured in each trial: the columns, their compact storage and their digest."""
+"""The measurements of each trial: the columns, their compact storage and their digest."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ _PREFIX = "COLUMN_"
 COLUMNS = tuple(
     name.removeprefix(_PREFIX).lower() for name in vars(constants) if name.startswith(_PREFIX)
 )
-"""Every column, in the order of the engine, which writes int64 and -1 for no value. docs/model.md,
-"Measurements", describes them."""
+"""Every column, in the order of the engine, which writes int64 and -1 for no value.
+docs/background/model.md, "Measurements", describes them."""
 
 TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
 """Columns in milliseconds; the engine writes them in nanoseconds."""
@@ -32,7 +32,8 @@ FINAL = ("detect_ms",)
 """Columns whose value is final even in a censored trial, not a lower bound."""
 
 FINAL_IF_LASTING = tuple(name for name in COLUMNS if name != "election_ms")
-"""The same for trials that end after a fixed duration: only the first leader may be missing."""
+"""The columns whose values are final in trials of a fixed duration, where only the first leader may
+be missing."""
 
 _LAST_DIGESTED = "needless_campaigns"
 """Columns that were added after this one have no part in digests, which would otherwise all change
@@ -56,8 +57,8 @@ def stop_rule_of(metric: str) -> str | None:
 
 
 def event_size(name: str, outage_ms: float | None) -> float:
-    """What one event adds to a column, if nothing is known but that it is rare: 1 to a count,
-    `outage_ms` to the times without a working leader.
+    """Return the amount that one rare event adds to a column: 1 for a count, and `outage_ms` for a
+    time without a working leader.
 
     nan for other columns, and if `outage_ms` is None, as it is unless trials have a fixed duration.
     """

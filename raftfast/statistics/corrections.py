@@ -33,7 +33,7 @@ def benjamini_hochberg(ps: Sequence[float]) -> list[float]:
 
 
 def _corrected(ps: Sequence[float], correct: Callable[[Floats], Floats]) -> list[float]:
-    """What `correct` makes of the p-values in ascending order, in the order given."""
+    """Apply `correct` to the sorted p-values, and return the results in the original order."""
     values = np.array(ps, dtype=np.float64)
     if not ((values >= 0) & (values <= 1)).all():
         raise ValueError(f"a p-value is from 0 to 1, not {ps}")

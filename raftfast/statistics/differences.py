@@ -25,7 +25,7 @@ UNKNOWN: Ends = (None, None)
 """An interval without any known end."""
 
 ALPHA = 0.05
-"""How often an interval may miss the true value, by default."""
+"""The default probability that an interval misses the true value."""
 
 
 def z_of(alpha: float) -> float:

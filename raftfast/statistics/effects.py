@@ -16,7 +16,8 @@ from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Ends, z_of
 
 VALUES_MAX = 1000
-"""With more values, the effect of a setting in a grid with gaps takes too long to find."""
+"""With more values than this, finding the effect of a setting in a grid with gaps takes too
+long."""
 
 _RANK = 1e-9
 _KNOTS_MAX = 5
@@ -27,7 +28,7 @@ _INDEPENDENT = 0.05
 
 @dataclass(frozen=True, slots=True)
 class Levels:
-    """What a number is at each value of a setting, with all else equal; nan if not known.
+    """The level of a number at each value of a setting, with all else equal; nan if it is unknown.
 
     noise: the standard error of each. detours: how many times as large the variance of each
     difference is, as some values can only be compared through others. model: the covariance of

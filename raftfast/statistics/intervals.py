@@ -29,7 +29,7 @@ narrowed."""
 
 @functools.lru_cache(maxsize=1024)
 def t_quantile(df: int) -> float:
-    """The .975 quantile of Student's t with `df` >= 1 degrees of freedom, with an error below 2e-5.
+    """The .975 quantile of Student's t with `df` >= 1 degrees of freedom, with an error below 3e-5.
 
     Constants for the first, then the expansion in 1/df (Abramowitz and Stegun 26.7.5).
     """

@@ -272,6 +272,7 @@ def _at_risk(place: NDArray[np.intp], moments: int) -> NDArray[np.int64]:
 
 
 def _parts(place: NDArray[np.intp], ended: Bools, weight: Floats, hazard: Floats) -> Floats:
-    """What each trial contributes: its weight if it ended, less the weight expected until then."""
+    """Return the contribution of each trial: its weight if it ended, minus the weight expected
+    until then."""
     expected = np.cumsum(weight * hazard)
     return np.asarray(np.where(ended, weight[place], 0.0) - expected[place])

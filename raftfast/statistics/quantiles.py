@@ -152,7 +152,7 @@ def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
 
 
 def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Floats, Floats]:
-    """What the quantile is at least and at most at each normal score.
+    """Return the lower and the upper bound of the quantile at each normal score.
 
     The two differ only where the quantile may lie beyond all values of the sample.
     """

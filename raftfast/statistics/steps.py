@@ -14,9 +14,10 @@ import numpy as np
 from .._util.array_types import Floats
 
 _RUNS_MIN = 6
-"""From this many runs on, their own noise can be estimated."""
+"""The noise between runs can be estimated if there are at least this many runs."""
 _OUTLYING = 5.0
-"""A difference of neighbours that is so many times the median one may be a step, not noise."""
+"""A difference between neighbours that is this many times the median difference may be a step
+rather than noise."""
 
 
 def with_noise(values: Floats, variances: Floats) -> tuple[Floats, float]:

@@ -23,7 +23,7 @@ POINT_S = 1e-4
 """Roughly what a point costs a worker in addition to its trials; only used to size tasks."""
 
 PIECES_MAX = 1200
-"""The most pieces in a task."""
+"""The largest number of pieces in a task."""
 
 _LEAST_S = 0.02
 _WHOLE_S = 0.05

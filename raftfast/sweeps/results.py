@@ -41,6 +41,11 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     columns are those of `raftfast export`. Ranges and their parts, such as
     timeouts.election_ms.low, can be named even if they are not swept. Close the result with
     `close`, or use it in a `with` statement.
+
+    Example:
+        >>> with sweep({"trials": 1000, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     points.top("election_ms.p99")[0]["cluster.nodes"]
+        5
     """
 
     def __init__(self, store: Store) -> None:

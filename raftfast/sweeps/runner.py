@@ -33,7 +33,7 @@ TASK_S = 0.5
 """Roughly how long a task keeps a worker busy; a worker that dies loses no more than that."""
 
 ATTEMPTS_MAX = 3
-"""How often a task is run together with others while workers die."""
+"""The most attempts to run a task beside other tasks. If workers keep dying, it then runs alone."""
 
 _COMMIT_S = 0.5
 _CHECKPOINT_S = 2.0  # a copy of the file without its log lacks at most the points of this time
@@ -77,28 +77,39 @@ def sweep(
     progress: OnProgress | None = None,
     strategy: object = None,
 ) -> SweepResult:
-    """Run the points of a sweep and return its `SweepResult`.
+    """Simulate every point of a sweep.
 
-    `spec` is a `Spec`, the path of a spec file, or its tables. `path` is the results file. If it
-    holds the same spec, the sweep is resumed, and every point gets the trials that it lacks.
-    Without a path the results stay in memory. `executor` is "processes", "threads" or "dask", which
-    may have the address of a `scheduler`; neither it nor the number of `jobs` changes the results.
-    `shard` (k, n) runs every n-th point, beginning with the k-th (k from 1), for `merge`. `samples`
-    keeps every trial's columns. The error of a point that fails is stored, and the others run on,
-    unless `fail_fast`.
-
-    `strategy` is that of all points, as for `raftfast.run`. The results file records a hash of its
-    source, and the sweep can only be resumed with the same source.
-
-    Raises InputError for an invalid spec, or a results file that has another spec or cannot be
-    opened; RunError if another sweep is writing to the file, the file cannot be written, or is
-    deleted or replaced, or a point failed (`fail_fast`); KeyboardInterrupt soon after Ctrl-C, with
-    a message that says what was stored. In all cases finished points are stored, unless another
-    program keeps the file locked; then the error says so.
-
-    Processes are started with the start method of `multiprocessing`, by default with fork where it
-    is safe. With another method, as on macOS, a script must call this under
+    Finished points are stored even if the call ends with an error, unless another program keeps the
+    file locked. Where workers cannot be forked, as on macOS, a script must call this function under
     `if __name__ == "__main__":`.
+
+    Args:
+        spec: A `Spec`, the path of a sweep file, or its tables as a dict.
+        path: The results file. If it holds the same sweep, every point gets the trials that it
+            lacks. Without a path, the results stay in memory.
+        jobs: The number of workers, by default one for each core.
+        executor: "processes", "threads" or "dask". It does not change the results.
+        scheduler: The address of a Dask scheduler; by default, a local cluster is started.
+        shard: (k, n) runs every n-th point, beginning with the k-th. k counts from 1.
+        samples: Whether to keep the measurements of every trial.
+        fail_fast: Whether to stop at a point that fails, instead of storing its error.
+        progress: Is called now and then with a `SweepProgress`.
+        strategy: The strategy of all points, as for `run`. The results file records a hash of its
+            source, and the sweep can only be resumed with the same source.
+
+    Returns:
+        The results. Close them when you are done, or use them in a `with` statement.
+
+    Raises:
+        InputError: The sweep is invalid, or the file holds another sweep or cannot be opened.
+        RunError: Another sweep is writing to the file, the file cannot be written or has been
+            replaced, or a point has failed with `fail_fast`.
+        KeyboardInterrupt: Ctrl-C was pressed. The message says how many points are stored.
+
+    Example:
+        >>> with sweep({"trials": 1000, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     points["election_ms.p99"].round(1).tolist()
+        [273.3, 243.5]
     """
     if not isinstance(spec, Spec):
         spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)

@@ -12,15 +12,15 @@ from typing import Any
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.files import whole_file
+from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..scenarios.scenario import Scenario
 from . import places
-from .clusters.cluster_files import SINCE_DAYS
 from .inputs import of_steady, read
 from .recommendation import Objective, Recommendation, recommend
 from .stall_rates import Stalls
 
-_SAMPLE = Path(__file__).parent / "clusters" / "sample"
+_SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
 
 
 def tune(

@@ -57,16 +57,17 @@ NEAR_LEAST = 1.1
 _WORTH = 2 / 3
 """A change is worthwhile if it leaves at most this share of the elections, or of the timeout."""
 _WORTH_AGAIN = 1 / 2
-"""The same share of the timeout, if that has just been changed."""
+"""If the timeout has just been changed, a shorter one must be at most this share of it."""
 _FAR_ABOVE = 3.0
 """An estimate of this many times the limit justifies a second change before any new election."""
 _CHANCE = 0.03
-"""Otherwise a second change needs so many elections since the first that this is their chance."""
+"""A second change is also justified if the elections since the first would be at most this likely
+at the accepted rate."""
 
 
 @dataclass(frozen=True)
 class Evidence:
-    """What is known of needless elections.
+    """The evidence on a cluster's needless elections.
 
     days: how long the logs are; infinite if the rate of stalls is given, and 0 if it is unknown.
     by_stalls, others: needless elections that stalls caused, and those without a known cause. Both

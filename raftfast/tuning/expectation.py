@@ -1,4 +1,4 @@
-"""What to expect of a cluster: how fast it replaces a leader, and how often without need.
+"""Estimates how fast a cluster replaces a crashed leader, and how often it has needless elections.
 
 The simulator runs months of the cluster, with its stalls, until it has counted enough elections.
 What changes nothing is left out: most of the quiet time between two stalls, and stalls that are too
@@ -23,18 +23,19 @@ from ..statistics.columns import Columns
 from .stall_rates import StallRate
 
 TRIAL_MS = MONTH_DAYS * DAY_MS
-"""How long a cluster is simulated before it starts anew, with new random timeouts. etcd keeps those
-until the next election, so that a cluster can survive long stalls for a long time."""
+"""The length of a trial, after which the cluster starts again with new random timeouts. etcd keeps
+its timeouts until the next election, so a lucky cluster can survive long stalls for a long time."""
 ROUGH, EXACT = 300, 1500
-"""How many elections are counted: then, their rate is known to 6 %, or to 3 %."""
+"""The numbers of elections to count for a rough and an exact rate, whose errors are 6 % and 3 %."""
 _CLEAR = 0.15
 """A rough rate that differs by a larger share is clearly different."""
 
 _CRASHES, _LEASE_CRASHES = 1000, 10_000
 _LIMIT = 100.0
-"""In maximum election timeouts: an election is over by then."""
+"""The time after which an election is given up, in multiples of the longest election timeout."""
 _QUIET = 40.0
-"""Between two stalls, in maximum election timeouts. More quiet time changes the rates by 2 %."""
+"""The mean time between two stalls, in multiples of the longest election timeout. A longer time
+changes the rates by 2 %."""
 _TRIALS_MIN, _TRIALS_MAX = 5, 2000
 _STALLS_MIN, _STALLS_MAX = 200, 50_000
 """Bounds on the total of simulated stalls. Trials are shortened to about `_STALLS_MIN` stalls."""
@@ -43,27 +44,28 @@ _HEARTBEATS_MAX = 5_000_000
 _HARMLESS = (0.8, 0.6, 0.4, 0.2)
 """Lengths of stalls that are tried, in minimum election timeouts."""
 _TRIED = 500
-"""So many stalls of a length must pass without a campaign."""
+"""A length is harmless if this many stalls of that length pass without a campaign."""
 _TRIED_EACH = 10
-"""In each trial."""
+"""The number of such stalls in each trial."""
 _LONGEST = 5.0
-"""In maximum election timeouts. Longer stalls are no worse."""
+"""The longest simulated stall, in multiples of the longest election timeout. Longer stalls are no
+worse."""
 
 
 @dataclass(frozen=True)
 class Expectation:
-    """What to expect of a cluster with some settings."""
+    """The expected failover times and rates of a cluster with some settings."""
 
     failover_ms: float
-    """From the crash of a leader until there is a new one, on average."""
+    """The mean time from the crash of a leader until there is a new one."""
     failover_p99_ms: float
     needless_per_month: float
     outage_ms_per_month: float
     """Time without a leader that works, of stalls and crashes."""
     lost_leases_per_month: float | None = None
-    """How often stalls and crashes cost a client its lease; None if no client has one."""
+    """The rate at which stalls and crashes cost a client its lease; None if no client has one."""
     leaseless_ms_per_month: float | None = None
-    """For how long its service is away after that."""
+    """The time for which that client's service is unavailable as a result."""
     leaderless: float = 0.0
     """The share of crashes after which no leader is elected within 100 election timeouts. They
     count with that time."""
@@ -127,7 +129,8 @@ class Stalling:
         return self._changes_per_month(ROUGH, max(1, self._most * ROUGH // EXACT))
 
     def _changes_per_month(self, elections: int, most: int) -> float:
-        """Simulate until there were so many elections or trials."""
+        """Return the rate after simulating until there are `elections` elections or `most`
+        trials."""
         while self._config and self._changes < elections and self._columns.trials < most:
             # At most four times as many trials as before, and not much more than needed.
             done = self._columns.trials
@@ -158,7 +161,8 @@ class Stalling:
         ).columns
 
     def is_at_most(self, needless_per_month: float) -> bool:
-        """Return whether the leader changes at most so often, without more effort than needed.
+        """Return whether the rate of leader changes is at most a limit, simulating no more than
+        needed.
 
         It is never so for a number and not for a larger one.
         """
@@ -220,13 +224,14 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
     """Return a running cluster with events. A stalled disk needs something to write."""
     writes = any(event["do"] == "disk-stall" for event in events)
     running = scenario.replace(
+        **({"stop.on": "duration"} if "stop.on" in scenario.stated_keys else {}),
         **{
             "scenario.kind": "steady",
             "scenario.event": events,
             "scenario.writes_per_s": (scenario.scenario.writes_per_s or 1.0) if writes else 0.0,
             "stop.duration_ms": duration_ms,
             "stop.limit_ms": duration_ms,
-        }
+        },
     )
     # Only if needed: a saved cluster can then be used for other kinds of scenarios, too.
     return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})

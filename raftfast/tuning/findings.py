@@ -8,16 +8,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from .clusters.cluster_data import ClusterData, Histogram, Member
+from ..clusters.cluster_data import ClusterData, Histogram, Member
 
 SYNC_P99_MS = 10.0
 """etcd's FAQ asks for a 99th percentile of WAL syncs below this time."""
 _STALLS_CHANCE = 0.04
 """The chance that any of equal members is blamed for its stalls."""
 _OTHER_CHANCE = 0.002
-"""The same for slow syncs, and for lost leaders."""
+"""The chance that any of equal members is blamed for slow syncs, or for lost leaders."""
 _RATIO_MIN = 2.0
-"""A member is blamed only if its rate is at least this many times that of the others."""
+"""A member is blamed only if its rate is at least this many times the rate of the others."""
 
 Kind = Literal["slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote"]
 

@@ -1,5 +1,5 @@
-"""What `raftfast tune` starts from: a cluster, how often its leaders stall, and what is known of
-its needless elections. Every kind of input becomes the same `TunedCluster`."""
+"""Turns every kind of input of `raftfast tune` into a `TunedCluster`: a scenario, the rates of its
+stalls, and the evidence on its needless elections."""
 
 from __future__ import annotations
 
@@ -14,6 +14,9 @@ from typing import Any, Literal
 
 from .._util.error_messages import Origin
 from .._util.units import DAY_MS, MONTH_DAYS
+from ..clusters.cluster_data import ClusterData, Histogram, needless
+from ..clusters.cluster_files import SINCE_DAYS, Files, read_files
+from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..readers import fio, pings
 from ..readers.text_files import beginning, load, locate
@@ -24,9 +27,6 @@ from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, HEARTBEATS
-from .clusters.cluster_data import ClusterData, Histogram, needless
-from .clusters.cluster_files import SINCE_DAYS, Files, read_files
-from .clusters.scenario_file import to_scenario
 from .decision import Evidence, Reason
 from .expectation import TRIAL_MS, steady
 from .findings import Finding, findings
@@ -43,9 +43,9 @@ _CHECKED_STALLS = 100_000
 _INCIDENT_S = 3600
 """Logs of less than a day cover a single incident if their long stalls are within this time."""
 _OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
-"""Lines of metrics or logs, which a file may have beside those of ping."""
+"""Matches lines of metrics or logs, which a file may contain beside the output of ping."""
 _FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
-"""For the presets that begin with these words: the system whose logs describe them."""
+"""The system whose logs describe a preset, by the first word of the preset's name."""
 
 SettingsSource = Literal["user", "logs", "default"]
 

@@ -11,7 +11,7 @@ PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "op
 KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
 """The places that only a cluster of Kubernetes has."""
 WITH_PRESET = ("k3s", "rke2")
-"""The places whose defaults are those of the preset of the same name."""
+"""The places that take their defaults from the preset of the same name."""
 
 PROFILES: Mapping[str, Mapping[str, int]] = {
     "Standard": {HEARTBEAT: 100, TIMEOUT: 1000},

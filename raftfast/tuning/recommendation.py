@@ -13,12 +13,12 @@ from .._util.aliases import Progress
 from .._util.displayed import Displayed
 from .._util.toml import inline
 from .._util.units import MONTH_DAYS
+from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, Bound, Choices, Profiles
-from .clusters.cluster_data import ClusterData
 from .decision import Decision, Reason, decide
 from .expectation import Expectation, Stalling, expect
 from .findings import Finding
@@ -28,10 +28,10 @@ from .stall_rates import counted_per_day
 GOALS = ("failover", "availability")
 
 _FEW = 20
-"""If a setting has at most so many values, as raft_multiplier does, the one before the recommended
-value is shown, to see that it has too many needless elections. Otherwise, half of it is shown."""
+"""If a setting has at most this many values, as raft_multiplier does, the table shows the value
+below the recommended one. Otherwise it shows half of the recommended value."""
 _SAME = 0.2
-"""Options that differ by a smaller share from the present one are not shown beside it."""
+"""An option that differs from the current one by less than this share is left out of the table."""
 _STEP = 0.15
 """Shares by which a timeout is changed until clients keep their leases."""
 _STEPS = 8
@@ -45,7 +45,7 @@ current one, plus this margin for chance."""
 
 @dataclass(frozen=True)
 class Objective:
-    """What is wanted.
+    """The goal and the limits for a recommendation.
 
     goal: "failover" is the shortest failover with at most `needless_per_month` changes of leader
         without a crash; "availability" is the least time without a working leader.
@@ -84,6 +84,10 @@ class Recommendation(Displayed):
     decision: why `best` is recommended.
     wanted: the option that would be recommended if leases did not matter, if that is another one.
     lowest, highest: the bounds of the search.
+
+    Example:
+        >>> tune(demo=True).reason
+        'longer'
     """
 
     objective: Objective
@@ -146,7 +150,7 @@ class Recommendation(Displayed):
 
     @property
     def data(self) -> ClusterData | None:
-        """What the logs say; None if there are none."""
+        """The facts from logs and metrics; None if there are none."""
         return self.cluster.data
 
     @property

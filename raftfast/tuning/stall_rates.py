@@ -11,31 +11,32 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .._util.units import DAY_MS
+from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.distribution_table import share_above
 from ..scenarios.distributions import Distribution
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Event
-from .clusters.cluster_data import ClusterData
 
 _STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3
-"""In heartbeat intervals. Shorter stalls cost no leadership, whatever the election timeout, and say
-nothing about long ones."""
+"""The shortest stall that matters, in heartbeat intervals. Shorter stalls cost no election with any
+timeout, and say nothing about long stalls."""
 _TAIL = 10
-"""So many of the longest stalls tell how long they can get,"""
+"""The tail is estimated from at most this many of the longest stalls."""
 _NEAR = 3
-"""without those shorter than the longest one by this factor, which may be of another kind."""
+"""A stall that is shorter than the longest one by this factor may have another cause, so it does
+not count for the tail."""
 _LOGGED_LEASES = 3
 _SOME_MS = 1e-6
-"""Every stall is longer."""
+"""A length that every stall exceeds."""
 _GROUPS = 50
 _GRID = 500
 
 
 Stalls = tuple[float, tuple[float, float]]
-"""How many there are a day, and their shortest and longest length in ms: all between are equally
-likely."""
+"""The number of stalls a day, and their shortest and longest length in ms. All lengths in between
+are equally likely."""
 
 
 @dataclass(frozen=True)

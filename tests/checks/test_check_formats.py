@@ -316,7 +316,7 @@ def test_the_template_is_a_check(here: Folder) -> None:
 
 TIMEOUT = "election-timeout = 1000"
 MISTAKES = {
-    # docs/checks-in-ci.md halves the timeout.
+    # docs/guides/checks-in-ci.md halves the timeout.
     "twice the timeout": (TIMEOUT, "election-timeout = 2000", ["longest_outage_ms.p50"]),
     "no pre-vote": (
         TIMEOUT, "protocol.pre_vote = 'off'", ["leader_changes.mean", "longest_outage_ms.p50"],

@@ -261,7 +261,7 @@ def test_lists_as_markdown(arguments: list[str]) -> None:
 
 @pytest.mark.parametrize("form", ["text", "table", None])
 def test_trace_writes_the_transcript(form: str | None) -> None:
-    from raftfast.traces.trace import trace
+    from raftfast.runs.traces.trace import trace
 
     done = raftfast("trace", "--trial", "7", "-s", "3", *(["--format", form] if form else []))
     assert done.returncode == 0
@@ -277,7 +277,7 @@ def test_trace_as_json_is_strict_and_the_trial_of_the_run() -> None:
 
 
 def test_trace_as_csv_and_markdown_has_a_row_per_event() -> None:
-    from raftfast.traces.trace import trace
+    from raftfast.runs.traces.trace import trace
 
     events = trace(Scenario.from_dict({}), 7, 3).events
     asked = ("trace", "--trial", "7", "-s", "3", "--format")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import resource
 import subprocess
 from pathlib import Path
@@ -11,7 +12,7 @@ import pytest
 
 from raftfast.cli import main, raftfast
 
-from ..support.command import COMMAND, environment
+from ..support.command import COMMAND, environment, raftfast as command_line
 
 NODES = "unknown option; did you mean -p cluster.nodes=VALUE?"
 BAD_USAGE = {
@@ -100,3 +101,25 @@ def test_a_full_disk_is_an_error(unbuffered: str, tmp_path: Path) -> None:
         )
     assert (done.returncode, done.stderr) == (1, "raftfast: File too large\n")
     assert (tmp_path / "cut.json").stat().st_size == 4096
+
+
+def test_a_preset_can_be_the_first_argument_and_json_is_a_format():
+    def digest(*words):
+        return json.loads(command_line("run", *words, "-n", "50", "--json").stdout)["digest"]
+
+    assert digest("etcd-3.5") == digest("--preset", "etcd-3.5")
+    assert command_line("trace", "etcd-3.5", "--trial", "0").stdout.startswith("'etcd-3.5'")
+    assert command_line("sweep", "paper", "-L", "cluster.nodes=3,5", "-n", "9").returncode == 0
+    switches = [("protocol.pre_vote", "true", "on"), ("protocol.check_quorum", "off", "false")]
+    for key, other, own in [*switches, ("network.ordered", "on", "true")]:
+        assert digest("-p", f"{key}={other}") == digest("-p", f"{key}={own}")
+
+
+def test_a_file_may_be_named_like_the_label_of_a_preset(tmp_path):
+    (tmp_path / "preset a.toml").write_text("trials = 9")
+    assert command_line("run", "preset a.toml", cwd=tmp_path).returncode == 0
+
+
+def test_stalls_can_be_added_to_a_preset_that_states_its_stop_rule():
+    stalls = ["--stalls", "1/month", "--stall-ms", "100..1500"]
+    assert command_line("compare", "default", "paper", *stalls, "-n", "50").returncode == 0

@@ -1,7 +1,7 @@
 """Which keys of a sweep matter: five sweeps whose answer is known by formula, and odd designs.
 
-The formulas are those of docs/validation.md, for n servers that all start with timeouts uniform
-over [a, a + w) and a latency of l * w.
+The formulas are those of docs/background/validation.md, for n servers that all start with timeouts
+uniform over [a, a + w) and a latency of l * w.
 """
 
 from __future__ import annotations

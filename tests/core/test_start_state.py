@@ -8,9 +8,9 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
+from raftfast.runs.traces.timeline import server_states
+from raftfast.runs.traces.trace import trace
 from raftfast.scenarios import preset
-from raftfast.traces.timeline import server_states
-from raftfast.traces.trace import trace
 
 STEADY = {"scenario.kind": "steady", "stop.duration_ms": 10_000}
 CRASH = {"scenario.kind": "leader-crash"}

@@ -4,17 +4,18 @@
   block holds Python input after ">>> ". A paragraph "..." stands for those left out of an output.
 - A ```python block is executed. All Python of a document shares its variables.
 - A block after a line such as "Save this as `lan.toml`:" is written to that file and not run.
-- All other blocks, such as ```sh for what needs a network, are not run.
+- In a ```sh block, the commands of raftfast must succeed, unless they name the address of a server.
+  Patterns such as *.log stand for the sample data. All other blocks are not run.
 - A picture docs/images/NAME.svg is what the document's command with `--plot NAME.svg` draws. Only
   its texts are compared, as other versions of matplotlib place things differently. bench/speed.py
   draws speed.svg.
-- The tables of docs/scenarios.md and raftfast/scenarios/presets/default.toml have what
+- The tables of docs/reference/scenarios.md and raftfast/scenarios/presets/default.toml have what
   raftfast/scenarios/schema.py and builtin.py say.
-- docs/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
+- docs/guides/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
 
     RAFTFAST_UPDATE_DOCS=1 pytest tests/project/test_docs.py
 
-writes the present outputs into the documents, and the pictures. Times, rates and versions may
+writes the current outputs into the documents, and the plots. Times, rates and versions may
 differ.
 """
 
@@ -24,6 +25,7 @@ import ast
 import base64
 import code
 import contextlib
+import doctest
 import io
 import json
 import os
@@ -31,6 +33,7 @@ import re
 import shlex
 import subprocess
 import sys
+from itertools import chain
 from pathlib import Path
 
 import matplotlib
@@ -41,17 +44,19 @@ from PIL import Image
 import raftfast
 from raftfast.scenarios import builtin, schema
 
+from ..support import manual
 from ..support.checks import shorten_turns
 from ..support.command import ROOT, environment, raftfast as run
 from ..support.key_reference import default_file, entries
 
-DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+SAMPLE = ROOT / "raftfast/clusters/sample"
 BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
 INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
 VARIES = re.compile(
     r"(?:(?<=\bin )|(?<=^about ))[\d.,]+ (?:us|ms|s|min)\b|[\d.,]+(?=/s\b)|(?<=raftfast )\d[\w.]+"
 )
-PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs/)?images/((?!speed)[\w-]+\.svg))\)")
+PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs|\.\.)/images/((?!speed)[\w-]+\.svg))\)")
 SVG_TEXT = re.compile(r"<!-- (.*) -->")
 PNG = re.compile(r'"image/png": ".*"')
 LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")
@@ -70,6 +75,13 @@ class Session:
             Path(name).write_text(body, encoding="utf-8")
         elif language == "python":
             exec(compile(body, "docs", "exec"), self.python.locals)
+        elif language == "sh":
+            for line in re.split(r"\n| && ", body.replace("\\\n", "")):
+                if line.startswith("raftfast ") and "://" not in line:
+                    words = shlex.split(line, comments=True)[1:]
+                    files = ([*map(str, SAMPLE.glob(x))] if x[0] == "*" else [x] for x in words)
+                    done = run(*chain(*files), cwd=Path())
+                    assert done.returncode == 0, (line, done.stderr)
         elif language in ("console", "pycon"):
             _, *parts = INPUT.split(body)
             renewed = "".join(
@@ -131,10 +143,6 @@ def test_commands_print_what_is_shown(document, tmp_path, monkeypatch):
         document.write_text(renewed, encoding="utf-8")
     assert renewed == text or is_update
     for link, name in PICTURE.findall(text):
-        if not Path(name).exists():
-            command = re.search(rf"^raftfast .*--plot {name}$", text, re.M)
-            assert command, f"no command of the document draws {name}"
-            session.output_of(f"$ {command[0]}")
         picture, drawn = document.parent / link, Path(name).read_text(encoding="utf-8")
         if is_update:
             picture.write_text(drawn, encoding="utf-8")
@@ -165,7 +173,7 @@ def outputs_of(source: str, variables: dict[str, object]) -> list[dict[str, obje
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="the notebook shows the compiled one")
 def test_the_notebook_has_the_outputs_of_its_cells():
     matplotlib.use("agg")
-    path = ROOT / "docs" / "notebook.ipynb"
+    path = ROOT / "docs/guides/notebook.ipynb"
     text = path.read_text(encoding="utf-8")
     notebook = json.loads(text)
     variables: dict[str, object] = {}
@@ -188,7 +196,37 @@ def test_a_file_has_the_same_contents_in_all_documents():
     assert [name for name, different in texts.items() if len(different) > 1] == []
 
 
-@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    ("name", "page"), [("commands", manual.commands_page), ("python-api", manual.python_page)]
+)
+def test_the_reference_is_current(name, page):
+    path = ROOT / "docs" / "reference" / f"{name}.md"
+    if os.environ.get("RAFTFAST_UPDATE_DOCS"):
+        path.write_text(page(), encoding="utf-8")
+    assert path.read_text(encoding="utf-8") == page()
+
+
+@pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
+@pytest.mark.parametrize("name", [name for name in manual.MAIN if name != "Draw"])
+def test_the_example_of_a_public_name_is_right(name):
+    names = {name: getattr(raftfast, name) for name in manual.MAIN}
+    test = doctest.DocTestParser().get_doctest(names[name].__doc__, names, name, None, 0)
+    failed, attempted = doctest.DocTestRunner().run(test)
+    assert attempted and not failed
+
+
+def test_every_environment_variable_is_documented():
+    sources = (path.read_text(encoding="utf-8") for path in (ROOT / "raftfast").rglob("*.py"))
+    used = {name for text in sources for name in re.findall(r'"(RAFTFAST_\w+)"', text)}
+    text = (ROOT / "docs/reference/environment.md").read_text(encoding="utf-8")
+    assert used and all(name in text for name in used)
+
+
+@pytest.mark.parametrize(
+    "document",
+    [*DOCUMENTS, *ROOT.glob("C*.md"), *ROOT.glob("[bv]*/README.md")],
+    ids=lambda x: x.stem,
+)
 def test_links_lead_somewhere(document):
     for name, heading in LINK.findall(document.read_text(encoding="utf-8")):
         target = document.parent / name if name else document
@@ -217,7 +255,7 @@ def renewed_rows(rows: re.Match[str]) -> str:
 
 
 def test_keys_and_ready_scenarios_are_described_as_in_the_source():
-    path = ROOT / "docs" / "scenarios.md"
+    path = ROOT / "docs/reference/scenarios.md"
     text = path.read_text(encoding="utf-8")
     assert sorted(map(table_of, KEYS.findall(text))) == sorted([*schema.TABLES, *schema.RECORDS])
     defaults = ROOT / "raftfast/scenarios/presets/default.toml"

@@ -15,9 +15,9 @@ from raftfast import Scenario
 from raftfast.errors import RunError
 from raftfast.runs import worker
 from raftfast.runs.engine_config import engine_config
+from raftfast.runs.traces.trace import trace
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
-from raftfast.traces.trace import trace
 
 from ..support.scenarios import scenarios
 

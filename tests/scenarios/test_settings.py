@@ -308,7 +308,7 @@ def test_what_a_setting_adds_must_fit_its_factors() -> None:
 
 
 def test_every_setting_is_documented() -> None:
-    text = (ROOT / "docs" / "scenarios.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/reference/scenarios.md").read_text(encoding="utf-8")
     assert [name for name in settings.known() if f"`{name}`" not in text] == []
 
 

@@ -1,5 +1,6 @@
 """What readers are told of each key of a scenario, all of it from raftfast/scenarios/schema.py: the
-preset "default", and the tables of docs/scenarios.md. test_docs.py compares and renews both."""
+preset "default", and the tables of docs/reference/scenarios.md. test_docs.py compares and renews
+both."""
 
 from __future__ import annotations
 

@@ -136,6 +136,9 @@ def test_a_cluster_of_this_machine_is_interrupted_quietly(tmp_path):
     spec, out = tmp_path / "small.toml", tmp_path / "out.db"
     spec.write_text(TOML)
     command = sweep_command(spec, out, "-n", "1e9", "-j", "2", "--executor", "dask")
+    # A library in this process may have ignored or blocked SIGINT, which a child would inherit.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
     try:
         until = time.monotonic() + PATIENCE_S

@@ -12,9 +12,9 @@ from scipy.stats import poisson
 
 import raftfast
 from raftfast import InputError, Scenario
+from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.scenarios.distributions import Distribution
 from raftfast.tuning.choices import Choices
-from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.stall_rates import (
     DAY_MS,
     counted_per_day,

@@ -14,7 +14,7 @@ from ..._util.printable import without_commands
 if TYPE_CHECKING:
     from ..reports.document import Item, Report
 
-_MODULES = sorted({name.partition(".")[0] for name in os.listdir(__path__[0]) if name[0] != "_"})
+_MODULES = sorted(x[:-3] for x in os.listdir(__path__[0]) if x.endswith(".py") and x[0] != "_")
 FORMATS = (*dict.fromkeys(["table", "json", "csv", "md", *_MODULES]),)
 """The names of all formats. The first is the default."""
 

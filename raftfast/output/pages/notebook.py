@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 def report(result: Any) -> Report:
-    """What a command says of this result."""
+    """Return the report that a command would print for this result."""
     if isinstance(result, Result):
         return RunReport(result)
     if isinstance(result, Compared):

@@ -142,7 +142,7 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
 
 
 def _words(row: PointRow, ranking: Ranking, columns: Sequence[str]) -> str:
-    """What a report says when the reader points at a point."""
+    """Return the text that an HTML report shows when the reader hovers over a point."""
     keys = [f"{key} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)]
     values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]
     return "\n".join([*keys, *values])

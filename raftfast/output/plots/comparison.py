@@ -106,7 +106,7 @@ def draw_effects(
 
 
 SIDES_MAX = 12
-"""The picture has so many scenarios, the first ones."""
+"""The largest number of scenarios in the plot. The first ones are drawn."""
 
 _PANELS_MAX, _ROWS_MAX = 5, 30
 _LINE_CHARACTERS = 100

@@ -30,7 +30,7 @@ _TIMES = {
 
 _NAME_MAX = 40
 _LOG_RATIO = 8
-"""The axis is logarithmic if the slowest scenario takes so many times as long as the fastest."""
+"""The axis is logarithmic if the slowest scenario takes this many times as long as the fastest."""
 
 
 def column_of(result: Result) -> str:

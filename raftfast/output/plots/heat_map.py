@@ -35,15 +35,15 @@ _LOG_RATIO = 10
 _VECTORS_MAX = 2000
 
 _CHARACTERS, _UP_MAX = 65, 40
-"""So many characters fit below all panels together, and beside a row of panels."""
+"""The numbers of characters that fit below all panels together, and beside a row of panels."""
 
 _BEYOND = (0.7, 0.7, 0.7, 1.0)
 """The colour of points without a value, as too many trials were censored."""
 
 _DARK = 0.55
 _ON_DARK, _ON_LIGHT = "#fefefe", "#111111"
-"""The colours of text on cells that are darker on average, and on others. They are not those of the
-page and its text, which reports exchange in the dark."""
+"""The colours of text on dark and on light cells. They differ from the colours of the HTML report
+and its text, which are swapped in dark mode."""
 
 _TEXT_IN, _INTERVAL_IN = 0.42, 0.85
 """The least widths of a cell with its value, and of one that also has the interval."""
@@ -80,10 +80,11 @@ class Layout:
             if key not in names:
                 near = suggestion(key, names)
                 meant = f"did you mean {near}?" if near else f"{' and '.join(names)} vary"
+                meant += "; to plot a metric, use --by" if not near and "_ms.p" in key else ""
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
             place = next(i for i, axis in enumerate(varying) if key in axis.keys)
             if is_scattered(varying[place]):
-                problem = "varies together with others; the picture has a panel for each key"
+                problem = "varies together with others; the plot has a panel for each key"
                 raise InputError(f"value {show(key)}: {problem}", key=option)
             if place in chosen:
                 problem = f"value {show(key)}: varies together with that of {chosen[place]}"
@@ -133,7 +134,8 @@ class Layout:
 
 
 def is_scattered(axis: Axis) -> bool:
-    """Whether so many values of several keys vary together that they are drawn key by key."""
+    """Return whether several keys vary together over too many values for a grid, so that they are
+    drawn key by key."""
     return len(axis.keys) > 1 and len(axis) > _TOGETHER_MAX
 
 
@@ -208,7 +210,7 @@ class _Cells:
 
     @property
     def explanation(self) -> str:
-        """What the numbers in the cells need to be understood."""
+        """Return the caption that explains the numbers in the cells."""
         text = "; with 95 % intervals" if self.has_intervals else ""
         if self.has_text and self.unsure.sum() > 1:
             text += f"; {_UNSURE} may be as good as the best"

@@ -1,4 +1,4 @@
-"""What a picture shows at its points, in words: reports show this on hover and by keyboard."""
+"""The values at the points of a plot, in words. HTML reports show them on hover and by keyboard."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from numpy.typing import ArrayLike
 
 Cells = Sequence[Sequence[str]]
 Readouts = list[tuple[float, float, str, Cells]]
-"""Points from left to right: their distances from the left and the top, as shares of the width and
-height of the picture, their words, and their tables."""
+"""The points of a plot from left to right. Each has its distances from the left and the top, as
+shares of the plot's width and height, its text and its table."""
 
 
 class _Explained(Artist):

@@ -26,8 +26,8 @@ SUFFIXES = (".svg", ".png", ".pdf")
 """The types of files that can be written."""
 
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
-"""Those of Okabe and Ito, which colour-blind readers can tell apart; without yellow, which is hard
-to see on white."""
+"""The palette of Okabe and Ito, whose colours colour-blind readers can tell apart. Yellow is left
+out, because it is hard to see on white."""
 
 DASHES = ("-", "--", ":", "-.")
 INK, FAINT, GRID = "#222222", "#666666", "#dddddd"
@@ -37,7 +37,7 @@ MISSING: dict[str, Any] = {"facecolor": "none", "edgecolor": FAINT, "hatch": "//
 """The style of an area without a result."""
 
 WIDTH_IN = 8.0
-"""The width of a picture. Text of 10 points is then legible in a README and on a slide."""
+"""The width of a plot. Text of 10 points is then legible in a README and on a slide."""
 
 _TITLE_MAX = 150
 """The number of characters that fit in two lines of a title."""

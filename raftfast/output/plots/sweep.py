@@ -22,7 +22,7 @@ from .style import COLOURS, MISSING, new_figure, shorten, style
 from .sweep_columns import Dimension, PlottedColumn
 
 ROWS_MAX = 30
-"""So many points are drawn below each other, the best ones."""
+"""The largest number of points that are drawn below each other. The best ones are taken."""
 
 _PANELS_MAX, _LABEL_MAX = 9, 40
 _INTERVALS_MAX, _VECTORS_MAX = 500, 5000

@@ -101,7 +101,8 @@ class PlottedColumn(GridColumn):
         return low - margin, high + margin
 
     def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
-        """A value and the ends of its interval with so many digits; "?" for what is not known."""
+        """Return a value and the ends of its interval with this many digits, and "?" for an unknown
+        one."""
         columns = (self.value, digits), (self.low, end_digits), (self.high, end_digits)
         return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
 

@@ -16,7 +16,7 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
-from ...traces.timeline import (
+from ...runs.traces.timeline import (
     STATE_HEADER,
     Arrow,
     Caption,
@@ -26,7 +26,7 @@ from ...traces.timeline import (
     server_states,
     timeline,
 )
-from ...traces.trace import Transcript
+from ...runs.traces.trace import Transcript
 from .readouts import explain
 from .style import COLOURS, FAINT, GRID, INK, MISSING, WIDTH_IN, new_figure, style
 
@@ -64,14 +64,14 @@ _TIMER, _TIMER_LABEL = GRID, "time left until an election"
 _LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
 
 _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
-"""Shares of the height of a lane."""
+"""The heights of the bars, as shares of the height of a lane."""
 
 _AXES_IN = WIDTH_IN - 0.6
 _CAPTION_IN = 0.95
 """The least width of a caption."""
 
 _EXPLAINED_MAX = 1000
-"""A page tells about so many events, the first ones."""
+"""The largest number of events that an HTML report explains. The first ones are taken."""
 
 _LINE_IN, _CHARACTER_IN = 0.135, 0.062
 """The size of small text."""

@@ -56,8 +56,8 @@ def draw_frontier(
 
 @style()
 def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
-    """What all options cost in needless elections, and what they give: a fast failover, or little
-    time without a leader if that is the goal.
+    """Draw the needless elections of each option against its failover time, or against its time
+    without a leader if that is the goal.
 
     title, facts: those of `new_figure`.
     """

@@ -1,1 +1,1 @@
-"""What each kind of result says, for `formats/` and `pages/` to write."""
+"""The content of the report for each kind of result, which `formats/` and `pages/` write."""

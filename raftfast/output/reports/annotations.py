@@ -99,7 +99,7 @@ def _is_notable(result: CheckResult) -> bool:
 
 
 def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) -> list[str]:
-    """What the first breached metrics are now, and were."""
+    """Return the current and the earlier values of the first breached metrics."""
     first = {result.metric: result for result in reversed([*breached])}
     return _first([_effect(result, lasting_ms) for result in reversed(first.values())], "metrics")
 

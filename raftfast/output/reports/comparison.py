@@ -1,4 +1,4 @@
-"""What a comparison says: of scenarios, or of the points of a sweep that differ in one key."""
+"""The report of a comparison: of scenarios, or of the points of a sweep that differ in one key."""
 
 from __future__ import annotations
 
@@ -23,10 +23,11 @@ if TYPE_CHECKING:
     from ...tuning.stall_rates import Stalls
 
 _DETAILED_MAX = 4
-"""With more scenarios than this, a terminal has only their values and no differences."""
+"""With more scenarios than this, a terminal shows only their values and no differences."""
 
 _GROUPS_MAX = 12
-"""With more groups of points, only their averages are shown. Pages have so many differences."""
+"""With more groups of points than this, only their averages are shown. An HTML report shows this
+many differences."""
 
 _CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
 
@@ -166,7 +167,8 @@ class ComparisonReport(Report):
         return []
 
     def _points(self, width: int | None) -> list[Section]:
-        """What each value changes on average, how often each verdict occurs, then the groups."""
+        """Return the average effect of each value, the number of each verdict, and then the
+        groups."""
         compared, groups = self.compared, self.groups
         names = list(dict.fromkeys(pair.name for pair in compared.pairs))
         others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
@@ -203,7 +205,8 @@ class ComparisonReport(Report):
         return Table(["", "", *verdicts], rows, (0, 1))
 
     def _facts(self, varied: Sequence[str]) -> list[str]:
-        """What is compared, in one line if all scenarios are alike or variants of one."""
+        """Describe the compared scenarios, in one line if they are alike or variants of one
+        scenario."""
         names = [*self.results]
         first, *others = described = [describe(x.scenario) for x in self.results.values()]
         if varied:

@@ -1,4 +1,4 @@
-"""What a result says. `formats/` and `pages/` write it, each of their files in one format."""
+"""The content of a report, independent of its format. `formats/` and `pages/` write it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from matplotlib import figure
 
 Figure: TypeAlias = "figure.Figure"
-"""A picture. Only what draws one needs matplotlib."""
+"""A plot. Only the code that draws one needs matplotlib."""
 
 
 class Strong(str):
@@ -74,7 +74,7 @@ Item = OnPage | Chart
 
 
 class Document(NamedTuple):
-    """What a result says to people.
+    """The text and tables of a report, for people to read.
 
     sections: paragraphs, tables and more, in groups that belong together; that of a page begins
     with the headline. about: what was simulated.
@@ -99,8 +99,8 @@ class Report:
     command: Sequence[str] = ()
 
     def document(self, width: int | None = None) -> Document:
-        """What it says, for lines of `width` characters; None is a page, which has more room, and
-        pictures."""
+        """Return the content for lines of `width` characters. None stands for an HTML report, which
+        has more room and can hold plots."""
         raise NotImplementedError
 
     def json(self) -> object:

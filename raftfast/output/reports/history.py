@@ -1,4 +1,4 @@
-"""What the history of a baseline, or of a series of measured files, says."""
+"""The report on the history of a baseline, or of a series of measured files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is said of the keys of a sweep: how much each of them matters."""
+"""The report on how much each key of a sweep matters."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def _ratio_cells(relative: Ratio | None) -> list[float | None]:
 
 
 def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[Sequence[Item]]:
-    """What matters most, then the effect of each key, the largest first, then notes."""
+    """Return a sentence on the most important key, a table of all effects, and then notes."""
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
@@ -86,7 +86,8 @@ def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[S
 
 
 def sentences(ranking: Importance, *, largest: bool) -> list[str]:
-    """What matters most, what can be ignored, the strongest interaction, and what is left out."""
+    """Return sentences on the most important key, the negligible keys, the strongest interaction,
+    and the points that were left out."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
     has_intervals = any(effect.ci95 != (None, None) for effect in known)
     top = next(
@@ -98,7 +99,7 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
         None,
     )
     if top is None or not top.difference:
-        notes = [f"No key has an effect on {ranking.by} that is surely more than chance."]
+        notes = [f"No key has an effect on {ranking.by} that is clearly more than chance."]
     else:
         how = "matters most" if top is known[0] else "surely matters"
         notes = [f"{_names(top.best)} {how} for {ranking.by}: {_change(ranking.by, top, largest)}."]
@@ -114,7 +115,7 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
     if len(known) > 1 and has_intervals and not interactions:
-        notes.append("No key surely changes the effect of another one.")
+        notes.append("There is no clear interaction between keys.")
     if any(map(_may_be_chance, known)):
         notes.append(
             f"{_UNSURE} may be chance, as the interval begins at 0; a larger -n would tell"
@@ -144,7 +145,7 @@ def _may_be_chance(effect: Effect) -> bool:
 
 
 def _change(by: str, effect: Effect, largest: bool) -> str:
-    """What the best and the worst value of a key do to a column, as a part of a sentence."""
+    """Return a clause on how a column changes from the best to the worst value of a key."""
     if (relative := effect.relative) is None:
         gain = f"{_number(by, effect.difference)} {'more' if largest else 'less'}"
         return f"{gain} with {_values(effect.best)} than with {_values(effect.worst)}"
@@ -160,7 +161,7 @@ def _change(by: str, effect: Effect, largest: bool) -> str:
 
 
 def _ratio(ratio: float) -> str:
-    """Such as "+24 %" or "2.8 times"."""
+    """Return a ratio in words, such as "+24 %" or "2.8 times"."""
     if ratio >= _DOUBLE:
         return f"{number(ratio, 2)} times"
     percent = round(100 * (ratio - 1), 2)

@@ -1,4 +1,4 @@
-"""What measured elections say: against those in another file, or against simulated ones."""
+"""The reports that compare measured elections with another file, or with a simulation."""
 
 from __future__ import annotations
 
@@ -125,7 +125,8 @@ class FilesReport(Report):
         )
 
     def _speed(self, other: Measured) -> str:
-        """Such as "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12 %."."""
+        """Return a sentence such as "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12
+        %."."""
         median, p99 = self.main_row(other), other.row("p99")
         if median is not None and median.reference == 0:
             return f"The times in {self.first.path} are mostly 0, so they give no ratio."
@@ -247,7 +248,7 @@ class Fit:
     fits: Sequence[tuple[str, Result, MeasuredComparison]]
 
     def sections(self, width: int | None) -> list[Sequence[Item]]:
-        """What `FitReport` says of this file."""
+        """Return the sections of `FitReport` for this file."""
         (name, result, best), *others = self.fits
         medians = numbers([fit.quantiles[1].simulated for *_, fit in self.fits], 0, 10)
         ranking = [

@@ -34,7 +34,7 @@ _PHRASES = {
     "needless_campaigns.mean": "{} needless campaigns",
     "rate.censored": "censored trials {}",
 }
-"""How a sentence says the verdict on a metric; other metrics are only in the table."""
+"""The wording of the verdict on each main metric. Other metrics appear only in the table."""
 
 _NAMES = {
     "election_ms": "election time",
@@ -151,7 +151,8 @@ def listed(metrics: Iterable[str]) -> str:
 
 
 def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
-    """What would decide each undecided metric, a line each; if there are many, only the first."""
+    """Return a line of advice for each undecided metric, or only for the first if there are
+    many."""
     lines = [
         f"{name}, {row.metric}: {row.words}"
         for name, rows in pairs

@@ -1,4 +1,4 @@
-"""What the best points of a sweep say, and a sweep when it ends."""
+"""The reports on the best points of a sweep, and on a finished sweep."""
 
 from __future__ import annotations
 
@@ -26,13 +26,14 @@ if TYPE_CHECKING:
     from ..plots.heat_map import Layout
 
 _FEW = 2
-"""How many of `Ranking.more` are shown if a table has a column, not a line, for each point."""
+"""The number of `Ranking.more` columns to show if a table has a column for each point instead of a
+row."""
 
 _DESCRIBED = 50
-"""How many points are compared to find out what they have in common."""
+"""The number of points that are compared to find out what all points have in common."""
 
 _UNSURE = "~"
-_UNSURE_NOTE = f"{_UNSURE} its interval overlaps that of the first: the order may be chance"
+_UNSURE_NOTE = f"{_UNSURE} this interval overlaps the best point's, so the order may be chance"
 _UNKNOWN_NOTE = '"-": not known, as too many trials reached their limit (stop.limit_ms)'
 _RIVALS = "as good"
 _GAP = 2
@@ -40,7 +41,8 @@ _COLUMNS_MAX = 10  # points side by side
 _EMPTY_SHOWN = 5
 
 _ENVIRONMENT = ("network.", "node.", "scenario.", "under")
-"""How the keys begin that describe what happens to a cluster, and not how it is configured."""
+"""The prefixes of keys that describe what happens to a cluster, rather than how it is
+configured."""
 
 
 def headline(ranking: Ranking) -> str:
@@ -101,7 +103,7 @@ def facts(result: SweepResult) -> str:
 
 
 def _common(spec: Spec) -> list[str]:
-    """What all points simulate, such as the system and the fault."""
+    """Describe what all points simulate, such as the system and the fault."""
     # A key that varies in a grid differs between the first and the last point.
     points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
     first, *others = (
@@ -111,7 +113,7 @@ def _common(spec: Spec) -> list[str]:
 
 
 def _notes(ranking: Ranking) -> list[str]:
-    """What the marks in the table mean, and which points it lacks."""
+    """Return notes on the marks in the table, and on the points that it leaves out."""
     notes: list[str] = []
     if empty := [_values(group) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
@@ -221,7 +223,7 @@ class RankingReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         if width:
-            advice = "Use a wider terminal, or -c to choose."
+            advice = "Widen the terminal, or choose with -c."
             return Document([*sections(self.ranking, width, advice), self.unfinished])
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
@@ -271,7 +273,8 @@ class RankingReport(Report):
 
 
 def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> list[Sequence[Item]]:
-    """What the points have in common, and a line for each if that fits, else a column.
+    """Return the values that the points share, and a table with a row for each point, or a column
+    if rows do not fit.
 
     advice: what to add if columns of the ranking are left out.
     """
@@ -309,7 +312,7 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
 
 _BEST = 3
 _ON_PAGE = 1000
-"""How many points a page lists, the best ones."""
+"""The largest number of points in an HTML report. The best ones are listed."""
 
 
 @dataclass

@@ -1,4 +1,5 @@
-"""What a run says: how long elections take, or how often a running cluster changes its leader."""
+"""The report of a run: how long elections take, or how often a running cluster changes its
+leader."""
 
 from __future__ import annotations
 
@@ -41,9 +42,9 @@ _STEADY = ("leader_changes", "needless_campaigns")
 """Counts that are shown for such a cluster even if they are always 0."""
 
 _WAITS = {
-    "disk-stall": "A leader that waits for its disk counts as available; writes wait, too.",
-    "transfer": "A write that arrives during a handover can be lost, and waits for its timeout. "
-    "That of Kubernetes is 5 s.",
+    "disk-stall": "A leader that waits for its disk counts as available, although writes wait.",
+    "transfer": "A write sent during a handover can be dropped. The client then waits for its "
+    "request timeout (5 s in Kubernetes).",
 }
 _LEADERS = {"followed": "leader followed by all", "stable": "stable leader"}
 _LABEL = max(map(len, _TIMES))
@@ -141,7 +142,7 @@ class RunReport(Report):
         return f"A {leader} after {entry['p50']:.{places}f} ms{self._others(places)}."
 
     def _others(self, places: int) -> str:
-        """What the headline says of the trials beside the median."""
+        """Return the part of the headline that follows the median."""
         result, entry = self.result, self.metrics["election_ms"]
         if result.trials == 1:
             return " in a single trial"
@@ -194,7 +195,7 @@ class RunReport(Report):
         return texts + [text for do, text in _WAITS.items() if do in faults and self.is_steady]
 
     def _leases(self) -> list[Item]:
-        """What outages cost those who hold a lease."""
+        """Return sentences on the leases that clients lose in outages."""
         result, scenario = self.result, self.result.scenario
         name = scenario.clients.lease
         if name == "none":
@@ -217,11 +218,11 @@ class RunReport(Report):
         events = scenario.scenario.event if self.is_steady else ()
         if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
             # Or the months of a saved cluster would pass for all that it costs.
-            text += " This is without crashes: --scenario leader-crash tells what each costs."
+            text += " This is without crashes; for those, use --scenario leader-crash."
         if result.censored:
             text += " But outages count only until the end of a trial: raise stop.limit_ms."
         if lease.holder != "client" and scenario.system != name:
-            text += f" The elections that go with this lease are --preset {name}."
+            text += f" For the elections that go with this lease, use --preset {name}."
         return [text]
 
     def _quantiles(self, width: int | None) -> list[Item]:

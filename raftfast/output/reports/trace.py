@@ -1,4 +1,4 @@
-"""What one trial says: its events, or what happened in each term."""
+"""The report of one trial: its events, or a summary of each term."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
 from typing import Any
 
-from ...traces.events import TraceEvent
-from ...traces.timeline import timeline
-from ...traces.trace import Transcript
+from ...runs.traces.events import TraceEvent
+from ...runs.traces.timeline import timeline
+from ...runs.traces.trace import Transcript
 from .document import Document, Figure, Lines, Report, Strong, Table
 
 _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")

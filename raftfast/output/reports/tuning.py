@@ -1,4 +1,4 @@
-"""What a recommendation says."""
+"""The report of a recommendation."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Any
 
 from ..._util.toml import inline
 from ..._util.wording import time
+from ...clusters.cluster_data import ClusterData
 from ...errors import InputError
-from ...tuning.clusters.cluster_data import ClusterData
 from ...tuning.places import PROFILES
 from ...tuning.recommendation import Option, Recommendation
 from .document import Document, Figure, Item, Lines, Report, Strong, Table
@@ -147,7 +147,7 @@ def _table(advice: Recommendation, width: int | None) -> Table:
 
 
 def _observed(data: ClusterData) -> dict[str, Any]:
-    """What the logs, metrics and pings say. None is unknown."""
+    """Return the facts from the logs, metrics and pings. None stands for an unknown value."""
     present = {"heartbeat-interval": data.heartbeat_ms, "election-timeout": data.election_ms}
     return {
         "days": data.leader_days or data.days,

@@ -12,7 +12,7 @@ from ..._util.wording import counted, duration, joined, time, time_range
 from ...tuning.findings import SYNC_P99_MS, Finding
 
 if TYPE_CHECKING:
-    from ...tuning.clusters.cluster_data import Stall
+    from ...clusters.cluster_data import Stall
 
 _FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writes to."
 

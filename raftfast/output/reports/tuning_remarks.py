@@ -1,4 +1,5 @@
-"""What `raftfast tune` adds to its answer: its basis, its price, and how to apply and check it."""
+"""The remarks below the answer of `raftfast tune`: its basis, its price, and how to apply and check
+it."""
 
 from __future__ import annotations
 
@@ -17,7 +18,7 @@ from .tuning_answer import NEEDLESS, named, recorded
 from .tuning_findings import habit
 
 if TYPE_CHECKING:
-    from ...tuning.clusters.cluster_data import ClusterData
+    from ...clusters.cluster_data import ClusterData
     from ...tuning.recommendation import Recommendation
     from .document import Item
 

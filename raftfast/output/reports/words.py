@@ -53,7 +53,8 @@ def shell(words: Sequence[str]) -> list[str]:
 
 
 def describe(scenario: Scenario) -> list[str]:
-    """What is simulated: "5 servers", "leader crash", "election timeout 1000 to 2000 ms"."""
+    """Describe a scenario in phrases such as "5 servers", "leader crash" and "election timeout 1000
+    to 2000 ms"."""
     situation = _SITUATIONS[scenario.scenario.kind] + _UNTIL[scenario.stop.on]
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"

@@ -78,7 +78,7 @@ class Role(IntEnum):
 
 
 class Ready(NamedTuple):
-    """What the caller has to do after a call.
+    """The work that the caller must do after a call to `Raft`.
 
     messages: to be sent, in any order. Messages may be lost.
     must_persist: if true, write `term` and `voted_for` to stable storage before sending any message
@@ -122,6 +122,11 @@ class Raft:
     engine: "compiled" or "python"; None for the compiled one if available.
 
     Raises ValueError with the name of the argument for an invalid value.
+
+    Example:
+        >>> node = Raft(server=0, nodes=3, seed=42)
+        >>> node.on_timeout(node.deadline_ns).messages[0]
+        VoteRequest(sender=0, to=1, term=1, log=0)
     """
 
     def __init__(

@@ -156,7 +156,7 @@ FORMATS: Mapping[type[Message], tuple[int, str, Callable[[str, object], int]]] =
     PreVoteRequest: (constants.PACKET_PRE_VOTE_REQUEST, "log", count),
     PreVoteResponse: (constants.PACKET_PRE_VOTE_RESPONSE, "granted", count),
 }
-"""Of each message: its kind for the engine, the field besides its term, if it has one, and the
+"""For each type of message: its kind in the engine, its field besides the term, if any, and the
 function that checks that field."""
 
 _KINDS = {number: message for message, (number, _, _) in FORMATS.items()}

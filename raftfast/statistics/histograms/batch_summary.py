@@ -30,7 +30,8 @@ _RATE_LIMITS = np.array([most for _, most in RATES.values()])
 _IS_FINAL = np.array(
     [[(False, name in final) for name in COLUMNS] for final in (FINAL, FINAL_IF_LASTING)]
 )
-"""Which series have final values of censored trials; the second table is for a fixed duration."""
+"""For each series, whether the values of censored trials are final. The second table is for trials
+of a fixed duration."""
 
 
 class BatchSummary:

@@ -96,14 +96,15 @@ class _Reader:
         return _with_copies(keys, counts, large)
 
     def _row(self, count: int, width: int) -> Ints:
-        """So many numbers in a byte each, followed by those that do not fit."""
+        """Read `count` numbers of one byte each, followed by the numbers that do not fit into a
+        byte."""
         numbers = self._numbers(count, 1)
         (long,) = (numbers == _LONG).nonzero()
         numbers[long] = self._numbers(long.size, width)
         return numbers
 
     def _numbers(self, count: int, width: int) -> Ints:
-        """So many numbers of `width` bytes."""
+        """Read `count` numbers of `width` bytes each."""
         end = self.start + count * width
         if end > len(self.payload):
             raise ValueError("it is cut short")

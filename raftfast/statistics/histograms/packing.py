@@ -135,7 +135,7 @@ def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints
 
 
 def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> LargeValues:
-    """Read the sums of so many large values, whose first and last bin are `ends`.
+    """Read the sums of the large values of a series, whose first and last bin are `ends`.
 
     Each number has `size` bytes.
     """

@@ -79,6 +79,10 @@ class Spec:
 
     Create one with `load`, `from_dict` or `from_resolved`. These check the spec itself; `validate`
     checks the scenario of every point.
+
+    Example:
+        >>> Spec.from_dict({"sweep": {"cluster.nodes": [3, 5, 7]}}).point(1).values
+        {'cluster.nodes': 5}
     """
 
     def __init__(self, parts: SpecParts) -> None:
@@ -88,7 +92,8 @@ class Spec:
         self.source = parts.base.source
         """The name of the spec in errors: its file, as it was given, or None."""
         self.seed = parts.seed
-        """The random seed: by default that of the file or preset that [base] names, else 1."""
+        """The random seed. By default, it comes from the file or preset that [base] names, or else
+        it is 1."""
         self.trials = parts.trials
         """The trials of each point, before [adaptive] adds any; the default is as for `seed`, else
         10,000."""
@@ -96,7 +101,7 @@ class Spec:
         """Whether all points use the seed of the sweep. Otherwise the seed of a point is a function
         of that seed and the point's values."""
         self.adaptive = parts.adaptive
-        """When to add trials to a point; None for never."""
+        """The rule for adding trials to a point; None if no trials are added."""
         self.is_scenario = parts.base.is_scenario
         """Whether it was read from a scenario file, so that only options say what varies."""
         self._base = parts.base

@@ -17,7 +17,7 @@ CELL_MAX = 1 << 25
 """The most bytes of a value. The largest is the spec; to read this many takes some 500 MB."""
 
 BUSY_S = 10.0
-"""How long to wait for another program that writes to the file."""
+"""The time to wait for another program that writes to the file."""
 
 _MOUNTS = "/proc/self/mounts"
 _NETWORK_KINDS = (

@@ -1,0 +1,1 @@
+"""Reads the logs, metrics and pings of a running cluster."""

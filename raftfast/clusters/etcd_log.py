@@ -1,0 +1,432 @@
+"""Reads the logs of etcd: text of 2.3 to 3.4, JSON and console format of 3.4 to 3.7."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from typing import Any, Literal
+
+from .._util.units import DAY_MS, compound_ms
+from .cluster_data import HEARTBEAT_MS, Stall
+from .log_lines import LogEntry, entries
+from .log_times import LogClock
+
+_HEX = rb"([0-9a-f]{1,16})"
+# What an interesting line contains. To look for these is much faster than to parse every line.
+_MARKS = (
+    b"raft.node: ",
+    b" became leader at term ",
+    b"candidate at term ",
+    b"Resp message with higher term",
+    b"newRaft ",
+    b"received MsgTimeoutNow",
+    b"to transfer leadership to",
+    b"failed to send out",
+    b"exceeded-duration",
+    b"exceeded the ",
+    b"slow fdatasync",
+    b"sync duration of ",
+    b"lost TCP streaming",
+    b"lost the TCP streaming",
+    b"starting an etcd server",
+    b"starting etcd server",
+    b"starting server... [",
+    b"etcd Version: ",
+    b"heartbeat = ",
+    b"election = ",
+    b"etcdserver: name = ",
+    b"fast-forwarding ",
+    b"{Name:",
+    b"switched to configuration voters=",
+    # The journal writes a message with control characters as its bytes.
+    b'"MESSAGE":[',
+    b'"MESSAGE": [',
+    b'"MESSAGE" : [',
+)
+_LINE_MAX = 8192
+"""Only this many bytes of a line are read. The longest line, at the start of a member, has about 3
+kB."""
+_SAMPLE = 32 * _LINE_MAX
+"""One line in each part of this size tells the time, also if there are no interesting ones."""
+
+# Components of etcd, as its lines name them, without those that other programs have, too.
+_COMPONENT = (
+    rb"(?:embed|etcdmain|etcdserver|etcdhttp|raft|rafthttp|membership|mvcc|wal|lessor|v3compactor|"
+    rb"v3rpc|v3_server|osutil|netutil)"
+)
+_ETCD = re.compile(
+    rb"\bcaller\W{1,16}(?:(?:[\w.@-]+/)*%(one)s/|v3@v[\w.-]+/)"
+    rb"|[0-9] (?:\[\S+\] )?[A-Z] \| %(one)s[/:]|[\t (]%(one)s/\w+\.go:\d+[\t )]"
+    rb"|\betcd[\w.@-]*\[\d+\]: |\d \S+ etcd[\w.@-]*: |>1 \S+ \S+ etcd|_IDENTIFIER\W+etcd"
+    rb"|\braft[\d/]{10} [\d:]{8} INFO: |etcd Version: |send out heartbeat on time"
+    % {b"one": _COMPONENT}
+)
+_OWN_ID = re.compile(rb"local-member-id\W{3,16}" + _HEX + rb"\b")
+
+_RAFT = re.compile(
+    rb"raft\.node: %(id)s (?:elected leader %(id)s|lost leader %(id)s"
+    rb"|changed leader from %(id)s to %(id)s) at term (\d{1,19})"
+    rb"|\b%(id)s became leader at term (\d{1,19})"
+    rb"|newRaft %(id)s \[.*term: (\d{1,19}), commit"
+    rb"|\b%(id)s \[term (\d{1,19})\] (?:received MsgTimeoutNow|starts to transfer)" % {b"id": _HEX}
+)
+_CAMPAIGN = re.compile(
+    rb"\b%(id)s became (pre-)?candidate at term (\d{1,19})"
+    rb"|Resp message with higher term from %(id)s \[term: (\d{1,19})\]" % {b"id": _HEX}
+)
+# Programs that embed etcd, as the journal names them or by lines of their own.
+_SYSTEMS = {
+    "rke2": re.compile(rb" rke2\[\d+\]: |/rancher/rke2/|_IDENTIFIER\W+rke2"),
+    "k3s": re.compile(rb" k3s\[\d+\]: |/rancher/k3s/|_IDENTIFIER\W+k3s"),
+    "pd": re.compile(rb"Welcome to Placement Driver|\[\w+\.go:\d+\] \[\"[^\]\n]{0,200}\"\]"),
+}
+_PLATFORMS = {
+    "openshift": (b"openshift-etcd", b"/etc/kubernetes/static-pod-certs/"),
+    "kubernetes": (b"/registry/", b"/etc/kubernetes/"),
+}
+_OLD_FORMAT = re.compile(rb"\d [A-Z] \| " + _COMPONENT + rb"[/:]")
+"""Matches lines of the logger that etcd 3.5 removed."""
+_HOST = re.compile(rb"\d (\w[\w.-]*) [\w.@-]+\[\d+\]: ")
+_OWN_NAME = re.compile(rb'etcdserver: name = (\S+)|"name":"([^"]+)"|\[name=([^\]]+)\]')
+# BigQuery writes names with underscores.
+# The micro sign is the only character of a duration that encodings and escapes change.
+_ESCAPED = rb"[\x80-\xff?]|\\+(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[0-7]{3})|&#?\w{1,6};|%[\dA-F]{2}"
+_VALUE = rb"\W{1,8}([\d.]+(?:(?:" + _ESCAPED + rb"){1,8}s|[a-z][\w.]*))"
+_EXCEEDED = re.compile(rb"exceeded[-_]duration" + _VALUE + rb"|(?:timeout|exceeded) for ([^,)]+)")
+_PEER = re.compile(rb'\bto"?[:=] ?"?' + _HEX + rb"\b|, to " + _HEX + rb"\)")
+_INTERVAL = re.compile(
+    rb"heartbeat[-_]interval" + _VALUE + rb"|(?:heartbeat = |exceeded the )(\w+)"
+)
+_TIMEOUT = re.compile(rb"election[-_]timeout" + _VALUE + rb"|election = (\w+)")
+_SLOW_SYNC = re.compile(rb"slow fdatasync|sync duration of ")
+_SYNC = re.compile(rb"\btook" + _VALUE + rb"|sync duration of ([^,]+),")
+_LOST_PEER = re.compile(rb"remote-peer-id\W{1,8}" + _HEX + rb"\b|connection with peer " + _HEX)
+_VERSION = re.compile(
+    rb"(?:(?:etcd|local-server)-version\W{1,8}|etcd Version: |\[version: )"
+    rb"(\d{1,3}\.\d{1,3}\.\d+[\w.+-]*)"
+)
+_PRE_VOTE = re.compile(rb"pre-vote\W{1,8}(true|false)")
+_VOTERS = re.compile(rb"(?:\b" + _HEX + rb" )?switched to configuration voters=\(([0-9a-f ]*)\)")
+_NAME = re.compile(rb"\{Name:(\S+) ClientURLs")
+# What must not be left out: late heartbeats, slow writes to the disk, and elections.
+_TELLING = re.compile(
+    rb"heartbeat on time|slow fdatasync|sync duration of|"
+    rb"(?:elected|lost|changed) leader [^\"]{,60}at term|became leader at term"
+)
+# What is left of a late heartbeat in lines that were wrapped, as by a mail program.
+_PART = re.compile(rb"failed to send out|exceeded-duration|exceeded the \w+ timeout")
+# Pagers cut lines off at the width of the terminal, with this sign. They could tell anything.
+_CUT_OFF = re.compile(rb"^[^<>\n]*\betcd[^<>\n]*>$", re.MULTILINE)
+
+_ETCD_2_S = datetime(2015, 1, 1, tzinfo=UTC).timestamp()
+"""Earlier times are of a clock that was not set yet."""
+_MICRO = re.compile(rb"(?<=\d)(?:" + _ESCAPED + rb")+(?=s)")
+
+
+@dataclass(frozen=True)
+class RaftEvent:
+    """A log line of a member about its term and its leader."""
+
+    kind: Literal["elected", "lost", "led", "started", "transfer"]
+    """The kind "led" means that the member itself became leader."""
+    at_s: float
+    member: str
+    term: int
+    leader: str | None = None
+    """The current leader, or for the kind "lost", the previous one."""
+    old_leader: str | None = None
+
+
+@dataclass(frozen=True)
+class LoggedCampaign:
+    """A member's campaign for a term, from its own log or from a response that it sent."""
+
+    kind: Literal["pre-vote", "vote", "response"]
+    member: str
+    term: int
+
+
+@dataclass(frozen=True)
+class Pause(Stall):
+    """A late heartbeat, or a slow write to the disk, of a member that is taken to be the leader."""
+
+    exact: bool = True
+    """Whether the end is known to more than the second."""
+
+    def overlaps(self, other: Pause) -> bool:
+        """Whether both are the same stall: their times share more than half of the shorter."""
+        shared_ms = 1000 * (min(self.end_s, other.end_s) - max(self.start_s, other.start_s))
+        if self.exact != other.exact or (self.known_from != other.known_from and not self.exact):
+            # The write that held up the heartbeats, or the same line in a journal, can be in the
+            # second before.
+            shared_ms += 1000
+        return shared_ms > min(self.length_ms, other.length_ms) / 2
+
+
+@dataclass
+class EtcdLog:
+    """The facts in one log file of etcd. Lines are read in order with `add`."""
+
+    source: str
+    _clock: LogClock
+    is_etcd: bool = False
+    span: tuple[float, float] | None = None
+    """Unix times of the earliest and the latest line."""
+    own_ids: set[str] = field(default_factory=set)
+    """The ids of the members that wrote the file."""
+    other_ids: set[str] = field(default_factory=set)
+    raft: list[RaftEvent] = field(default_factory=list)
+    campaigns: set[LoggedCampaign] = field(default_factory=set)
+    pauses: list[Pause] = field(default_factory=list)
+    lost_peers: list[tuple[float, str]] = field(default_factory=list)
+    """Times at which connections to a member broke, with its id."""
+    voters: tuple[float, frozenset[str]] | None = None
+    """The latest members of the cluster that can vote, and since when."""
+    all_voters: set[str] = field(default_factory=set)
+    """The ids of all members that were voters at any time."""
+    names: dict[str, str] = field(default_factory=dict)
+    settings: dict[str, list[tuple[float, Any]]] = field(default_factory=dict)
+    """version, pre_vote, heartbeat_ms, election_ms: the values, each with the time of a line."""
+    system: str | None = None
+    """The preset of a program that embeds etcd and has written this log."""
+    platform: str | None = None
+    has_old_format: bool = False
+    host: str | None = None
+    """The host that wrote the file, if its lines name exactly one."""
+    own_name: str | None = None
+    """The name with which its member has started."""
+    unread: int = 0
+    """Lines about stalls or elections that could not be read, and those that may be about them."""
+    read: int = 0
+    """The number of lines about stalls or elections that were read."""
+    example: str = ""
+    """An example of a line that could not be read."""
+    _writers: dict[bytes, str] = field(default_factory=dict)
+    _undated: tuple[float, float] | None = None
+
+    @property
+    def of_leader(self) -> bool:
+        """Whether its member led at some time: only leaders send heartbeats, late or not."""
+        return any(pause.known_from == "heartbeats" for pause in self.pauses)
+
+    def add(self, block: bytes) -> None:
+        """Read a block of whole lines."""
+        self._clock.look_at(block)
+        self._recognise(block[:_SAMPLE])
+        for at in range(0, len(block), _SAMPLE):
+            self._add_sample(block, _ETCD.search(block, at, at + _LINE_MAX))
+        for match in _ETCD.finditer(block, max(0, len(block) - _LINE_MAX)):
+            self._add_sample(block, match)
+        if not self.own_ids and (own := _OWN_ID.search(block)):
+            for entry in entries(_line_at(block, own.start())[:_SAMPLE], self._clock):
+                if own := _OWN_ID.search(entry.text):
+                    self._writers.setdefault(entry.writer, own[1].decode())
+                    self.own_ids.add(own[1].decode())
+        for line in _marked_lines(block):
+            for entry in entries(line, self._clock):
+                self._add_entry(entry)
+        if b">\n" in block:
+            for match in _CUT_OFF.finditer(block):
+                if not any(mark in match[0] for mark in _MARKS):
+                    self._leave_out(match[0])
+
+    def finish(self) -> None:
+        """Find out the order of lines, and the year of times without one, when all are read."""
+        if self.raft and self.raft[0].term > self.raft[-1].term:
+            self.raft.reverse()  # Log collectors export the latest line first.
+        if self._undated is None:
+            return
+        settled = self._clock.settled
+        for at_s in self._undated:
+            self._cover(settled(at_s))
+        self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
+        self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
+        self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
+        if self.voters:
+            self.voters = (settled(self.voters[0]), self.voters[1])
+        for name, values in self.settings.items():
+            self.settings[name] = [(settled(at_s), value) for at_s, value in values]
+
+    def _recognise(self, start: bytes) -> None:
+        """Find out from the start of a block which program wrote it, and where."""
+        systems = (name for name, pattern in _SYSTEMS.items() if pattern.search(start))
+        self.system = self.system or next(systems, None)
+        platforms = (name for name, marks in _PLATFORMS.items() if any(x in start for x in marks))
+        self.platform = self.platform or next(platforms, None)
+        self.has_old_format = self.has_old_format or _OLD_FORMAT.search(start) is not None
+        if self.host is None and len(hosts := {*_HOST.findall(start)}) == 1:
+            self.host = hosts.pop().decode()
+
+    def _add_sample(self, block: bytes, match: re.Match[bytes] | None) -> None:
+        """Note the time of a line of etcd."""
+        if match:
+            self.is_etcd = True
+            line = _line_at(block, match.start())
+            if len(line) < _SAMPLE:  # Longer ones have many messages, which are all read.
+                for entry in entries(line, self._clock):
+                    if entry.time:
+                        self._cover(entry.time.at_s)
+
+    def _cover(self, at_s: float) -> None:
+        if not self._clock.is_settled(at_s):
+            first_s, last_s = self._undated or (at_s, at_s)
+            self._undated = (min(first_s, at_s), max(last_s, at_s))
+        elif at_s > _ETCD_2_S:
+            first_s, last_s = self.span or (at_s, at_s)
+            self.span = (min(first_s, at_s), max(last_s, at_s))
+
+    def _add_entry(self, entry: LogEntry) -> None:
+        understood = False
+        if entry.time:
+            self._cover(entry.time.at_s)
+            self.is_etcd = self.is_etcd or _ETCD.search(entry.text) is not None
+            understood = self._add_line(entry, entry.text[:_LINE_MAX], entry.time.at_s)
+        if told := _TELLING.findall(entry.text) or _PART.findall(entry.text)[:1]:
+            self.read += understood
+            if unread := len(told) - understood:  # Several in a line, if it is of an unknown form.
+                self._leave_out(entry.text, unread)
+
+    def _leave_out(self, line: bytes, messages: int = 1) -> None:
+        self.unread += messages
+        self.example = line[:_LINE_MAX].decode(errors="replace")
+
+    def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
+        """Read a message; return whether it was understood."""
+        if b"heartbeat on time" in line:
+            return self._add_late_heartbeat(entry, line, at_s)
+        if event := _raft_event(line, at_s):
+            self.own_ids.add(event.member)
+            self.other_ids |= {id_ for id_ in (event.leader, event.old_leader) if id_}
+            self._writers[entry.writer] = event.member
+            self.raft.append(event)
+        elif _SLOW_SYNC.search(line) and (took_ms := _duration(_SYNC, line)):
+            self._add_pause("fsync", entry, at_s, took_ms)
+        elif b" TCP streaming" in line and (peer := _LOST_PEER.search(line)):
+            self.lost_peers.append((at_s, _id(peer)))
+        elif match := _VOTERS.search(line):
+            voters = _voters(match)
+            if not self.voters or at_s >= self.voters[0]:
+                self.voters = (at_s, voters)
+            self.all_voters |= voters
+        else:
+            self._add_campaign(line)
+            self._add_settings(entry, line, at_s)
+            return False
+        return True
+
+    def _add_late_heartbeat(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
+        heartbeat_ms, exceeded_ms = _duration(_INTERVAL, line), _duration(_EXCEEDED, line)
+        if not exceeded_ms:
+            return False
+        if heartbeat_ms:
+            self._set("heartbeat_ms", at_s, heartbeat_ms)
+        elif known := self.settings.get("heartbeat_ms"):  # etcd 2 only writes it at its start.
+            heartbeat_ms = known[-1][1]
+        if peer := _PEER.search(line):
+            self.other_ids.add(_id(peer))
+        # etcd complains from two intervals on, and writes by how much these were exceeded.
+        length_ms = 2 * (heartbeat_ms or HEARTBEAT_MS) + exceeded_ms
+        self._add_pause("heartbeats", entry, at_s, length_ms)
+        return True
+
+    def _add_pause(
+        self, kind: Literal["heartbeats", "fsync"], entry: LogEntry, at_s: float, length_ms: float
+    ) -> None:
+        """Add a stall, unless it is the latest one, which has a line for each peer."""
+        exact = entry.time is None or entry.time.exact
+        pause = Pause(at_s, length_ms, self._writers.get(entry.writer), kind, exact)
+        if self.pauses:
+            last = self.pauses[-1]
+            if (last.known_from, last.leader) == (kind, pause.leader) and last.overlaps(pause):
+                return
+        self.pauses.append(pause)
+
+    def _add_campaign(self, line: bytes) -> None:
+        if not (match := _CAMPAIGN.search(line)):
+            return
+        if match[1]:
+            kind: Literal["pre-vote", "vote"] = "pre-vote" if match[2] else "vote"
+            self.campaigns.add(LoggedCampaign(kind, match[1].decode(), int(match[3])))
+        else:
+            self.campaigns.add(LoggedCampaign("response", match[4].decode(), int(match[5])))
+
+    def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
+        if match := _VERSION.search(line):
+            self._set("version", at_s, match[1].decode())
+        if match := _PRE_VOTE.search(line):
+            self._set("pre_vote", at_s, match[1] == b"true")
+        if heartbeat_ms := _duration(_INTERVAL, line):
+            self._set("heartbeat_ms", at_s, heartbeat_ms)
+        if election_ms := _duration(_TIMEOUT, line):
+            self._set("election_ms", at_s, election_ms)
+        if (match := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
+            self.names[member] = match[1].decode(errors="replace")
+        elif (b"an etcd server" in line or b": name = " in line) and (
+            own := _OWN_NAME.search(line)
+        ):
+            self.own_name = own[own.lastindex or 1].decode(errors="replace")
+
+    def _set(self, name: str, at_s: float, value: str | float | bool) -> None:
+        """Note a setting, unless it is the same as in the line before."""
+        values = self.settings.setdefault(name, [])
+        if not values or values[-1][1] != value:
+            values.append((at_s, value))
+
+
+def _voters(match: re.Match[bytes]) -> frozenset[str]:
+    """Return ids in hexadecimal, as etcd writes them since 3.7; before, they were decimal."""
+    own, ids = match[1], match[2].split()
+    if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
+        return frozenset(id_.decode() for id_ in ids)
+    return frozenset(f"{int(id_):x}" for id_ in ids)
+
+
+def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:
+    match = _RAFT.search(line)
+    if not match:
+        return None
+    part = [None if group is None else group.decode() for group in match.groups()]
+    if node := part[0]:
+        term = int(part[5] or 0)
+        if part[2]:
+            return RaftEvent("lost", at_s, node, term, part[2])
+        return RaftEvent("elected", at_s, node, term, part[1] or part[4], part[3])
+    if node := part[6]:
+        return RaftEvent("led", at_s, node, int(part[7] or 0), node)
+    if node := part[8]:
+        return RaftEvent("started", at_s, node, int(part[9] or 0))
+    return RaftEvent("transfer", at_s, part[10] or "", int(part[11] or 0))
+
+
+def _id(match: re.Match[bytes]) -> str:
+    return (match[1] or match[2]).decode()
+
+
+def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
+    """Return the duration that the pattern finds in a line, in ms; 0 if there is none, or if it is
+    over a day. Go writes it as "1m2.5s"."""
+    if not (match := pattern.search(line)):
+        return 0.0
+    text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")
+    duration_ms = compound_ms(text) or 0.0
+    return duration_ms if duration_ms < DAY_MS else 0.0
+
+
+def _marked_lines(block: bytes) -> Iterator[bytes]:
+    """Yield the lines that contain one of the marks, in order."""
+    starts = set()
+    for mark in _MARKS:
+        at = block.find(mark)
+        while at >= 0:
+            starts.add(block.rfind(b"\n", 0, at) + 1)
+            end = block.find(b"\n", at)
+            at = block.find(mark, end) if end >= 0 else -1
+    for start in sorted(starts):
+        yield _line_at(block, start)
+
+
+def _line_at(block: bytes, at: int) -> bytes:
+    end = block.find(b"\n", at)
+    return block[block.rfind(b"\n", 0, at) + 1 : len(block) if end < 0 else end]

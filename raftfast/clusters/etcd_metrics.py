@@ -1,0 +1,277 @@
+"""Reads metrics of etcd members: their /metrics pages, and what a Prometheus has kept of them."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import lru_cache
+from itertools import pairwise
+from statistics import median
+from typing import Any, NamedTuple
+
+from .cluster_data import Histogram
+
+_SERIES = re.compile(
+    rb"^([a-z_]+)(?:\{(.*)\})? +([0-9.eE+-]+|\+Inf|NaN)(?: (\d+(?:\.\d+)?))?\s*(?:# .*)?$"
+)
+_LABEL = re.compile(r'(\w+)="([^"]*)"')
+FSYNC = "etcd_disk_wal_fsync_duration_seconds"
+_RTT = "etcd_network_peer_round_trip_time_seconds"
+MEMBER = "etcd_server_id"
+LATE = "etcd_server_heartbeat_send_failures_total"
+"""Grows by one for each peer when the leader is late by over a heartbeat interval."""
+LEADERS = "etcd_server_leader_changes_seen_total"
+IS_LEADER = "etcd_server_is_leader"
+STARTED = "process_start_time_seconds"
+READ = "scrape_duration_seconds"
+"""The time that Prometheus waited for a page. A member that stalls responds late."""
+_KEPT = (LATE, LEADERS, IS_LEADER, STARTED, READ)
+_SLOW_S = 0.25
+"""Only the buckets of writes above this time are kept."""
+_SLOW_PING_S = 0.05
+"""Only the buckets of pings above this time are kept."""
+_VERSION = re.compile(r"\d{1,3}\.\d{1,3}\.")
+_VALUE_MAX = 1e15
+_LIMIT_MAX_S = 1e5
+_PROBE_S = 15
+"""Members measure each round trip this often, on average: twice in half a minute."""
+_PROBES_LEAST = 4
+_WARNINGS_MAX = 3
+_MS = 1e11
+"""Unix times above this are in milliseconds."""
+_PREFIXES = (b"etcd_", b"process_start", b"go_memstats_last_gc", b"scrape_duration")
+_NAMES = (FSYNC, _RTT, MEMBER, "etcd_server_version", "go_memstats_last_gc", *_KEPT)
+_OWN_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
+"""The labels that etcd gives these metrics. Prometheus adds all others, which tell members and jobs
+apart."""
+
+_NAMING_LABELS = ("pod", "host", "hostname", "instance")
+
+TimedValue = tuple[float, float]
+"""A Unix time in seconds, and a value."""
+
+
+class MetricSeries(NamedTuple):
+    """The values of one metric with its labels; without a time, that is NaN."""
+
+    name: str
+    labels: dict[str, str]
+    points: list[TimedValue]
+
+
+@dataclass
+class Cumulative:
+    """A histogram as Prometheus writes it: each count includes those of all lower limits."""
+
+    counts: dict[float, int] = field(default_factory=dict)
+    """The counts by upper limit, in seconds."""
+    sum_s: float = math.nan
+
+    @property
+    def total(self) -> int:
+        """How many values there are."""
+        return max(self.counts.values(), default=0)
+
+    def histogram(self) -> Histogram | None:
+        """The same with a count for each bucket; None if it is empty or was cut off."""
+        if not self.counts.get(math.inf):
+            return None
+        limits = sorted(self.counts)
+        before = [0, *(self.counts[limit] for limit in limits)]
+        counts = tuple(max(0, b - a) for a, b in pairwise(before))
+        return Histogram(tuple(1000 * limit for limit in limits), counts)
+
+    def median_ms(self) -> float | None:
+        """The mean if the median has the same bucket, otherwise a value between its limits.
+
+        The mean is exact where all values are alike, and useless where some are very long.
+        """
+        histogram = self.histogram()
+        if histogram is None:
+            return None
+        total = sum(histogram.counts)
+        below, low_ms = 0, 0.0
+        for limit_ms, count in zip(histogram.limits_ms, histogram.counts, strict=True):
+            if count and 2 * (below + count) >= total:
+                break
+            below, low_ms = below + count, limit_ms
+        mean_ms = 1000 * self.sum_s / total
+        if low_ms < mean_ms <= limit_ms:
+            return mean_ms
+        if limit_ms == math.inf:
+            return low_ms
+        return low_ms + (limit_ms - low_ms) * (total / 2 - below) / count
+
+
+@dataclass
+class Page:
+    """The metrics of one member: a single page, or the history that a Prometheus has kept."""
+
+    member: str | None = None
+    has_id: bool = False
+    """Whether it names its member itself."""
+    name: str | None = None
+    """The name of the member in Prometheus."""
+    labels: dict[str, str] = field(default_factory=dict)
+    """The labels that Prometheus has added."""
+    version: str | None = None
+    leads: bool = False
+    started_s: float | None = None
+    """The Unix time at which the member started."""
+    taken_s: float | None = None
+    """Unix time of the last value, or of the latest garbage collection. There is one every two
+    minutes at least."""
+    fsyncs: Cumulative = field(default_factory=Cumulative)
+    round_trips: dict[str, Cumulative] = field(default_factory=dict)
+    """The round trips to each other member, by its id."""
+    kept: dict[str, list[TimedValue]] = field(default_factory=dict)
+    """The values over time of what tells about stalls, by name."""
+    slow: dict[float, list[TimedValue]] = field(default_factory=dict)
+    """For each limit in seconds, the number of writes that took at most that long."""
+    pings: dict[tuple[str, float], list[TimedValue]] = field(default_factory=dict)
+    """For each member and limit in seconds, how often the average ping was at most that long."""
+    file: str | None = None
+    """The file that has it, if no other member's page is there."""
+    values: int = 0
+    """The number of metric values that were used."""
+
+    @property
+    def ids(self) -> set[str]:
+        """All members that it mentions."""
+        return {*self.round_trips, *([self.member] if self.member else [])}
+
+    def add(self, series: MetricSeries) -> None:
+        """Note the values of one metric."""
+        name, labels, points = series
+        at_s, value = points[-1]
+        self.values += len(points)
+        if name.startswith(FSYNC):
+            limit_s = _add_part(self.fsyncs, name, labels, value)
+            if limit_s and limit_s > _SLOW_S:
+                self.slow[limit_s] = points
+        elif name.startswith(_RTT) and "To" in labels:
+            round_trips = self.round_trips.setdefault(labels["To"], Cumulative())
+            limit_s = _add_part(round_trips, name, labels, value)
+            if limit_s and limit_s > _SLOW_PING_S:
+                self.pings[labels["To"], limit_s] = points
+        elif name == MEMBER:
+            self.member, self.has_id = labels.get("server_id"), True
+        elif name == "etcd_server_version" and _VERSION.match(labels.get("server_version", "")):
+            self.version = labels["server_version"]
+        elif name == "go_memstats_last_gc_time_seconds" and value > 0:
+            self.taken_s = max(value, self.taken_s or 0.0)
+        elif name in _KEPT:
+            self.kept[name] = points
+        if name == IS_LEADER:
+            self.leads = value == 1
+        elif name == STARTED:
+            self.started_s = value
+        if at_s > 0:
+            self.taken_s = max(at_s, self.taken_s or 0.0)
+
+
+class PageReader:
+    """Reads the pages in a file: one or several of a member, or of all as Prometheus joins them.
+
+    Lines that are not of this format, or cut off, are skipped.
+    """
+
+    def __init__(self) -> None:
+        self._pages: list[Page] = []
+        self._series: dict[bytes, MetricSeries] = {}
+
+    def add(self, lines: Iterable[bytes]) -> None:
+        """Read some lines."""
+        for series, key in _parsed(lines):
+            same = self._series.get(key)
+            if same is None:
+                self._series[key] = series
+            elif series.points[0][0] > 0:  # Each value has its time.
+                same.points.extend(series.points)
+            else:
+                self._pages += pages_of(self._series.values())
+                self._series = {key: series}
+
+    def pages(self) -> list[Page]:
+        """Return the pages of all lines so far."""
+        return [*self._pages, *pages_of(self._series.values())]
+
+
+def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
+    for line in lines:
+        if match := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
+            with suppress(ValueError):  # Something like a number, but none.
+                if points := _points([(match[4] or "nan", match[3])]):
+                    name, labels = match[1].decode(), dict(_labels(match[2] or b""))
+                    key = line[: match.end(2) if match[2] else match.end(1)]
+                    yield MetricSeries(name, labels, points), key
+
+
+@lru_cache(maxsize=10_000)
+def _labels(text: bytes) -> list[tuple[str, str]]:
+    return _LABEL.findall(text.decode(errors="replace"))
+
+
+def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
+    """Return the series in a response of the Prometheus API to an instant or a range query.
+
+    The warnings of the answer, which mean that it may be incomplete, are added to `notes`.
+    Raises ValueError for anything else, with the reason that Prometheus gives, or an empty text.
+    """
+    try:
+        answer = json.loads(text)
+        if answer["status"] == "success":
+            warnings = (f"Prometheus warns: {str(x)[:200]}." for x in answer.get("warnings") or ())
+            notes += [note for note in dict.fromkeys(warnings) if note not in notes][:_WARNINGS_MAX]
+            return [*map(_series, answer["data"]["result"])]
+        reason = str(answer["error"])
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        reason = ""
+    raise ValueError(reason)
+
+
+def _series(result: dict[str, Any]) -> MetricSeries:
+    labels = {name: str(value) for name, value in result["metric"].items()}
+    points = _points(result.get("values") or [result["value"]])
+    return MetricSeries(labels.get("__name__", ""), labels, points)
+
+
+def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
+    """A page for each set of labels that Prometheus has added. A member can have several."""
+    pages: dict[frozenset[tuple[str, str]], Page] = {}
+    used = [sery for sery in series if sery.points and sery.name.startswith(_NAMES)]
+    # If a member was replaced at the same address, the latest id stands for both.
+    for metric in sorted(used, key=lambda metric: max(0.0, metric.points[-1][0])):
+        labels = {key: value for key, value in metric.labels.items() if key not in _OWN_LABELS}
+        name = next(filter(None, map(labels.get, _NAMING_LABELS)), None)
+        pages.setdefault(frozenset(labels.items()), Page(name=name, labels=labels)).add(metric)
+    for page in pages.values():
+        probes = [round_trip.total for round_trip in page.round_trips.values()]
+        if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_LEAST:
+            page.taken_s = page.started_s + _PROBE_S * median(probes)
+    return [*pages.values()]
+
+
+def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:
+    """Return the valid values. OpenMetrics has times in seconds, the older format in ms."""
+    points = ((float(at), float(value)) for at, value in written)
+    return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]
+
+
+def _add_part(to: Cumulative, name: str, labels: dict[str, str], value: float) -> float | None:
+    """Add a part of a histogram; return the limit of its bucket, if it has one."""
+    if name.endswith("_bucket") and "le" in labels:
+        try:
+            limit_s = float(labels["le"])
+        except ValueError:  # The line is damaged.
+            return None
+        if 0 < limit_s < _LIMIT_MAX_S or limit_s == math.inf:
+            to.counts[limit_s] = int(value)
+            return limit_s
+    elif name.endswith("_sum"):
+        to.sum_s = value
+    return None

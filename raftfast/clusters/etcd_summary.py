@@ -1,0 +1,406 @@
+"""Puts together what the files of a cluster tell."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from itertools import chain
+from typing import Any
+
+from .._util.units import DAY_S
+from .._util.wording import joined
+from ..scenarios import preset
+from ..scenarios.scenario import Scenario
+from .cluster_data import ClusterData, Election, Histogram, Member, Stall, needless
+from .etcd_log import EtcdLog, Pause
+from .etcd_metrics import LATE, MEMBER, STARTED, Page
+from .member_facts import described, with_logs, with_metrics
+from .member_series import Spans, by_member, removed_members
+from .metric_history import LONGER, MetricHistory, history_of
+from .term_history import TermHistory
+
+_ETCD = "etcd-3.5"
+_INTERVALS = 10
+"""If the heartbeat interval is not the default, an unknown timeout is taken to be this many."""
+_BEFORE_START_S = 3600
+"""A log that begins this much earlier than its first start has a time with unknown settings."""
+_UNNAMED = "leader"
+"""The id of a leader whose own is not known."""
+
+
+class EtcdSummary:
+    """Combines the logs, metrics and pings of one etcd cluster.
+
+    pings_ms: round trips between members, without telling between which ones.
+    present: heartbeat-interval and election-timeout in ms, as far as they are known otherwise.
+    system: the preset of a program that embeds etcd, whose defaults apply; None for etcd itself.
+    disk: the durations of syncs that fio has measured.
+    """
+
+    def __init__(
+        self,
+        logs: Iterable[EtcdLog],
+        pages: list[Page],
+        pings_ms: list[float],
+        present: Mapping[str, float],
+        system: str | None = None,
+        disk: Histogram | None = None,
+    ) -> None:
+        self.present, self.system, self.disk = present, system, disk
+        defaults = Scenario.preset(system or _ETCD).timeouts
+        self.default_heartbeat_ms = defaults.heartbeat_ms
+        self.default_election_ms = defaults.election_ms[0]
+        self.notes: list[str] = []
+        self.lack: str | None = None
+        self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
+        self.pings_ms = pings_ms
+        mentioned = {id_ for page in pages for id_ in page.ids}
+        for log in self.logs:
+            mentioned |= log.own_ids | log.other_ids | log.all_voters
+        self.removed = removed_members(pages)
+        mentioned -= self.removed
+        self.pages = self._last_pages(pages, mentioned)
+        self.all_pages = pages
+        voters = max(
+            (log.voters for log in self.logs if log.voters), default=None, key=lambda pair: pair[0]
+        )
+        self.ids = voters[1] if voters and voters[1] else frozenset(mentioned)
+        for log in self.logs:
+            # The leader complains about late heartbeats to all members but itself.
+            if not log.own_ids and len(rest := self.ids - log.other_ids) == 1:
+                log.own_ids |= rest
+            elif log.of_leader and not log.own_ids and self.ids == log.other_ids:
+                # Only these lines were kept, and no other log names their writer.
+                log.own_ids.add(_UNNAMED)
+                self.ids |= log.own_ids
+        self._name_writers()
+        self.covered = self._covered()
+
+    def _name_writers(self) -> None:
+        """If no line names any member, take hosts for members, or else logs of the same time."""
+        if self.ids:
+            return
+        names: list[str] = []
+        ends_s: dict[str, float] = {}
+        for log in self.logs:
+            start_s, end_s = log.span or (0.0, 0.0)
+            # A file that begins after another one has ended may be its rotated successor.
+            earlier = next((name for name in names if ends_s[name] <= start_s), None)
+            name = log.host or earlier or os.path.basename(log.source)
+            names += [name] * (name not in names)
+            log.own_ids, ends_s[name] = {name}, end_s
+        self.ids = frozenset(names)
+
+    def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
+        """Return the last page of each process, in the order of their starts."""
+        last: dict[tuple[str | None, float | None], Page] = {}
+        for page in sorted(pages, key=lambda page: page.fsyncs.total):
+            if not page.member and len(rest := mentioned - page.ids) == 1:
+                (page.member,) = rest
+            last[page.member, page.started_s] = page
+        return sorted(last.values(), key=lambda page: page.started_s or 0.0)
+
+    def _covered(self) -> dict[str, list[tuple[float, float]]]:
+        """Return the times of each member's logs; "" is an unknown leader, "?" another member."""
+        times = defaultdict(list)
+        for log in self.logs:
+            if log.span:
+                for member in log.own_ids or ("" if log.of_leader else "?",):
+                    times[member].append(log.span)
+        for page in self.pages:
+            last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
+            # A member that is well writes little. What it did not write until then is no gap.
+            if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
+                times[page.member or ""].append((last_s, page.taken_s or 0.0))
+        return {member: Spans(spans).spans for member, spans in times.items()}
+
+    def data(self) -> ClusterData:
+        """Return the summary."""
+        version = self._logged("version", "version")
+        version = version or max((page.version or "" for page in self.pages), default="") or None
+        pre_vote = self._pre_vote(version)
+        heartbeat_ms, election_ms = self._timeouts()
+        # What logs count as late depends on the interval with which they were written.
+        interval_ms = self._logged("heartbeat_ms") or heartbeat_ms or self.default_heartbeat_ms
+        current_ms = election_ms or self._assumed_ms(interval_ms)
+        timeline = self._timeline()
+        pauses = [*self._pauses()]
+        stalls = timeline.stalls(pauses)
+        members = [with_logs(x, timeline, self.covered, pauses, stalls) for x in self._members()]
+        timeouts, elections = self._elections(timeline, stalls, interval_ms, current_ms)
+        leader_days = timeline.leader_seconds(self.covered) / DAY_S
+        logged = Spans(chain(*self.covered.values()))
+        leader, days = timeline.leader_at(math.inf), _days(logged.spans)
+        share = _share_with(timeouts, current_ms, logged)
+        is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
+        if history := self._history(leader_days, interval_ms, current_ms):
+            stalls, elections = history.stalls, history.elections
+            leader, leader_days = history.leader or leader, history.days
+            days = max(history.days, days or 0.0)
+            share, is_changed = history.share_since, history.changed_s is not None
+            members = [replace(member, leader_days=None, stalls=0) for member in members]
+        series = by_member(self.all_pages)
+        members = [
+            with_metrics(member, series, len(members) - 1, counts_stalls=history is not None)
+            for member in members
+        ]
+        fsyncs, fsyncs_per_s = self._fsyncs()
+        data = ClusterData(
+            members=tuple(members),
+            leader=leader,
+            version=version,
+            preset=self.system or _preset(version, pre_vote),
+            heartbeat_ms=heartbeat_ms,
+            election_ms=election_ms,
+            rtt_ms=self._round_trips([member.id for member in members]),
+            fsyncs=fsyncs,
+            fsyncs_per_s=fsyncs_per_s,
+            stalls=stalls,
+            stall_threshold_ms=2 * interval_ms if self.logs or history else None,
+            elections=elections,
+            days=days,
+            leader_days=leader_days or None,
+            notes=tuple(self.notes),
+            stalls_from="metrics" if history else "logs",
+            lack=self.lack,
+            default_heartbeat_ms=self.default_heartbeat_ms,
+            pre_vote=pre_vote,
+            platform=max((log.platform or "" for log in self.logs), default="") or None,
+            share_at_timeout=share,
+            timeout_changed=is_changed,
+        )
+        return replace(data, notes=(*data.notes, *self._missing(data)))
+
+    def _assumed_ms(self, heartbeat_ms: float) -> float:
+        """Return the election timeout to assume for a heartbeat interval."""
+        is_default = heartbeat_ms == self.default_heartbeat_ms
+        return self.default_election_ms if is_default else _INTERVALS * heartbeat_ms
+
+    def _pre_vote(self, version: str | None) -> bool | None:
+        """Return whether members ask for pre-votes. None, with a note, if nothing shows that."""
+        if (logged := self._logged("pre_vote", "pre-vote")) is not None:
+            return bool(logged)
+        campaigns = [campaign for log in self.logs for campaign in log.campaigns]
+        if any(campaign.kind == "pre-vote" for campaign in campaigns):
+            return True
+        # After a transfer of leadership, a member campaigns without a pre-vote in any case.
+        transfers = {x.term + 1 for log in self.logs for x in log.raft if x.kind == "transfer"}
+        if version is not None:
+            return None if self.system else _minor(version) >= (3, 5)
+        if any(log.has_old_format for log in self.logs):
+            self.notes.append("The logs have the format of etcd 3.4 or older, without pre-votes.")
+            return False
+        if any(x.kind == "vote" and x.term not in transfers for x in campaigns):
+            self.notes.append("Members campaigned without pre-votes, as in etcd 3.4.")
+            return False
+        if self.system is None:
+            self.notes.append("No log has the start of a member. Assumed: etcd 3.5.")
+        return None
+
+    def _elections(
+        self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
+    ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
+        """Return the election timeouts, each with its first time, and the elections under them."""
+        logged = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
+        first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
+        timeouts = logged or [(first_s, current_ms)]
+        elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
+        default_ms = self._assumed_ms(interval_ms)
+        if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
+            return timeouts, elections
+        # No line shows the timeout at the beginning. Whoever has changed it had the default before.
+        earlier = [(first_s, default_ms), *logged]
+        by_default = timeline.elections(stalls, interval_ms, earlier, self.covered)
+        if not logged and needless(by_default)[0] <= needless(elections)[0]:
+            return timeouts, elections
+        self.notes.append(
+            f"The logs do not show the election timeout at their beginning; {default_ms:g} ms is "
+            "assumed for that time."
+        )
+        return earlier, by_default
+
+    def _history(
+        self, logged_days: float, heartbeat_ms: float, election_ms: float
+    ) -> MetricHistory | None:
+        """Return what metrics tell of stalls if logs tell nothing, or of a much shorter time."""
+        kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
+        if logged_days and not kept:
+            return None
+        history = history_of(
+            self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed,
+            self._assumed_ms(heartbeat_ms),
+        )  # fmt: skip
+        if history is None and kept and not logged_days:
+            self._check_series()
+        if history is None or history.days < LONGER * logged_days:
+            return None
+        self.notes.append("Metrics count stalls, but their lengths are estimated; logs tell these.")
+        if history.changed_s is not None:
+            day = datetime.fromtimestamp(history.changed_s, UTC).date()
+            self.notes.append(
+                f"All members restarted on {day}, and metrics do not show their election timeout "
+                f"before that; {self._assumed_ms(heartbeat_ms):g} ms is assumed."
+            )
+        if history.missing:
+            missing = f"Those of {history.missing} of {len(self.ids)} members are missing"
+            self.notes.append(f"{missing}, with the stalls in which these led.")
+        if history.silent:
+            names = {page.member: page.name for page in self.pages}
+            silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
+            self.notes.append(f"Bring back {silent} first: its metrics have ended.")
+        return history
+
+    def _check_series(self) -> None:
+        """Note if the metrics lack a series without which they tell of no stalls."""
+        known = {name for page in self.all_pages for name in page.kept}
+        known |= {MEMBER for page in self.all_pages if page.has_id}
+        if missing := [name for name in (MEMBER, LATE, STARTED) if name not in known]:
+            problem = f"the metrics lack {joined(missing)}, which tell how often leaders stall"
+            self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
+
+    def _missing(self, data: ClusterData) -> Iterator[str]:
+        """Yield notes about the files that would have told more."""
+        missing = self.ids - set(self.covered)
+        if not data.leader_days:
+            yield "Without a log of the leader, its stalls are unknown."
+        elif missing and data.stalls_from == "logs":
+            logs = f"Logs of {len(missing)} of {len(self.ids)} members"
+            yield f"{logs} are missing, or do not tell whose they are."
+        assumed = ["fast disks"] if data.fsyncs is None else []
+        if any(None in row for row in data.rtt_ms):
+            assumed.append("short round trips")
+        if assumed:
+            yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
+
+    def _logged(self, name: str, what: str = "") -> Any:
+        """Return the latest value of a setting in logs, or None; a note says if members differ."""
+        values: dict[frozenset[str], list[tuple[float, Any]]] = defaultdict(list)
+        for log in self.logs:
+            if name in log.settings:
+                values[frozenset(log.own_ids)] += log.settings[name]
+        if not values:
+            return None
+        latest = [max(of_member) for of_member in values.values()]
+        value = max(latest)[1]
+        others = sorted({other for _, other in latest} - {value})
+        if what and others:
+            shown = " and ".join(_show(other) for other in others)
+            self.notes.append(f"Members differ in {what}: {_show(value)} is assumed, not {shown}.")
+        return value
+
+    def _timeouts(self) -> tuple[float | None, float | None]:
+        """Return the heartbeat interval and the election timeout, in ms; None is unknown."""
+        heartbeat_ms = self.present.get("heartbeat-interval")
+        heartbeat_ms = heartbeat_ms or self._logged("heartbeat_ms", "heartbeat interval (ms)")
+        election_ms = self.present.get("election-timeout")
+        election_ms = election_ms or self._logged("election_ms", "election timeout (ms)")
+        # etcd refuses less than five intervals: then, one of the values is an old one.
+        if election_ms and election_ms < 5 * (heartbeat_ms or 0.0):
+            election_ms = None
+        return heartbeat_ms, election_ms
+
+    def _members(self) -> tuple[Member, ...]:
+        names = {page.member: page.name for page in self.pages if page.member and page.name}
+        for log in self.logs:
+            names.update(log.names)
+        plain = (Member(x, names.get(x), _days(self.covered.get(x, []))) for x in self.ids)
+        members = [described(member, self.logs, self.pages) for member in plain]
+        return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
+
+    def _timeline(self) -> TermHistory:
+        histories = defaultdict(list)
+        for log in self.logs:
+            for event in log.raft:
+                histories[event.member].append(event)
+        leaders = [page.member for page in self.pages if page.leads]
+        for log in self.logs:
+            if len(log.own_ids) == 1 and log.of_leader:
+                leaders += log.own_ids
+        return TermHistory(
+            # A file can be there twice, once under the name that it had before it was rotated.
+            # Its parts can be in any order. Terms only rise, but clocks are set.
+            [
+                sorted(dict.fromkeys(events), key=lambda event: (event.term, event.at_s))
+                for events in histories.values()
+            ],
+            [lost for log in self.logs for lost in log.lost_peers],
+            leaders[0] if leaders else None,
+            {campaign for log in self.logs for campaign in log.campaigns},
+        )
+
+    def _pauses(self) -> Iterator[Pause]:
+        """Yield all pauses. Some lines do not tell their member, but another one in the file."""
+        for log in self.logs:
+            member = next(iter(log.own_ids)) if len(log.own_ids) == 1 else None
+            for pause in log.pauses:
+                yield replace(pause, leader=pause.leader or member)
+
+    def _fsyncs(self) -> tuple[Histogram | None, float | None]:
+        """Return the durations on all members, and how many a member has each second."""
+        last_s = max((log.span[1] for log in self.logs if log.span), default=None)
+        histograms = []
+        count, seconds = 0, 0.0
+        for page in self.pages:
+            histogram = page.fsyncs.histogram()
+            if histogram is None:
+                continue
+            histograms.append(histogram)
+            until_s = page.taken_s or last_s
+            if page.started_s and until_s and until_s > page.started_s:
+                count += page.fsyncs.total
+                seconds += until_s - page.started_s
+        if not histograms:
+            return self.disk, None
+        limits_ms = histograms[-1].limits_ms
+        counts = [h.counts for h in histograms if h.limits_ms == limits_ms]
+        fsyncs = Histogram(limits_ms, tuple(map(sum, zip(*counts, strict=True))))
+        return fsyncs, count / seconds if seconds else None
+
+    def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
+        """Return the median round trips between members; a ping stands for what has no metrics."""
+        known: dict[frozenset[str | None], float] = {}
+        for page in self.pages:
+            for other, round_trips in page.round_trips.items():
+                median_ms = round_trips.median_ms()
+                if median_ms is not None:
+                    ends = frozenset((page.member, other))
+                    # Both ends measure the same. A stall of one can only make that longer.
+                    known[ends] = min(median_ms, known.get(ends, math.inf))
+        ping_ms = max(self.pings_ms, default=None)
+        return tuple(
+            tuple(0.0 if a == b else known.get(frozenset((a, b)), ping_ms) for b in ids)
+            for a in ids
+        )
+
+
+def _minor(version: str) -> tuple[int, ...]:
+    return tuple(int(part) for part in version.split(".")[:2])
+
+
+def _preset(version: str | None, pre_vote: bool | None) -> str:
+    """Return the preset for a version of etcd. That of 3.4 stands for any without pre-vote."""
+    if pre_vote is False:
+        return "etcd-3.4"
+    name = "etcd-{}.{}".format(*_minor(version)) if version else _ETCD
+    return name if name > _ETCD and name in preset.names() else _ETCD
+
+
+def _share_with(timeouts: Sequence[tuple[float, float]], least_ms: float, logged: Spans) -> float:
+    """Return the share of the logs' time in which the election timeout was at least `least_ms`."""
+    starts = [-math.inf, *(at_s for at_s, _ in timeouts[1:])]
+    periods = zip(starts, [*starts[1:], math.inf], timeouts, strict=True)
+    seconds = sum(logged.between(a, b).seconds for a, b, (_, ms) in periods if ms >= least_ms)
+    return seconds / logged.seconds if logged.seconds else 1.0
+
+
+def _show(value: float | bool | str) -> str:
+    return str(value).lower() if isinstance(value, bool | str) else f"{value:g}"
+
+
+def _days(spans: list[tuple[float, float]]) -> float | None:
+    """Return how long the times are together; None if there are none."""
+    return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

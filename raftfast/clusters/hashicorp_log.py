@@ -1,0 +1,233 @@
+"""Reads the logs of Consul, Nomad, Vault and OpenBao, which are those of hashicorp/raft.
+
+A leader checks at least once in each lease when it last heard from each follower. It logs that time
+if it is longer than the lease, but at the default level only up to three leases (`checkLeaderLease`
+in raft.go). A leader that has stalled checks late, so the logged time is the length of its stall. A
+leader that is cut off checks on time, and logs about one lease however long the cut lasts.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import NamedTuple
+
+from .._util.units import DAY_S, compound_ms
+from ..errors import InputError
+from ..scenarios.scenario import Scenario
+from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Stall
+from .log_times import LogClock
+from .member_series import Spans
+
+# By the names of their loggers, or by their ports in older versions.
+_SYSTEM = re.compile(
+    rb"\b(?:(?P<consul>server\.raft\b|raft: .{,200}:8300\b)|(?P<vault>storage\.raft\b)"
+    rb"|(?P<nomad>nomad\.raft\b|raft: .{,200}:4647\b))"
+)
+_EVENT = re.compile(
+    rb"(?P<quorum>failed to contact quorum)|(?P<contact>failed to contact\b)"
+    rb"|(?P<leader>entering leader state)|(?P<start>initial configuration)"
+    rb"|(?P<transfer>transferring leadership|leadership transfer)",
+    re.IGNORECASE,
+)
+_CONTACT = re.compile(
+    rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
+)
+_NS_PER_MS = 1e6
+_AT_ONCE_S = 0.05
+"""The lines of one check are at most this far apart."""
+_LATE = 1.05
+"""A check that finds less than this many leases without contact was on time."""
+_FOLLOWS_S = 120.0
+"""A new leader that comes within this time of an event is taken to be its consequence."""
+_MEMBERS_MIN = 3
+
+
+class _Event(NamedTuple):
+    at_s: float
+    kind: str
+    peer: str = ""
+    silent_ms: float = 0.0
+
+
+def system_of(text: bytes) -> str | None:
+    """Return "consul", "nomad" or "vault" if a text has lines of that system's Raft."""
+    match = _SYSTEM.search(text)
+    return match.lastgroup if match else None
+
+
+@dataclass
+class HashicorpLog:
+    """The facts in one server's log. Blocks of whole lines are read in order with `add`."""
+
+    source: str
+    _clock: LogClock
+    system: str | None = None
+    events: list[_Event] = field(default_factory=list)
+    times_s: list[float] = field(default_factory=list)
+    """The times of some lines, among them the first and the last one."""
+    unread: int = 0
+    """Lines about contacts or leaders without a time or a length that can be read."""
+
+    def add(self, block: bytes) -> None:
+        """Read a block of whole lines."""
+        self.system = self.system or system_of(block)
+        if self.system is None:
+            return
+        lines = block.strip().splitlines()
+        for ends in (lines[:20], lines[:-20:-1]):
+            times = filter(None, map(self._clock.read, ends))
+            self.times_s += [time.at_s for time in [next(times, None)] if time]
+        for line in lines:
+            if b"raft" in line and (match := _EVENT.search(line)):
+                self._add_event(match.lastgroup or "", line)
+
+    def finish(self) -> None:
+        """Settle the times that had no year, when all lines are read."""
+        settled = self._clock.settled
+        self.events = sorted({x._replace(at_s=settled(x.at_s)) for x in self.events})
+        self.times_s = [*map(settled, self.times_s), *(event.at_s for event in self.events)]
+
+    def _add_event(self, kind: str, line: bytes) -> None:
+        time = self._clock.read(line)
+        peer, silent_ms = _contact(line) if kind == "contact" else ("", 0.0)
+        if time is None or (kind == "contact" and not silent_ms):
+            self.unread += 1
+        else:
+            self.events.append(_Event(time.at_s, kind, peer, silent_ms))
+
+    def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
+        """Return the stalls of known length, and the times at which the server stepped down."""
+        stalls = []
+        warned_s: dict[str, float] = {}
+        contacts = [event for event in self.events if event.kind == "contact"]
+        for check in _checks(contacts):
+            # A follower that is down gets a line at every check, and only the first one tells how
+            # late the check was.
+            first = [
+                x for x in check if x.at_s - warned_s.get(x.peer, -math.inf) > x.silent_ms / 1000
+            ]
+            warned_s |= {event.peer: event.at_s for event in check}
+            length_ms = min((event.silent_ms for event in first), default=0.0)
+            if length_ms > _LATE * lease_ms:
+                stalls.append(Stall(check[0].at_s, length_ms, self.source, "lease"))
+        return stalls, [event.at_s for event in self.events if event.kind == "quorum"]
+
+
+def _contact(line: bytes) -> tuple[str, float]:
+    """Return the follower in a line about a failed contact, and its silence in ms; 0 without."""
+    if match := _CONTACT.search(line):
+        peer, text = (part.decode(errors="replace") for part in match.groups() if part)
+        return peer, compound_ms(text) or 0.0
+    try:
+        fields = json.loads(line[line.index(b"{") :])
+        time = fields["time"]
+        silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS
+        return str(fields["server-id"]), silent_ms if 0 < silent_ms < math.inf else 0.0
+    except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
+        return "", 0.0
+
+
+def _checks(contacts: Sequence[_Event]) -> list[list[_Event]]:
+    """Return the lines of each check of the lease."""
+    checks: list[list[_Event]] = []
+    for event in contacts:
+        if checks and event.at_s - checks[-1][0].at_s <= _AT_ONCE_S:
+            checks[-1].append(event)
+        else:
+            checks.append([event])
+    return checks
+
+
+def summarise(
+    logs: Sequence[HashicorpLog],
+    preset: str,
+    election_ms: float | None,
+    rtt_ms: float | None,
+    disk: Histogram | None,
+) -> ClusterData:
+    """Return what the logs of some servers of one cluster tell.
+
+    election_ms: the current election timeout, if the user has given its multiplier.
+    rtt_ms, disk: the round trip and the syncs, if they were measured.
+
+    Raises InputError if no line has a time.
+    """
+    logged = Spans((min(log.times_s), max(log.times_s)) for log in logs if log.times_s)
+    if not logged.spans:
+        raise InputError("has no lines with times", source=logs[0].source)
+    defaults = Scenario.preset(preset)
+    default_ms = defaults.timeouts.election_ms[0]
+    leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
+    current_ms = election_ms or default_ms
+    silences_ms = [x.silent_ms for log in logs for x in log.events if x.kind == "contact"]
+    logged_ms, notes = _logged_timeout_ms(silences_ms, current_ms, leases_per_timeout)
+    if election_ms is None and logged_ms != current_ms:
+        election_ms = current_ms = logged_ms
+    lease_ms = logged_ms / leases_per_timeout
+    stalls, downs_s = [], []
+    for log in logs:
+        own_stalls, own_downs_s = log.step_downs(lease_ms)
+        stalls += own_stalls
+        downs_s += own_downs_s
+    stalls = sorted({stall.end_s: stall for stall in stalls}.values(), key=lambda x: x.end_s)
+    elections = _elections(logs, stalls, sorted({*downs_s}), logged_ms)
+    peers = max(len({x.peer for x in log.events if x.peer}) for log in logs)
+    nodes = max(_MEMBERS_MIN, peers + 1) | 1
+    if len(logs) < nodes:
+        notes.append("A log shows only the stalls in which its own server led; give those of all.")
+    days = logged.seconds / DAY_S
+    measured = sum(election.cause == "stall" for election in elections)
+    return ClusterData(
+        members=tuple(Member(f"server {i + 1}", None, None) for i in range(nodes)),
+        leader=None, version=None, preset=preset, heartbeat_ms=None, election_ms=election_ms,
+        rtt_ms=tuple(tuple(0.0 if a == b else rtt_ms for b in range(nodes)) for a in range(nodes)),
+        fsyncs=disk, fsyncs_per_s=None, stalls=tuple(stalls), stall_threshold_ms=lease_ms,
+        elections=elections, days=days, leader_days=days or None, notes=tuple(notes),
+        share_at_timeout=float(logged_ms >= current_ms), timeout_changed=logged_ms != current_ms,
+        lease_ms=lease_ms, unmeasured_stalls=len({*downs_s}) - measured,
+    )  # fmt: skip
+
+
+def _logged_timeout_ms(
+    silences_ms: Sequence[float], current_ms: float, leases_per_timeout: float
+) -> tuple[float, list[str]]:
+    """Return the election timeout with which the logs were written, and a note if that is not the
+    current one. No silence below the lease is logged, so the shortest one limits the multiplier."""
+    longest_ms = min(silences_ms, default=math.inf) * leases_per_timeout
+    if longest_ms >= current_ms:
+        return current_ms, []
+    multiplier = max(1, math.floor(longest_ms / 1000))
+    note = (
+        f"A leader has logged {min(silences_ms):.0f} ms without contact, so the logs were written "
+        f"with a multiplier of at most {multiplier}."
+    )
+    return 1000.0 * multiplier, [note]
+
+
+def _elections(
+    logs: Sequence[HashicorpLog], stalls: Sequence[Stall], downs_s: list[float], timeout_ms: float
+) -> tuple[Election, ...]:
+    """Return an election for each step-down, and for each new leader that follows none."""
+    ends_s = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
+    causes: list[tuple[float, Cause]] = [
+        (at_s, "stall" if ends_s.has(at_s) else "unknown") for at_s in downs_s
+    ]
+    events = sorted({event for log in logs for event in log.events})
+    near = {
+        kind: Spans((x.at_s - _FOLLOWS_S, x.at_s + _FOLLOWS_S) for x in group)
+        for kind, group in groupby(sorted(events, key=lambda x: x.kind), key=lambda x: x.kind)
+    }
+    for at_s in (event.at_s for event in events if event.kind == "leader"):
+        kinds = {kind for kind, spans in near.items() if spans.has(at_s)}
+        if "quorum" not in kinds:
+            other: Cause = "restart" if "start" in kinds else "unknown"
+            causes.append((at_s, "transfer" if "transfer" in kinds else other))
+    return tuple(
+        Election(at_s, number, None, "", cause, timeout_ms)
+        for number, (at_s, cause) in enumerate(sorted(causes), 1)
+    )

@@ -1,0 +1,165 @@
+"""Takes the messages of etcd out of the lines in which other programs keep them.
+
+Journals, containers and log collectors add the time and who wrote a message: before it, or as
+fields of JSON around it, where one line can hold many messages.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from .log_times import LogClock, Time, unix_time, without_times
+
+COLOURS = re.compile(rb"(?:\x1b|\\u001b)\[[\d;?]*[A-Za-z]")
+_RFC5424 = re.compile(
+    rb"^<\d{1,3}>1 (\S+) (\S+) (\S+) \S+ \S+ (?:-|(?:\[.*?\])+) ?(?:\xef\xbb\xbf)?"
+)
+_QUOTES = re.compile(rb"&quot;|\xe2\x80[\x9c-\x9f]")
+"""Matches quotation marks as web pages and word processors write them."""
+_CALLER = re.compile(rb"\.go:\d+[)\s]")
+"""Matches the caller before the message in etcd's "console" format, where the fields follow as
+JSON."""
+_PRIORITY = re.compile(rb"^<\d{1,3}>")
+# Messages that were joined when they were pasted, or that had another end than a line.
+_JOINED = re.compile(
+    rb'(?<=\})[\s,]*(?=\{"level":)|(?<=[^\s\]])(?=\d{4}-\d\d-\d\d [\d:]{8}\.\d{6} [A-Z] \| )'
+)
+_MESSAGE = re.compile(
+    rb'\{"|\{\\"|(?:raft)?\d{4}[-/]\d\d[-/]\d\d [\d:]{8}(?:\.\d+)? (?:\[\S+\] )?(?:[A-Z] \||INFO:)'
+    rb"|(?<=[\]\w)]): (?=\S)|\| "
+)
+_NOISE = re.compile(rb"\[\d+\]|\bstd(?:err|out)(?: [FP]\b)?|\b(?:info|warn|error|debug)\b|\s+")
+_TIME_KEY = re.compile(r"time|date|^@?ts?$", re.IGNORECASE)
+_WRITER_KEY = re.compile(r"^_?(?:host.*|pod.*|instance|node.*|log_?stream.*|file.*|member)$", re.I)
+# Messages that have their fields beside them, where a log collector decoded them.
+_BARE = re.compile(r'heartbeat on time[^("]*|slow fdatasync|starting an etcd server')
+_NESTED_MAX = 50
+
+
+class LogEntry(NamedTuple):
+    """One message."""
+
+    text: bytes
+    time: Time | None
+    writer: bytes
+    """The writer of the message, if the file has messages of several members; otherwise empty."""
+
+
+def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
+    """Yield the messages in a line, with their times as `clock` reads them."""
+    if b"\x1b" in line or b"u001b" in line:
+        line = COLOURS.sub(b"", line)
+    if line.startswith(b"<"):
+        line = _PRIORITY.sub(b"", _RFC5424.sub(rb"\1 \2 \3: ", line))
+    if b"&quot;" in line or b"\xe2\x80" in line:
+        line = _QUOTES.sub(b'"', line)
+    is_native = line.count(b'"msg":') == 1 and (b'"ts":' in line or b'"level":' in line)
+    at = line.find(b"{")
+    if not is_native and not _CALLER.search(line, 0, max(at, 0)):
+        if line[:1] == b"[" and line[1:].lstrip()[:1] in (b"{", b"["):
+            at = 0
+        decoded = _decoded(line[at:]) if at >= 0 else []
+        if decoded:
+            time = clock.read(line[:at])
+            for value in decoded:
+                yield from _in_json(value, time, line[:at], clock)
+            return
+        # Spreadsheets double the quotes; without its end, JSON is text with escapes.
+        line = line.replace(b'\\"', b'"').replace(b'""', b'"')
+    start = 0
+    for joined in _JOINED.finditer(line):
+        yield _entry(line[start : joined.start()], clock)
+        start = joined.end()
+    yield _entry(line[start:], clock)
+
+
+def _entry(text: bytes, clock: LogClock) -> LogEntry:
+    time = clock.read(text)
+    # Without a time, nothing precedes the message.
+    return LogEntry(text, time, _writer(text) if time else b"")
+
+
+def _writer(text: bytes) -> bytes:
+    """Return what precedes a message, without its time."""
+    match = _MESSAGE.search(text)
+    prefix = text[: match.start()] if match else b""
+    return _NOISE.sub(b"", without_times(prefix + b" ")) if prefix else b""
+
+
+def _decoded(text: bytes) -> list[Any]:
+    """Return the JSON values in a line, or an empty list if it is not JSON."""
+    decoder = json.JSONDecoder(strict=False)
+    rest = text.decode(errors="replace").strip()
+    values = []
+    try:
+        at = 0
+        while at < len(rest):
+            value, at = decoder.raw_decode(rest, at)
+            values.append(value)
+            while at < len(rest) and rest[at] in " \t\r,;\"'":
+                at += 1
+    except (ValueError, RecursionError):
+        return []
+    return [value for value in values if isinstance(value, dict | list)]
+
+
+def _in_json(
+    value: Any, time: Time | None, writer: bytes, clock: LogClock, depth: int = 0
+) -> Iterator[LogEntry]:
+    """Yield the messages in a value of JSON; `time` and `writer` are of what it is in."""
+    if depth > _NESTED_MAX:
+        return
+    if isinstance(value, dict):
+        time, writer = _context(value, time, writer)
+        if isinstance(value.get("msg"), str) or any(map(_is_bare, value, value.values())):
+            yield LogEntry(json.dumps(value, ensure_ascii=False).encode(), time, writer)
+            return
+        for part in value.values():
+            yield from _in_json(part, time, writer, clock, depth + 1)
+    elif isinstance(value, list):
+        if value and all(isinstance(part, dict) and "field" in part for part in value):
+            # CloudWatch writes the fields of a message as a list.
+            value = [{str(part["field"]): part.get("value") for part in value}]
+        elif value and all(isinstance(part, int) and 0 <= part < 256 for part in value):
+            # The journal writes a message with control characters as its bytes.
+            value = [bytes(value).decode(errors="replace")]
+        elif value and isinstance(value[0], str):  # Loki: the time, and the line.
+            time = unix_time(value[0]) or time
+        for part in value:
+            yield from _in_json(part, time, writer, clock, depth + 1)
+    elif isinstance(value, str) and len(value) > 5:
+        for line in value.splitlines():
+            for entry in entries(line.encode(errors="replace"), clock):
+                yield LogEntry(entry.text, _better(entry, time), entry.writer or writer)
+
+
+def _is_bare(name: str, value: Any) -> bool:
+    """Whether a field is a part of a message, whose other parts are beside it."""
+    match = _BARE.search(value) if isinstance(value, str) else None
+    return name.endswith(("exceeded-duration", "exceeded_duration")) or (
+        match is not None and match.end() == len(match.string)
+    )
+
+
+def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[Time | None, bytes]:
+    """Return the time and the writer that fields tell, or else those of what they are in."""
+    # Elasticsearch has lists of one value.
+    values = (
+        value[0] if isinstance(value, list) and value else value
+        for key, value in fields.items()
+        if _TIME_KEY.search(key)
+    )
+    times = map(unix_time, values)
+    for key, value in fields.items():
+        if _WRITER_KEY.match(key):
+            name = value.get("name") if isinstance(value, dict) else value
+            writer += f"{name} ".encode() if isinstance(name, str) else b""
+    return next(filter(None, times), time), writer
+
+
+def _better(entry: LogEntry, time: Time | None) -> Time | None:
+    """Return the time that etcd wrote itself, unless it is only known to the second."""
+    return entry.time if entry.time and (entry.time.exact or time is None) else time

@@ -1,0 +1,82 @@
+"""Collects the facts about each member: its time as leader, its stalls, its disk and its lost
+leaders."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from .._util.units import DAY_S
+from .cluster_data import Member, Stall
+from .etcd_log import EtcdLog, Pause
+from .etcd_metrics import Page
+from .member_series import MemberSeries, Spans
+from .term_history import TermHistory
+
+_BURST = 1 / 1000
+"""Stalls that are closer than this share of the logs' time are one incident."""
+
+
+def described(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) -> Member:
+    """Return a member with its host or file, and with the durations of its syncs."""
+    own_logs = [log for log in logs if log.own_ids == {member.id}]
+    own_pages = [page for page in pages if page.member == member.id]
+    hints = [
+        *(log.own_name or log.host for log in own_logs),
+        *(os.path.basename(log.source) for log in own_logs),
+        *(page.file and os.path.basename(page.file) for page in own_pages),
+    ]
+    fsyncs = own_pages[-1].fsyncs.histogram() if own_pages else None
+    return replace(member, hint=next(filter(None, hints), None), fsyncs=fsyncs)
+
+
+def with_logs(
+    member: Member,
+    timeline: TermHistory,
+    covered: Mapping[str, list[tuple[float, float]]],
+    pauses: Iterable[Pause],
+    stalls: Sequence[Stall],
+) -> Member:
+    """Return a member with what its log tells. `stalls` are those of all leaders, by their ends."""
+    if member.days is None:
+        return member
+    leader_s = timeline.leader_seconds({member.id: covered[member.id]})
+    incidents, last_s = 0, -math.inf
+    for stall in (stall for stall in stalls if stall.leader == member.id):
+        incidents += stall.end_s - last_s > _BURST * member.days * DAY_S
+        last_s = stall.end_s
+    # A file can be there twice.
+    syncs = {
+        (x.end_s, x.length_ms) for x in pauses if (x.leader, x.known_from) == (member.id, "fsync")
+    }
+    return replace(
+        member,
+        leader_days=leader_s / DAY_S,
+        stalls=incidents,
+        slow_syncs_ms=tuple(length_ms for _, length_ms in sorted(syncs)),
+        leader_losses=timeline.lone_losses(member.id, stalls),
+        watched_days=max(0.0, member.days - leader_s / DAY_S),
+    )
+
+
+def with_metrics(
+    member: Member, series: Mapping[str, MemberSeries], peers: int, *, counts_stalls: bool
+) -> Member:
+    """Return a member with what its counters tell, and if `counts_stalls`, with its stalls."""
+    if (own := series.get(member.id)) is None:
+        return member
+    if counts_stalls and own.is_leader:
+        led = Spans(step for step in own.is_leader if step.before)
+        stalls = sum(step.growth > 0 for step in own.late if led.covers(step))
+        member = replace(member, leader_days=led.seconds / DAY_S, stalls=stalls)
+    if not own.leaders:
+        return member
+    # A member also counts the leader that it finds at its start, and after each stall that it was
+    # the first to notice.
+    others = (peer for id_, peer in series.items() if id_ != member.id)
+    late = sum(step.growth for other in others for step in other.late) / max(1, peers)
+    losses = sum(step.growth for step in own.leaders) - len(own.starts) - late
+    days = Spans(own.leaders).seconds / DAY_S
+    return replace(member, leader_losses=max(0, round(losses)), watched_days=days)

@@ -1,0 +1,172 @@
+"""Joins the series of one member, whose labels may change and which several jobs may scrape."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+from statistics import median_high
+from typing import NamedTuple, TypeVar
+
+from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, TimedValue
+
+_GAPS = 10
+"""Values that are further apart than this many usual distances have nothing between them."""
+_CURRENT_S = 3600
+"""A page that is this much older than the latest one does not show that its member is there."""
+
+_Key = TypeVar("_Key")
+
+
+class Step(NamedTuple):
+    """Two consecutive values of a series, and their Unix times."""
+
+    start_s: float
+    end_s: float
+    before: float
+    after: float
+
+    @property
+    def growth(self) -> float:
+        """By how much a counter grew; it begins again with its process."""
+        return self.after - self.before if self.after >= self.before else self.after
+
+
+class Spans:
+    """The union of some spans of time."""
+
+    def __init__(self, spans: Iterable[tuple[float, ...]]) -> None:
+        self.spans: list[tuple[float, float]] = []
+        for start_s, end_s, *_ in sorted(spans):
+            if self.spans and start_s <= self.spans[-1][1]:
+                self.spans[-1] = (self.spans[-1][0], max(self.spans[-1][1], end_s))
+            else:
+                self.spans.append((start_s, end_s))
+        self.seconds = sum(end_s - start_s for start_s, end_s in self.spans)
+
+    def between(self, start_s: float, end_s: float) -> Spans:
+        """Return the part of the spans between two times."""
+        parts = ((max(first, start_s), min(last, end_s)) for first, last in self.spans)
+        return Spans((first, last) for first, last in parts if first < last)
+
+    def covers(self, step: Step) -> bool:
+        """Return whether the middle of a step is in one of the spans."""
+        return self.has((step.start_s + step.end_s) / 2)
+
+    def has(self, at_s: float) -> bool:
+        """Return whether a time is in one of the spans."""
+        i = bisect_right(self.spans, (at_s, math.inf))
+        return i > 0 and at_s <= self.spans[i - 1][1]
+
+
+class MemberSeries:
+    """The metrics of one member over time, with at most one step for any moment.
+
+    The steps leave out the gaps in which nothing was kept. pages: the preferred ones first.
+    """
+
+    def __init__(self, pages: Sequence[Page]) -> None:
+        self._pages = pages
+        self.last = max(pages, key=lambda page: page.taken_s or 0.0)
+        self.late = self._steps([page.kept.get(LATE, []) for page in pages])
+        self.leaders = self._steps([page.kept.get(LEADERS, []) for page in pages])
+        self.is_leader = self._steps([x.kept.get(IS_LEADER, []) for x in pages], is_counter=False)
+        self.starts = sorted({x for page in pages for _, x in page.kept.get(STARTED, [])})
+        self.reads = dict(point for page in pages for point in page.kept.get(READ, []))
+        self.slow = self._histogram([page.slow for page in pages])
+        self.pings = self._histogram([page.pings for page in pages])
+        medians_ms = (x.median_ms() or 0.0 for page in pages for x in page.round_trips.values())
+        self.usual_ping_ms = max(medians_ms, default=0.0)
+        self.step_s = median_high([x.end_s - x.start_s for x in self.late] or [0.0])
+
+    def is_silent(self, now_s: float) -> bool:
+        """Return whether it was watched, but is not any more."""
+        return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAPS * self.step_s
+
+    def _histogram(self, parts: Sequence[dict[_Key, list[TimedValue]]]) -> dict[_Key, list[Step]]:
+        keys = dict.fromkeys(key for part in parts for key in part)
+        return {key: self._steps([part.get(key, []) for part in parts]) for key in keys}
+
+    def _steps(self, parts: Sequence[list[TimedValue]], *, is_counter: bool = True) -> list[Step]:
+        """Return the steps of the first page, and those of the others where it has none."""
+        series = [[*_without_gaps(points)] for points in parts]
+        # Single values of a counter are what was counted since the process started.
+        processes: dict[float, list[TimedValue]] = defaultdict(list)
+        for page, points in zip(self._pages, parts, strict=True):
+            if is_counter and len(points) == 1 and page.started_s and page.taken_s:
+                processes[page.started_s].append((page.taken_s, points[0][1]))
+        series += ([*_all_steps([(start_s, 0.0), *x])] for start_s, x in processes.items())
+        steps: list[Step] = []
+        for others in filter(None, series):
+            known = Spans(steps)
+            steps += [step for step in others if not known.covers(step) and not _has(step, known)]
+        return sorted(steps)
+
+
+def _has(step: Step, known: Spans) -> bool:
+    """Return whether a whole span lies inside a step."""
+    i = bisect_right(known.spans, (step.start_s, -math.inf))
+    return i < len(known.spans) and known.spans[i][1] <= step.end_s
+
+
+def _all_steps(points: Iterable[TimedValue]) -> Iterator[Step]:
+    for (start_s, before), (end_s, after) in pairwise(sorted(points)):
+        if end_s > start_s:
+            yield Step(start_s, end_s, before, after)
+
+
+def _without_gaps(points: Sequence[TimedValue]) -> Iterator[Step]:
+    steps = [*_all_steps(points)]
+    longest_s = _GAPS * median_high([step.end_s - step.start_s for step in steps] or [0.0])
+    return (step for step in steps if step.end_s - step.start_s <= longest_s)
+
+
+def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
+    """Return the series of each member that counts late heartbeats, by its id."""
+    of_member: dict[str, list[Page]] = defaultdict(list)
+    # Jobs see a change at different times, so all members should be seen through the same job.
+    sizes: Counter[str] = Counter()
+    for page in pages:
+        sizes[page.labels.get("job", "")] += page.values
+
+    def preference(page: Page) -> tuple[int, str, int]:
+        job = page.labels.get("job", "")
+        return -sizes[job], job, -page.values
+
+    for page in sorted(pages, key=preference):
+        if page.taken_s and page.started_s and page.member:
+            of_member[page.member].append(page)
+    series = {member: MemberSeries(parts) for member, parts in of_member.items()}
+    return {member: own for member, own in series.items() if own.late}
+
+
+def removed_members(pages: Sequence[Page]) -> set[str]:
+    """Return the ids of members that pages mention, but that have left the cluster.
+
+    etcd keeps the round trips to a removed member until it restarts, but measures no more of them.
+    It goes on measuring those to a member that is only down.
+    """
+    known = [page for page in pages if page.member and page.started_s]
+    now_s = max((page.taken_s or 0.0 for page in known), default=0.0)
+    current = [x for x in known if (x.taken_s or now_s) > now_s - _CURRENT_S]
+    absent = {id_ for page in pages for id_ in page.ids} - {page.member or "" for page in current}
+    if probing := [page for page in current if page.round_trips]:
+        youngest = max(probing, key=lambda page: page.started_s or 0.0)
+        removed = absent - youngest.ids
+        for id_ in absent - removed:
+            series = [x for page in probing if len(x := page.pings.get((id_, math.inf), [])) > 2]
+            if series and not any(
+                x[-1][0] > now_s - _CURRENT_S and x[-1][1] > x[-3][1] for x in series
+            ):
+                removed.add(id_)
+        return removed
+    # Without round trips, a member is taken to be replaced if another one has begun after it.
+    times = {
+        member: (own.late[0].start_s, own.late[-1].end_s, own.step_s)
+        for member, own in by_member(pages).items()
+    }
+    first_s = min((start_s for start_s, _, _ in times.values()), default=0.0)
+    newcomers = sum(start_s > first_s + _GAPS * step_s for start_s, _, step_s in times.values())
+    return {*sorted(absent & times.keys(), key=lambda id_: times[id_][1])[:newcomers]}

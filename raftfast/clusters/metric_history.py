@@ -1,0 +1,254 @@
+"""Finds stalls and elections in metrics, which are kept for months.
+
+How often a leader was late is counted exactly, but for how long is estimated.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+
+from .._util.units import DAY_S
+from .cluster_data import Cause, Election, Stall, needless
+from .etcd_metrics import Page
+from .member_series import MemberSeries, Spans, Step, by_member
+from .stall_lengths import Counts, lengths_ms
+
+LONGER = 2
+"""Stalls are taken from metrics if these cover this many times as many days as the logs."""
+_WHOLE = 0.9
+"""A member that was watched for this share of the time has seen about all elections."""
+_REMEMBERED_S = 300
+"""Stalls that are closer blur in the average of pings."""
+_RESTART_S = DAY_S
+"""Members that all restart within this time have probably got new settings."""
+_UNCHANGED = 0.7
+_UNCHANGED_MIN = 3
+"""If this many elections followed such a restart, at this share of the earlier rate or more, the
+timeout has not been raised."""
+_CLEAR = 4
+"""An average ping that is this many times the usual one indicates a stall."""
+
+
+@dataclass(frozen=True)
+class MetricHistory:
+    """The stalls and elections in the time that the metrics cover."""
+
+    days: float
+    missing: int
+    """The number of members without metrics. Their stalls as leader are unknown."""
+    leader: str | None
+    """Id of the member that led in the end."""
+    silent: tuple[str, ...]
+    """Ids of members that answered once, and do not any more, but were not removed."""
+    stalls: tuple[Stall, ...]
+    elections: tuple[Election, ...]
+    """Their terms are not known: they are numbered."""
+    changed_s: float | None = None
+    """The Unix time at which the election timeout is assumed to have changed from the default."""
+    share_since: float = 1.0
+    """The share of `days` that follows `changed_s`."""
+
+
+Members = Mapping[str, MemberSeries]
+
+
+def history_of(
+    pages: Sequence[Page],
+    members: int,
+    heartbeat_ms: float,
+    election_ms: float,
+    removed: Collection[str] = (),
+    default_ms: float | None = None,
+) -> MetricHistory | None:
+    """Return the stalls of leaders and the elections in the time in which a leader was watched.
+
+    members: how many there are, without the `removed` ones. If most have no metrics, or none that
+    led has, or if these do not tell for how long they were counted, the result is None.
+    default_ms: the election timeout that the members may have had before their last restart.
+    """
+    series = by_member(pages)
+    present = series.keys() - removed
+    if 2 * len(present) <= members:
+        return None
+    last_s = max(sery.late[-1].end_s for sery in series.values())
+    silent = tuple(id_ for id_ in series if id_ in present and series[id_].is_silent(last_s))
+    leader = next((x for x in sorted(present - {*silent}) if series[x].last.leads), None)
+    # Only a leader can be late. So both sides of the rate leave out the time without a known one.
+    watched = Spans(
+        step
+        for sery in series.values()
+        for step in ([x for x in sery.is_leader if x.before] if sery.is_leader else sery.late)
+    )
+    failures = sum(_grown(sery.late, watched) for sery in series.values())
+    if not watched.seconds or not (leader or failures or any(x.is_leader for x in series.values())):
+        return None
+    elections = _elections(series, watched, failures, election_ms)
+    changed_s = None
+    if default_ms not in (None, election_ms):
+        changed_s = _changed_at([series[id_] for id_ in present], watched, elections)
+    periods = [(-math.inf, math.inf, election_ms)]
+    if changed_s is not None and default_ms is not None:
+        periods = [(-math.inf, changed_s, default_ms), (changed_s, math.inf, election_ms)]
+    dated: list[Election] = []
+    lengths: list[float] = []
+    for start_s, end_s, timeout_ms in periods:
+        own = [replace(x, timeout_ms=timeout_ms) for x in elections if start_s <= x.at_s < end_s]
+        period = watched.between(start_s, end_s)
+        lengths += lengths_ms(_counts(series, period, own, members, heartbeat_ms, timeout_ms))
+        dated += own
+    stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
+    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
+    share = period.seconds / watched.seconds
+    return MetricHistory(days, missing, leader, silent, stalls, (*dated,), changed_s, share)
+
+
+def _changed_at(
+    members: Sequence[MemberSeries], watched: Spans, elections: Sequence[Election]
+) -> float | None:
+    """Return when all members last restarted, unless needless elections went on as before."""
+    starts = [member.starts[-1] for member in members]
+    at_s = max(starts)
+    before_s = watched.between(-math.inf, min(starts)).seconds
+    if at_s - min(starts) > _RESTART_S or not before_s:
+        return None
+    before = sum(needless([x for x in elections if x.at_s < at_s]))
+    after = sum(needless(elections)) - before
+    expected = before / before_s * watched.between(at_s, math.inf).seconds
+    return None if after >= max(_UNCHANGED_MIN, _UNCHANGED * expected) else at_s
+
+
+def _counts(
+    series: Members,
+    watched: Spans,
+    elections: Sequence[Election],
+    members: int,
+    heartbeat_ms: float,
+    election_ms: float,
+) -> Counts:
+    """Return the traces of the stalls in a time with one election timeout."""
+    late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
+    explained, unexplained = needless(elections)
+    explained = min(late, explained)
+    return Counts(
+        late=late,
+        explained=explained,
+        hidden=min(explained, unexplained),
+        members=members,
+        heartbeat_ms=heartbeat_ms,
+        election_ms=election_ms,
+        reads_ms=_slow_reads(series),
+        pings=_slow_pings(series, late),
+        syncs=_slow_syncs(series, watched),
+    )
+
+
+def _grown(steps: Iterable[Step], watched: Spans) -> float:
+    return sum(step.growth for step in steps if step.growth and watched.covers(step))
+
+
+def _growth_by_time(steps: Iterable[Step]) -> dict[float, float]:
+    return {step.end_s: step.growth for step in steps}
+
+
+def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
+    """Return how many writes of leaders took longer than each limit in ms.
+
+    Where it is not known who led, a leader had its share of them.
+    """
+    by_limit: dict[float, float] = defaultdict(float)
+    for sery in series.values():
+        led = {step.end_s: step.after for step in sery.is_leader}
+        totals = _growth_by_time(filter(watched.covers, sery.slow.get(math.inf, [])))
+        for limit in sery.slow.keys() - {math.inf}:
+            for at_s, below in _growth_by_time(sery.slow[limit]).items():
+                share = led.get(at_s, 0.0) if len(led) > 1 else 1 / len(series)
+                by_limit[1000 * limit] += share * max(0.0, totals.get(at_s, 0.0) - below)
+    return dict(sorted(by_limit.items()))
+
+
+def _slow_reads(series: Members) -> list[float]:
+    """Return how many ms it took to read the metrics of leaders, also of those just replaced."""
+    return [
+        1000 * sery.reads[step.end_s]
+        for sery in series.values()
+        for step in sery.is_leader
+        # A member that is down takes long, too.
+        if (step.before or step.after)
+        and step.end_s in sery.reads
+        and not any(step.start_s < at_s <= step.end_s for at_s in sery.starts)
+    ]
+
+
+def _slow_pings(series: Members, late: int) -> dict[float, float]:
+    """Return how often an average of pings was above each limit in ms.
+
+    It stays the same while a member is down, so it counts once between two values that were kept.
+    """
+    by_limit: dict[float, float] = defaultdict(float)
+    usual_ms = max(sery.usual_ping_ms for sery in series.values())
+    for sery in series.values():
+        seconds = Spans(sery.late).seconds
+        for (to, low), (other, high) in pairwise(sorted(sery.pings)):
+            below, up_to = sery.pings[to, low], _growth_by_time(sery.pings[other, high])
+            step_s = max(_REMEMBERED_S, seconds / max(1, len(below)))
+            if to == other and 1000 * low > _CLEAR * usual_ms and late * step_s < seconds:
+                by_limit[1000 * low] += sum(up_to.get(x.end_s, 0.0) > x.growth for x in below)
+    return {limit: sum(n for ms, n in by_limit.items() if ms >= limit) for limit in by_limit}
+
+
+def _elections(
+    series: Members, watched: Spans, failures: float, election_ms: float
+) -> tuple[Election, ...]:
+    """Return the changes of leader that were seen, and at the end those that were only counted.
+
+    Members are scraped at different moments, so two of them can seem to lead at once. But each one
+    shows by itself when its leadership ended.
+    """
+    steps = [(step, member) for member, own in series.items() for step in own.is_leader]
+    ends = sorted((step.end_s, member) for step, member in steps if step.before > step.after)
+    led = sorted((step.end_s, member) for step, member in steps if step.after)
+    elections = []
+    for number, (at_s, old) in enumerate(ends, 1):
+        following = bisect_left(led, (at_s, ""))
+        new = led[following][1] if following < len(led) else ""
+        cause = _cause(at_s, series[old], election_ms)
+        elections.append(Election(at_s, number, old, new, cause, election_ms))
+    restarts = sum(len(sery.starts) - 1 for sery in series.values())
+    last_s = watched.spans[-1][1]
+    for number in range(len(elections) + 1, _counted(series, watched) + 1):
+        restarts -= 1
+        cause = "restart" if restarts >= 0 else "stall" if failures else "unknown"
+        elections.append(Election(last_s, number, None, "", cause, election_ms))
+    return tuple(elections)
+
+
+def _counted(series: Members, watched: Spans) -> int:
+    """Return how often a leader was elected, as the members count it that were there all along."""
+    # A paused member loses its leader, and counts the same one again. So the least is right. The
+    # leader that a member finds when it starts was not elected then.
+    counts = []
+    for sery in series.values():
+        steps = [*filter(watched.covers, sery.leaders)]
+        own = Spans(steps)
+        if own.seconds >= _WHOLE * watched.seconds:
+            starts = sum(own.covers(Step(at_s, at_s, 0, 0)) for at_s in sery.starts)
+            counts.append(_grown(steps, watched) - starts)
+    return round(min(counts, default=0))
+
+
+def _cause(at_s: float, old: MemberSeries, election_ms: float) -> Cause:
+    """Return why a leader was replaced, from what its counters did at that time."""
+    near_s = 2 * old.step_s + election_ms / 1000
+    if any(abs(start_s - at_s) <= near_s for start_s in old.starts[1:]):
+        return "restart"
+    first, last = (bisect_left(old.late, at_s + x * near_s, key=_end_s) for x in (-1, 1))
+    return "stall" if any(step.growth for step in old.late[first:last]) else "unknown"
+
+
+def _end_s(step: Step) -> float:
+    return step.end_s

@@ -1,0 +1,78 @@
+"""Sorts the lines of a file into those of metrics, of ping and of a log, which it may all have."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from itertools import chain
+
+from ..readers import pings
+
+_START = 2**16
+_NULS = re.compile(rb"\0+")
+_NULS_MAX = 8
+"""A text may have this many runs of NUL bytes at its start, as a crash or logrotate leaves them."""
+_JOURNAL = b"__CURSOR="
+_METRIC_MARKS = (b"\netcd_", b"\nprocess_", b"\n# HELP ", b"\n# TYPE ")
+_METRIC = re.compile(
+    rb"(?:# (?:HELP|TYPE|UNIT|EOF)\b|(?:etcd|process)_\w+[ {]"
+    rb"|[a-zA-Z_:][\w:]*+(?:\{.*\})? +(?:[\d.eE+-]+|[+-]?Inf|NaN)(?: [\d.]+)?\s*(?:# .*)?$)"
+)
+_PING_MARKS = (b" ttl=", b" TTL=", b" hlim=", b" avg, ")
+
+
+class MixedFile:
+    """The blocks of a file without NUL bytes.
+
+    start: its first text. nuls: how many runs of NUL bytes have been removed. is_ping: whether it
+    begins as output of ping. The other attributes are complete after `log_blocks`.
+    """
+
+    def __init__(self, blocks: Iterator[bytes]) -> None:
+        self.nuls = self.log_lines = self.metric_lines = 0
+        self.ping_lines: list[str] = []
+        self.is_binary = False
+        cleaned = self._without_nuls(blocks)
+        first = next((block for block in cleaned if block.strip()), b"")
+        self.start = first.lstrip(b"\n")[:_START]
+        self.blocks = chain([first], cleaned)
+        self.is_ping = pings.is_ping(self.start.decode(errors="replace"))
+
+    def _without_nuls(self, blocks: Iterator[bytes]) -> Iterator[bytes]:
+        first = next(blocks, b"").removeprefix(b"\xef\xbb\xbf")
+        is_journal = first.startswith(_JOURNAL)  # Its export has lengths in binary.
+        self.is_binary = not is_journal and len(_NULS.findall(first, 0, _START)) > _NULS_MAX
+        for block in chain([first], blocks):
+            text, count = (
+                _NULS.subn(b"", block) if b"\0" in block and not is_journal else (block, 0)
+            )
+            self.nuls += count
+            yield text
+
+    def log_blocks(self, add_metrics: Callable[[list[bytes]], None]) -> Iterator[bytes]:
+        """Yield what is neither metrics nor output of ping, in blocks that are not empty."""
+        for block in self.blocks:
+            rest = block
+            if any(mark in rest or rest.startswith(mark[1:]) for mark in _METRIC_MARKS):
+                metrics, rest = _divided(rest, _METRIC.match)
+                self.metric_lines += len(metrics)
+                add_metrics(metrics)
+            if self.is_ping or any(mark in rest for mark in _PING_MARKS):
+                lines, rest = _divided(rest, _is_of_ping)
+                self.ping_lines += [line.decode(errors="replace") for line in lines]
+            if rest.strip():
+                self.log_lines += rest.strip().count(b"\n") + 1
+                yield rest
+
+
+def _is_of_ping(line: bytes) -> bool:
+    return len(line) < 1000 and pings.is_ping_line(line.decode(errors="replace"))
+
+
+def _divided(block: bytes, is_wanted: Callable[[bytes], object]) -> tuple[list[bytes], bytes]:
+    """Return the wanted lines of a block, and a block of the others."""
+    wanted: list[bytes] = []
+    others: list[bytes] = []
+    for line in block.splitlines():
+        (wanted if is_wanted(line) else others).append(line)
+    return wanted, b"".join(line + b"\n" for line in others if line.strip()) if wanted else block

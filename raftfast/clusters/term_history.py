@@ -1,0 +1,262 @@
+"""Finds out from the events in logs who led when, which stalls there were, and why leaders changed.
+
+Clocks of members differ. Terms tell the order of events, and times only what is close together.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from .cluster_data import Cause, Election, Stall
+from .etcd_log import LoggedCampaign, Pause, RaftEvent
+
+_CLOCKS_S = 1.0
+"""The largest assumed difference between the clocks of two members."""
+_AFTER_STALL_S = 5.0
+"""A follower that finds its leader again this close to the end of a stall lost it in the stall."""
+_FIRST_TERM = 2
+"""Members of a new cluster begin in term 1."""
+
+
+@dataclass(frozen=True)
+class _Term:
+    """The facts about a term that had a leader."""
+
+    leader: str
+    at_s: float
+    seen: bool = False
+    """It began while a log was written. Otherwise, a member heard of it after its start."""
+    old_leader: str | None = None
+    after_start: bool = False
+    """The new leader had not known any other since its start."""
+
+    def merge(self, other: _Term) -> _Term:
+        """Combine the facts that two members have logged about the same term."""
+        first, second = sorted((self, other), key=lambda term: (not term.seen, term.at_s))
+        return replace(
+            first,
+            old_leader=first.old_leader or second.old_leader,
+            after_start=first.after_start or second.after_start,
+        )
+
+
+class TermHistory:
+    """The terms of a cluster.
+
+    histories: for each member, its events in the order in which they happened.
+    lost_peers: when a connection to a member broke, and its id.
+    leader: who led in the end, if no log tells.
+    campaigns: those of all members.
+    """
+
+    def __init__(
+        self,
+        histories: Sequence[Sequence[RaftEvent]],
+        lost_peers: Sequence[tuple[float, str]],
+        leader: str | None,
+        campaigns: Iterable[LoggedCampaign] = (),
+    ) -> None:
+        self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
+        self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
+        """The times at which each member found the leader again that it had lost."""
+        self._terms: dict[int, _Term] = {}
+        self._starts_s: list[float] = []
+        self._started_in: set[tuple[str | None, int]] = set()
+        """Each member with the terms that it knew when it started."""
+        self._transfers_s: defaultdict[int, list[float]] = defaultdict(list)
+        """The times of leadership transfers, by term."""
+        self._lost_peers = lost_peers
+        self._noticed = {
+            (event.member, event.term): event.at_s
+            for events in histories
+            for event in reversed(events)
+            if event.leader
+        }
+        """The time at which a member noticed a term, by its own clock."""
+        for events in histories:
+            self._read(events)
+        terms = sorted(self._terms.items())
+        self._starts_s.sort()
+        self._is_new = any(term == 0 for _, term in self._started_in)
+        # Who led before the first known term, and from which time on each other member did.
+        first = self._old_leader(terms[0][0]) if terms else leader
+        self._reigns = [(-math.inf, first), *((term.at_s, term.leader) for _, term in terms)]
+        self._reigns.sort(key=lambda reign: reign[0])
+
+    def _read(self, events: Sequence[RaftEvent]) -> None:
+        leader: str | None = None
+        fresh = False  # It started, and has not known a leader since.
+        has_lost = False
+        known_term = -1  # The same line can be in a journal and in a file.
+        for event in events:
+            if event.kind == "started":
+                fresh = True
+                self._starts_s.append(event.at_s)
+                self._started_in.add((event.member, event.term))
+            elif event.kind == "transfer":
+                self._transfers_s[event.term].append(event.at_s)
+            elif event.kind == "lost":
+                leader, has_lost = event.leader, True
+            elif event.leader and event.term == known_term:
+                self._regained_s[event.member] += [event.at_s] * has_lost
+                has_lost = False
+            elif event.leader:
+                has_lost = False
+                led = event.kind == "led"
+                old_leader = event.old_leader or (None if fresh else leader)
+                term = _Term(event.leader, event.at_s, led or not fresh, old_leader, led and fresh)
+                known = self._terms.get(event.term)
+                self._terms[event.term] = known.merge(term) if known else term
+                if not led:  # It logs "elected", too.
+                    leader, fresh, known_term = event.leader, False, event.term
+
+    def _old_leader(self, number: int) -> str | None:
+        """Return who led before a term."""
+        before = self._terms.get(number - 1)
+        return before.leader if before else self._terms[number].old_leader
+
+    def _returned(self, before: int, number: int, logged: Collection[str]) -> str | None:
+        """Return the follower that raised the term alone between two terms that had leaders.
+
+        The other members refused the higher term until its responses deposed their leader. Either
+        the leader has logged such a response, or the follower its campaigns. In the second case,
+        another member must be among the `logged` ones, or this could be a split vote.
+        """
+        first = bisect_right(self._campaigns, before, key=_term)
+        lost = self._campaigns[first : bisect_left(self._campaigns, number, key=_term)]
+        if len(members := {campaign.member for campaign in lost}) != 1:
+            return None
+        has_response = any(campaign.kind == "response" for campaign in lost)
+        is_alone = len(lost) > 1 and bool({*logged} - members)
+        return members.pop() if has_response or is_alone else None
+
+    def lone_losses(self, member: str, stalls: Sequence[Stall]) -> int:
+        """Return how often a member lost its leader and found it again, but not after a stall.
+
+        stalls: sorted by their ends.
+        """
+        return sum(
+            bisect_left(stalls, at_s - _AFTER_STALL_S, key=_end_s)
+            == bisect_right(stalls, at_s + _AFTER_STALL_S, key=_end_s)
+            for at_s in self._regained_s.get(member, ())
+        )
+
+    def leader_at(self, at_s: float) -> str | None:
+        """Return who led at a time, or None if unknown."""
+        return self._reigns[bisect_right(self._reigns, at_s, key=lambda reign: reign[0]) - 1][1]
+
+    def leader_seconds(self, covered: dict[str, list[tuple[float, float]]]) -> float:
+        """Return how long members led while they wrote a log; `covered` has the times of these."""
+        ends = [at_s for at_s, _ in self._reigns[1:]] + [math.inf]
+        return sum(
+            max(0.0, min(end_s, last_s) - max(start_s, first_s))
+            for (start_s, leader), end_s in zip(self._reigns, ends, strict=True)
+            for first_s, last_s in covered.get(leader or "", ())
+        )
+
+    def stalls(self, pauses: Iterable[Pause]) -> tuple[Stall, ...]:
+        """Return the stalls of leaders, each once. Slow writes of other members are none."""
+        distinct: list[Pause] = []
+        for pause in pauses:
+            leader = self.leader_at(pause.start_s)
+            if pause.known_from == "heartbeats":  # Only leaders send them.
+                distinct.append(replace(pause, leader=pause.leader or leader))
+            elif leader and pause.leader == leader:
+                distinct.append(pause)
+        distinct.sort(key=lambda pause: (pause.leader or "", pause.end_s))
+        once: list[Pause] = []
+        for pause in distinct:
+            if once and once[-1].leader == pause.leader and once[-1].overlaps(pause):
+                once[-1] = max(once[-1], pause, key=lambda pause: pause.length_ms)
+            else:
+                once.append(pause)
+        once.sort(key=_end_s)
+        return tuple(Stall(p.end_s, p.length_ms, p.leader, p.known_from) for p in once)
+
+    def elections(
+        self,
+        stalls: Sequence[Stall],
+        heartbeat_ms: float,
+        timeouts: Sequence[tuple[float, float]],
+        covered: Mapping[str, Sequence[tuple[float, float]]],
+    ) -> tuple[Election, ...]:
+        """Return the terms that began while logs were written, and why they did.
+
+        stalls: sorted by their ends.
+        timeouts: the election timeouts in ms, each with its first time, in this order.
+        covered: the times of each member's log.
+        """
+        # All is looked up, not searched: a flapping cluster has thousands of elections a day.
+        lost_s: defaultdict[str | None, list[float]] = defaultdict(list)
+        stopped_s: defaultdict[str | None, list[float]] = defaultdict(list)
+        for at_s, peer in sorted(self._lost_peers):
+            lost_s[peer].append(at_s)
+            # A broken connection alone is no restart: the log of a stopped member has its start.
+            if not any(start <= at_s < end - _CLOCKS_S for start, end in covered.get(peer, ())):
+                stopped_s[peer].append(at_s)
+        longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
+        last_term: dict[str | None, int] = {}
+
+        def cause(number: int, old: str | None, timeout_ms: float) -> Cause:
+            """Return why a term began, in which `old` lost the leadership."""
+            term, wait_s = self._terms[number], 2 * timeout_ms / 1000 + _CLOCKS_S
+
+            def follows(times_s: Sequence[float]) -> bool:
+                """Whether the term began within two timeouts after one of these ascending times."""
+                before = bisect_right(times_s, term.at_s + _CLOCKS_S)
+                return before > 0 and term.at_s <= times_s[before - 1] + wait_s
+
+            if old is None and (number <= _FIRST_TERM or self._is_new):
+                return "first"
+            if follows(sorted(self._transfers_s[number - 1])):
+                return "transfer"
+            # A member starts with the latest term that it knew. If it led in that, it had stopped.
+            had_stopped = (old, last_term.get(old, number - 1)) in self._started_in
+            if (
+                term.after_start
+                or had_stopped
+                or follows(self._starts_s)
+                or follows(stopped_s[old])
+            ):
+                return "restart"
+            # The old leader tells the time of the term by its own clock, as that of its stalls.
+            noticed_s = self._noticed.get((old or "", number), term.at_s)
+            first = bisect_left(stalls, noticed_s - wait_s, key=_end_s)
+            last = bisect_right(stalls, noticed_s + _CLOCKS_S + longest_s, key=_end_s)
+            for stall in stalls[first:last]:
+                is_long = stall.length_ms + heartbeat_ms >= timeout_ms
+                if stall.leader == old and is_long and stall.start_s - _CLOCKS_S <= noticed_s:
+                    return "stall"
+            return "connection" if follows(lost_s[old]) else "unknown"
+
+        out = []
+        before: int | None = None
+        for number, term in sorted(self._terms.items()):
+            if term.seen:
+                old = self._old_leader(number)
+                known = bisect_right(timeouts, term.at_s, key=lambda timeout: timeout[0])
+                timeout_ms = timeouts[max(0, known - 1)][1]
+                why, returned = cause(number, old, timeout_ms), None
+                if why in ("connection", "unknown") and before is not None:
+                    logged = [
+                        member
+                        for member, spans in covered.items()
+                        if any(start <= term.at_s <= end for start, end in spans)
+                    ]
+                    returned = self._returned(before, number, logged)
+                    why = "rejoin" if returned else why
+                out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms, returned))
+            last_term[term.leader] = before = number
+        return tuple(out)
+
+
+def _end_s(stall: Stall) -> float:
+    return stall.end_s
+
+
+def _term(campaign: LoggedCampaign) -> int:
+    return campaign.term

@@ -1,0 +1,286 @@
+"""Finds the campaigns in a traced trial, the responses of the voters, and how each campaign
+ended."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import Protocol
+from .events import TraceEvent
+
+_ON_THE_WAY = ("sent", "lost", "down")
+
+
+@dataclass
+class Answer:
+    """The fate of the request to one voter, as far as the trace shows it.
+
+    state: the request was "sent", "lost" (on the way), sent to a server that is "down", or
+        "received"; or the voter has "ignored" it, or "granted" or "refused" the vote. "answer lost"
+        is a response that was lost.
+    reason: why the vote was refused or the request ignored, or "" if unknown.
+    counted: whether the response has reached the candidate.
+    """
+
+    state: str = "sent"
+    reason: str = ""
+    counted: bool = False
+
+
+@dataclass
+class Campaign:
+    """A campaign, or a pre-campaign, which asks for pre-votes.
+
+    term: the term to be led, which a pre-candidate has not entered yet.
+    votes: who voted for the candidate, itself included, in the order of arrival.
+    answers: those of the other voters that were asked, when the campaign ended.
+    end: "won" (a pre-campaign: a quorum agreed), "repeated" (its timer expired, or it was asked to
+        campaign again), "crashed", "overtaken" by `overtaken_by`, a higher term, "stopped" (it
+        follows the leader of its term, or has lost), or "" if the trial ended before.
+    """
+
+    server: int
+    term: int
+    at_ms: float
+    is_pre: bool
+    votes: list[int]
+    answers: dict[int, Answer] = field(default_factory=dict)
+    end: str = ""
+    end_ms: float | None = None
+    overtaken_by: int | None = None
+
+
+@dataclass
+class _Request:
+    """A vote request that a server has received.
+
+    refusal: why it may be refused. protection: why it may be refused for a leader's sake.
+    """
+
+    term: int
+    refusal: str
+    protection: str
+
+
+@dataclass
+class _TracedServer:
+    """The state of a server, as far as the trace has shown it."""
+
+    term: int = 0
+    voted_for: int | None = None
+    role: str = "follower"
+    leader_term: int | None = None  # of the last leader that it heard from since its last start
+    alive: bool = True
+    campaign: Campaign | None = None
+    asked: dict[tuple[int, bool], _Request] = field(default_factory=dict)  # by (sender, is_pre)
+    handling: Answer | None = None  # to the request that it has just received
+    pre_votes: dict[int, int] = field(default_factory=dict)  # the last term granted to each server
+
+    def refusal(self, event: TraceEvent, is_pre: bool, protocol: Protocol) -> str:
+        """Why the server may refuse the request that it has just received, or "" if unknown."""
+        assert event.term is not None
+        if event.term < self.term or (is_pre and event.term == self.term):
+            return f"in term {self.term}"
+        if event.term == self.term and self.voted_for not in (None, event.peer):
+            own = self.voted_for == event.server
+            return "voted for itself" if own else f"voted for S{self.voted_for}"
+        if event.longer_log:
+            return "longer log"
+        if is_pre and protocol.priority != "tie-break":
+            return self.protection(is_pre)
+        if "refuse-new-term" in protocol.quirks and self.role in ("candidate", "pre-candidate"):
+            return "campaigning"
+        return ""
+
+    def protection(self, is_pre: bool) -> str:
+        """Why the server protects a leader from elections, or "" if it does not."""
+        if self.role == "leader":
+            return "leading"
+        # Pre-votes can also be refused after the leader's term.
+        if self.role != "follower" or not (is_pre or self.leader_term == self.term):
+            return ""
+        return "just started" if self.leader_term is None else "heard from the leader too recently"
+
+
+def campaigns(scenario: Scenario, events: Iterable[TraceEvent]) -> list[Campaign]:
+    """The campaigns of a trial in the order in which they began."""
+    reader = _CampaignReader(scenario)
+    for event in events:
+        reader.read(event)
+    return reader.campaigns
+
+
+class _CampaignReader:
+    """Follows the servers through the events of a trial."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self.protocol = scenario.protocol
+        down = scenario.cluster.down
+        self.servers = [_TracedServer(alive=i not in down) for i in range(scenario.cluster.nodes)]
+        self.campaigns: list[Campaign] = []
+
+    def read(self, event: TraceEvent) -> None:
+        """Take account of the next event."""
+        if event.server is None or event.term is None:
+            return
+        server = self.servers[event.server]
+        if event.event in ("receive", "timeout"):
+            server.handling = None
+        if event.broadcast_ms is not None:
+            for traced in self.servers:
+                traced.term, traced.voted_for, traced.leader_term = (
+                    event.term,
+                    event.server,
+                    event.term,
+                )
+            server.role = "leader"
+        if event.message is not None:
+            self._read_message(event, server)
+        elif event.event == "adopt":
+            server.term, server.voted_for = event.term, None
+            self._will_answer(server)
+        elif event.event == "vote":
+            server.voted_for = event.peer
+            self._will_answer(server)
+        elif event.event == "become":
+            self._change_role(event, server)
+        elif event.event == "crash":
+            self._end(server, "crashed", event.at_ms)
+            server.alive, server.role = False, "follower"
+        elif event.event == "restart":
+            if event.term < server.term:
+                server.voted_for = None
+            server.alive, server.term, server.leader_term = True, event.term, None
+
+    def _change_role(self, event: TraceEvent, server: _TracedServer) -> None:
+        assert event.server is not None and event.term is not None
+        campaign = server.campaign
+        server.role = event.role or ""
+        if campaign is not None:
+            entered = campaign.term - 1 if campaign.is_pre else campaign.term
+            if event.role == "leader" or (event.role == "candidate" and campaign.is_pre):
+                self._end(server, "won", event.at_ms)
+            elif event.role != "follower":
+                self._end(server, "repeated", event.at_ms)
+            elif event.term > entered:
+                campaign.overtaken_by = event.term
+                self._end(server, "overtaken", event.at_ms)
+            else:
+                self._end(server, "stopped", event.at_ms)
+        if event.role in ("candidate", "pre-candidate"):
+            is_pre = event.role == "pre-candidate"
+            term = event.term + is_pre
+            server.campaign = Campaign(event.server, term, event.at_ms, is_pre, [event.server])
+            self.campaigns.append(server.campaign)
+
+    def _end(self, server: _TracedServer, end: str, at_ms: float) -> None:
+        if server.campaign is not None:
+            server.campaign.end, server.campaign.end_ms = end, at_ms
+            server.campaign = None
+
+    # Requests and answers.
+
+    def _read_message(self, event: TraceEvent, server: _TracedServer) -> None:
+        assert event.peer is not None and event.term is not None and event.message is not None
+        peer = self.servers[event.peer]
+        is_pre = event.message.startswith("pre-vote")
+        received = event.event == "receive"
+        if event.message in ("vote request", "pre-vote request"):
+            if received:
+                self._receive_request(event, server, _current(peer, is_pre), is_pre)
+            else:
+                self._send_request(event, _current(server, is_pre), peer)
+        elif event.message in ("vote response", "pre-vote response"):
+            if received:
+                self._receive_response(event, _current(server, is_pre), peer, is_pre)
+            else:
+                self._send_response(event, server, _current(peer, is_pre), is_pre)
+        elif event.message == "append request" and received and event.term >= server.term:
+            server.leader_term = event.term
+
+    def _send_request(
+        self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer
+    ) -> None:
+        assert event.peer is not None and event.term is not None
+        if campaign is None or event.term < campaign.term:  # TCP can repeat old requests.
+            return
+        campaign.term = event.term  # priorities can raise it by more than 1
+        answer = campaign.answers.setdefault(event.peer, Answer())
+        if answer.state in _ON_THE_WAY:
+            lost = "lost" if peer.alive else "down"
+            answer.state = "sent" if event.event == "send" else lost
+
+    def _receive_request(
+        self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
+    ) -> None:
+        assert event.peer is not None and event.term is not None
+        request = _Request(
+            event.term, server.refusal(event, is_pre, self.protocol), server.protection(is_pre)
+        )
+        server.asked[event.peer, is_pre] = request
+        server.handling = answer = _answer(campaign, event.server, event.term)
+        if answer is not None and answer.state in _ON_THE_WAY:
+            # Unless an answer follows: it is sent at once, or when a write is done.
+            reason = request.refusal if event.term < server.term else request.protection
+            is_ignored = reason and self.protocol.refusals == "silent"
+            answer.state, answer.reason = ("ignored", reason) if is_ignored else ("received", "")
+
+    def _send_response(
+        self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
+    ) -> None:
+        assert event.peer is not None and event.term is not None
+        request = server.asked.get((event.peer, is_pre))
+        if request is None:
+            return
+        # Only a voter that protects a leader does not adopt a higher term.
+        protects = not is_pre and event.term < request.term
+        if protects and self.protocol.refusals == "silent":
+            return  # It is the answer to an earlier request.
+        if event.granted:
+            server.pre_votes[event.peer] = request.term
+        answer = _answer(campaign, event.server, request.term)
+        if answer is None or answer.counted:
+            return
+        answer.reason = ""
+        if event.event == "lose":
+            answer.state = "answer lost"
+        elif event.granted:
+            answer.state = "granted"
+        else:
+            answer.state = "refused"
+            answer.reason = request.protection if protects else request.refusal
+
+    def _receive_response(
+        self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer, is_pre: bool
+    ) -> None:
+        assert event.peer is not None and event.server is not None
+        answer = campaign.answers.get(event.peer) if campaign is not None else None
+        if campaign is None or answer is None:
+            return
+        if event.granted:
+            term = peer.pre_votes.get(event.server) if is_pre else event.term
+            if term == campaign.term and event.peer not in campaign.votes:
+                campaign.votes.append(event.peer)
+                answer.state, answer.reason, answer.counted = "granted", "", True
+        elif answer.state == "refused":
+            answer.counted = True
+
+    def _will_answer(self, server: _TracedServer) -> None:
+        """Note that `server` changed its state: it answers when that is written to disk."""
+        if server.handling is not None and server.handling.state == "ignored":
+            server.handling.state, server.handling.reason = "received", ""
+
+
+def _current(candidate: _TracedServer, is_pre: bool) -> Campaign | None:
+    """The current campaign or pre-campaign of a server, None if it has none of this kind."""
+    campaign = candidate.campaign
+    return campaign if campaign is not None and campaign.is_pre == is_pre else None
+
+
+def _answer(campaign: Campaign | None, voter: int | None, term: int) -> Answer | None:
+    """The answer of a voter to the current campaign, None if that is not for `term`."""
+    if campaign is None or voter is None or campaign.term != term:
+        return None
+    return campaign.answers.get(voter)

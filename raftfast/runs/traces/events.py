@@ -1,0 +1,250 @@
+"""The events of a traced trial, made from the rows of `core/measurement/trace_buffer.py`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ..._util.limits import NS_PER_MS
+from ...core import constants
+
+_ROLES = {
+    constants.ROLE_FOLLOWER: "follower",
+    constants.ROLE_PRE_CANDIDATE: "pre-candidate",
+    constants.ROLE_CANDIDATE: "candidate",
+    constants.ROLE_LEADER: "leader",
+}
+_EVENTS = {
+    constants.TRACE_SENT: "send",
+    constants.TRACE_LOST: "lose",
+    constants.TRACE_RECEIVED: "receive",
+    constants.TRACE_TIMEOUT: "timeout",
+    constants.TRACE_ROLE: "become",
+    constants.TRACE_TERM: "adopt",
+    constants.TRACE_VOTE: "vote",
+    constants.TRACE_INITIAL_LEADER: "lead",
+    constants.TRACE_INITIAL_CRASH: "crash",
+    constants.TRACE_CRASH: "crash",
+    constants.TRACE_RESTART: "restart",
+    constants.TRACE_PAUSE: "pause",
+    constants.TRACE_RESUME: "resume",
+    constants.TRACE_WRITE: "write",
+}
+_LINK_FAULTS = {
+    getattr(constants, f"FAULT_{name.upper()}"): name
+    for name in ("partition", "heal", "block", "unblock", "slow", "isolate")
+}
+_LINK_FAULTS |= {-kind: f"{name} end" for kind, name in _LINK_FAULTS.items()}
+_VERBS = {
+    "lead": "leads",
+    "adopt": "adopts",
+    "crash": "crashes in",
+    "restart": "restarts in",
+    "pause": "pauses in",
+    "resume": "resumes in",
+}
+# Faults can overlap: after the end of a block, another one may still block the link.
+_LINK_TEXTS = {
+    "block": "{} blocked",
+    "unblock": "{} unblocked",
+    "slow": "{} slower by {}",
+    "block end": "block of {} ends",
+    "slow end": "delay of {} by {} ends",
+    "isolate": "all links of {} blocked",
+    "isolate end": "isolation of {} ends",
+}
+_REQUESTS = (constants.PACKET_VOTE_REQUEST, constants.PACKET_PRE_VOTE_REQUEST)
+_ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
+
+
+@dataclass(frozen=True)
+class TraceEvent:
+    """One event, at a server or at links. Fields that do not apply to the event are None.
+
+    event: send, lose (sent, but lost on the way), receive, timeout, become (a role), adopt (a
+        term), vote, lead (from before the trial), write (entries, slowly), crash, restart, pause or
+        resume; or a fault of links: partition, heal, block, unblock, slow or isolate, and partition
+        end, block end, slow end or isolate end.
+    server: where it happens, or the sender of the link.
+    peer: the other server of a message, the candidate of a vote, or the receiver of the link.
+    message: the kind of message, such as "vote request".
+    role, before: the new role and the previous one; of a timeout, `role` is that of the server.
+    arrives_ms: when a message that is sent will arrive.
+    granted: the answer of a vote response or pre-vote response.
+    broadcast_ms: when the leader from before the trial had sent its last heartbeat.
+    repeated_ms: when a message that is lost will be sent again.
+    written_ms: when a slow write is done.
+    groups: the servers on each side of a partition.
+    add_ms: by how much the messages of a slow link are late.
+    longer_log: of a vote request or pre-vote request that is received, whether the log of `server`
+        is longer than that of the candidate.
+
+    The fields are the columns of `trace --format csv`: programs read them by position, so new ones
+    come last.
+    """
+
+    at_ms: float
+    server: int | None
+    event: str
+    term: int | None = None
+    peer: int | None = None
+    message: str | None = None
+    role: str | None = None
+    before: str | None = None
+    arrives_ms: float | None = None
+    granted: bool | None = None
+    broadcast_ms: float | None = None
+    repeated_ms: float | None = None
+    written_ms: float | None = None
+    groups: tuple[tuple[int, ...], ...] | None = None
+    add_ms: float | None = None
+    longer_log: bool | None = None
+
+    def line(self) -> str:
+        """The event as one line of text: time, server, and `words`."""
+        return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
+
+    def place(self) -> str:
+        """The server of the event, such as "S1", or "" for a fault of links."""
+        return "" if self.is_link_fault else f"S{self.server}"
+
+    @property
+    def is_link_fault(self) -> bool:
+        """Whether a fault of links begins or ends."""
+        return self.term is None
+
+    def words(self) -> str:
+        """The event as text, without time and server."""
+        if self.is_link_fault:
+            return link_fault_text([self])
+        if self.event in ("send", "lose", "receive"):
+            return self._message_text()
+        if self.event == "timeout":
+            what = "heartbeat is due" if self.role == "leader" else "timer expires"
+            return f"{what} in term {self.term}"
+        if self.event == "become":
+            return f"becomes {self.role} in term {self.term} (was {self.before})"
+        if self.event == "vote":
+            whom = "itself" if self.peer == self.server else f"S{self.peer}"
+            return f"votes for {whom} in term {self.term}"
+        return self._state_text()
+
+    def _state_text(self) -> str:
+        if self.event == "write":
+            return f"writes to its disk until {self.written_ms:.6f}"
+        if self.broadcast_ms is None:
+            return f"{_VERBS[self.event]} term {self.term}"
+        verb = "crashes as the leader of" if self.event == "crash" else "leads"
+        return f"{verb} term {self.term}; its last heartbeat was sent at {self.broadcast_ms:.6f}"
+
+    def _message_text(self) -> str:
+        answer = {None: "", True: " (granted)", False: " (refused)"}[self.granted]
+        text = f"{self.message}, term {self.term}{answer}"
+        if self.event == "receive":
+            return f"<- S{self.peer:<3} {text}"
+        if self.event == "lose":
+            again = "" if self.repeated_ms is None else f", sent again at {self.repeated_ms:.6f}"
+            return f"-> S{self.peer:<3} {text}: lost{again}"
+        return f"-> S{self.peer:<3} {text}, arrives {self.arrives_ms:.6f}"
+
+
+@dataclass(frozen=True)
+class Timer:
+    """An election timer that was set at `at_ms` and expires at `expires_ms`, unless it is set
+    again or stopped before."""
+
+    at_ms: float
+    server: int
+    expires_ms: float
+
+
+def timers_of(rows: Sequence[int]) -> Iterator[Timer]:
+    """The election timers of the rows of a `TraceBuffer`, in the order in which they were set."""
+    for i in range(0, len(rows), 8):
+        at_ns, event, server, *_, expiry_ns = rows[i : i + 8]
+        if event == constants.TRACE_TIMER:
+            yield Timer(at_ns / NS_PER_MS, server, expiry_ns / NS_PER_MS)
+
+
+def servers_text(servers: Sequence[int]) -> str:
+    """Servers as text, such as "S0 S1"."""
+    return " ".join(f"S{server}" for server in servers)
+
+
+def link_fault_text(events: Sequence[TraceEvent]) -> str:
+    """Faults of links that differ only in the link, as text."""
+    event = events[0]
+    if event.groups is not None:
+        verb = "partition" if event.event == "partition" else "partition ends"
+        return f"{verb}: {' | '.join(map(servers_text, event.groups))}"
+    if event.event == "heal":
+        return "all links healed"
+    if event.peer is None:
+        return _LINK_TEXTS[event.event].format(f"S{event.server}")
+    links = ", ".join(f"S{event.server} -> S{event.peer}" for event in events)
+    delay = "" if event.add_ms is None else f"{event.add_ms:g} ms"
+    noun = "link" if len(events) == 1 else "links"
+    return _LINK_TEXTS[event.event].format(f"{noun} {links}", delay)
+
+
+def events_of(
+    rows: Sequence[int], nodes: int, group_of_each: Sequence[int]
+) -> Iterator[TraceEvent]:
+    """The events of the rows of a `TraceBuffer`, except for those of `timers_of`.
+
+    group_of_each: `EngineConfig.groups`, which has `nodes` numbers for each partition.
+    """
+    for i in range(0, len(rows), 8):
+        at_ns, event, server, peer, kind, term, payload, arrival_ns = rows[i : i + 8]
+        at_ms = at_ns / NS_PER_MS
+        if event == constants.TRACE_TIMER:
+            continue
+        if event == constants.TRACE_LINKS:
+            groups = list(group_of_each[payload : payload + nodes])
+            if server != constants.NONE and groups:
+                groups[server] = peer
+            yield _link_fault(at_ms, _LINK_FAULTS[kind], server, peer, payload, groups)
+            continue
+        name = _EVENTS[event]
+        if name in ("send", "lose", "receive"):
+            asked = name == "receive" and kind in _REQUESTS
+            yield TraceEvent(
+                at_ms,
+                server,
+                name,
+                term,
+                peer=peer,
+                message=constants.MESSAGES[kind],
+                granted=bool(payload) if kind in _ANSWERS else None,
+                arrives_ms=arrival_ns / NS_PER_MS if name == "send" else None,
+                repeated_ms=arrival_ns / NS_PER_MS if name == "lose" and arrival_ns else None,
+                longer_log=arrival_ns > payload & ~constants.TRANSFER_FLAG if asked else None,
+            )
+        elif name == "become":
+            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
+        elif name == "vote":
+            yield TraceEvent(at_ms, server, name, term, peer=peer)
+        elif name == "write":
+            yield TraceEvent(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
+        elif name == "timeout":
+            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind])
+        elif event in (constants.TRACE_INITIAL_CRASH, constants.TRACE_INITIAL_LEADER):
+            yield TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
+        else:
+            yield TraceEvent(at_ms, server, name, term)
+
+
+def _link_fault(
+    at_ms: float, name: str, sender: int, to: int, amount: int, group_of: Sequence[int]
+) -> TraceEvent:
+    if name == "heal":
+        return TraceEvent(at_ms, None, name)
+    if name in ("partition", "partition end"):
+        sides: dict[int, list[int]] = {}
+        for server, group in enumerate(group_of):
+            sides.setdefault(group, []).append(server)
+        return TraceEvent(at_ms, None, name, groups=tuple(tuple(side) for side in sides.values()))
+    if name in ("isolate", "isolate end"):
+        return TraceEvent(at_ms, sender, name)
+    add_ms = amount / NS_PER_MS if name in ("slow", "slow end") else None
+    return TraceEvent(at_ms, sender, name, peer=to, add_ms=add_ms)

@@ -1,0 +1,313 @@
+"""The summary of a traced trial: a line for each term, and for the faults between them."""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import Any
+
+from ..._util.wording import counted, joined
+from ...scenarios.scenario import Scenario
+from .campaigns import Answer, Campaign, campaigns
+from .events import TraceEvent, link_fault_text, servers_text
+
+_WIDTH = 80
+_TERM_COLUMN = 11
+
+
+@dataclass(frozen=True)
+class Term:
+    """The campaigns and pre-campaigns for one term. A candidate needs `needed` votes."""
+
+    number: int
+    needed: int
+    campaigns: list[Campaign] = field(default_factory=list)
+    pre_campaigns: list[Campaign] = field(default_factory=list)
+
+    @property
+    def at_ms(self) -> float:
+        """When the first server campaigned or pre-campaigned."""
+        return _first_campaign([self]).at_ms
+
+    @property
+    def end_ms(self) -> float:
+        """When the last campaign or pre-campaign ended, infinite if one did not."""
+        ends = [campaign.end_ms for campaign in (*self.campaigns, *self.pre_campaigns)]
+        return max(math.inf if end_ms is None else end_ms for end_ms in ends)
+
+    @property
+    def winner(self) -> Campaign | None:
+        """The campaign that made a leader, None if none did."""
+        return next((campaign for campaign in self.campaigns if campaign.end == "won"), None)
+
+    @property
+    def is_split(self) -> bool:
+        """Whether several candidates got votes that would have been a majority for one."""
+        votes = sum(len(campaign.votes) for campaign in self.campaigns)
+        return self.winner is None and len(self.campaigns) > 1 and votes >= self.needed
+
+    @property
+    def failure(self) -> str:
+        """Why the campaigns made no leader, such as "split vote"; "" if there is one, or none."""
+        if self.winner is not None or not self.campaigns:
+            return ""
+        waiting = [
+            campaign.server for campaign in self.campaigns if len(campaign.votes) >= self.needed
+        ]
+        if waiting:  # The protocol wants more answers than a majority (`wait_for`).
+            return f"{_all(waiting)} waited for further answers"
+        return "split vote" if self.is_split else "no majority"
+
+    def words(self) -> str:
+        """Describe the candidates of the term, their votes, and who won or why nobody did."""
+        return "; ".join([*self._election(), *self._failed_pre_campaigns()])
+
+    def to_dict(self) -> dict[str, Any]:
+        """The term as a dict for JSON."""
+        winner = self.winner
+        return {
+            "term": self.number,
+            "at_ms": self.at_ms,
+            "votes_needed": self.needed,
+            "leader": None if winner is None else winner.server,
+            "leader_at_ms": None if winner is None else winner.end_ms,
+            "campaigns": [_campaign_dict(campaign) for campaign in self.campaigns],
+            "pre_campaigns": [_campaign_dict(pre_campaign) for pre_campaign in self.pre_campaigns],
+            "text": self.words(),
+        }
+
+    def _election(self) -> Iterator[str]:
+        if not self.campaigns:
+            return
+        winner = self.winner
+        others = [campaign for campaign in self.campaigns if campaign is not winner]
+        if winner is not None:
+            votes = servers_text(winner.votes)
+            yield f"S{winner.server} wins at {winner.end_ms:.1f} with votes of {votes}"
+            yield from (f"S{other.server} gets {_votes(other)}" for other in others)
+            return
+        votes = ", ".join(f"S{other.server} {_votes(other)}" for other in others)
+        yield f"{self.failure}: {votes} of {self.needed} needed"
+        yield from missing_votes(others, self.is_split)
+
+    def _failed_pre_campaigns(self) -> Iterator[str]:
+        """The pre-campaigns that ended without a campaign: for each server, the last one."""
+        failed: dict[int, list[Campaign]] = {}
+        for pre_campaign in self.pre_campaigns:
+            if pre_campaign.end != "won":
+                failed.setdefault(pre_campaign.server, []).append(pre_campaign)
+        overtaken = [
+            i for i, failures in failed.items() if [x.end for x in failures] == ["overtaken"]
+        ]
+        if overtaken:
+            yield f"{_all(overtaken)} only pre-campaigned"
+        for server, failures in failed.items():
+            if server not in overtaken:
+                often = f" {len(failures)} times, last" if len(failures) > 1 else ""
+                text = (
+                    f"S{server} pre-campaigned{often} with {_votes(failures[-1])} of {self.needed}"
+                )
+                reasons = ", ".join(missing_votes(failures[-1:], False))
+                yield f"{text}: {reasons}" if reasons else text
+
+
+def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
+    """The terms of a trial, in the order in which the first server campaigned for each."""
+    needed = scenario.cluster.votes_needed
+    terms: dict[int, Term] = {}
+    for campaign in campaigns(scenario, events):
+        term = terms.setdefault(campaign.term, Term(campaign.term, needed))
+        (term.pre_campaigns if campaign.is_pre else term.campaigns).append(campaign)
+    return list(terms.values())
+
+
+def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[str]:
+    """The terms and faults in order of time, as lines that fit into 80 columns."""
+    entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
+    entries += faults(events)
+    entries.sort(key=lambda entry: entry[0])
+    return [
+        line
+        for at_ms, text in entries
+        for line in textwrap.wrap(
+            f"{at_ms:9.1f}  {text}",
+            _WIDTH,
+            subsequent_indent=" " * (_TERM_COLUMN + 9),
+            break_on_hyphens=False,
+        )
+    ]
+
+
+def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
+    """The time and text of each fault, and of each leader that steps down."""
+    led: dict[int | None, int | None] = {}
+    for (at_ms, _, _, _), group in groupby(events, _fault_key):
+        event, *_ = same = list(group)
+        if event.is_link_fault:
+            yield at_ms, link_fault_text(same)
+            continue
+        for event in same:
+            if event.event == "lead" or event.role == "leader":
+                led[event.server] = event.term
+            if event.event == "lead":
+                yield at_ms, f"S{event.server} leads term {event.term}"
+            elif event.event == "crash" and event.broadcast_ms is not None:
+                yield at_ms, f"S{event.server} crashes as the leader of term {event.term}"
+            elif event.event in ("crash", "restart", "pause", "resume"):
+                yield at_ms, f"S{event.server} {event.words()}"
+            elif event.before == "leader":
+                # Without a higher term, only check-quorum makes a leader step down.
+                resigned = led.get(event.server) == event.term
+                why = "no quorum responds" if resigned else f"it hears of term {event.term}"
+                yield at_ms, f"S{event.server} steps down: {why}"
+
+
+def _fault_key(event: TraceEvent) -> tuple[float, str, float | None, bool]:
+    """Equal for faults of links that differ only in the link."""
+    return event.at_ms, event.event, event.add_ms, event.is_link_fault and event.groups is None
+
+
+def _votes(campaign: Campaign) -> str:
+    return f"{len(campaign.votes)} ({servers_text(campaign.votes)})"
+
+
+def _all(servers: Iterable[int]) -> str:
+    return joined([f"S{server}" for server in servers])
+
+
+def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iterator[str]:
+    """Why candidates miss votes, with the voters and the candidates for each reason.
+
+    After a split vote, voters that chose another candidate or are down need no explanation.
+    """
+    candidates: dict[tuple[str, tuple[int, ...]], list[int]] = {}
+    for campaign in campaigns:
+        voters: dict[str, tuple[int, ...]] = {}
+        for server, answer in campaign.answers.items():
+            explained = answer.state == "down" or answer.reason.startswith("voted for")
+            if server not in campaign.votes and not (is_split and explained):
+                reason = _reason(campaign, answer)
+                voters[reason] = (*voters.get(reason, ()), server)
+        for ids in voters.items():
+            candidates.setdefault(ids, []).append(campaign.server)
+    for (reason, servers), asking in candidates.items():
+        alone = len(campaigns) == 1
+        yield reason.format(
+            voters=_all(servers),
+            candidate="it" if alone else _all(asking),
+            requests="its requests" if alone else f"requests of {_all(asking)}",
+        )
+
+
+def _reason(campaign: Campaign, answer: Answer) -> str:
+    """Why the answer is no vote: a text with places for the voters and the candidate."""
+    because = f" ({answer.reason})" if answer.reason else ""
+    texts = {
+        "refused": "{voters} refused {candidate}" + because,
+        "ignored": "{voters} ignored {candidate}" + because,
+        "down": "{voters} down",
+        "lost": "{requests} to {voters} lost",
+        "answer lost": "answers of {voters} to {candidate} lost",
+    }
+    if answer.state in texts:
+        return texts[answer.state]
+    until = {
+        "": "the trial ended",
+        "crashed": "{candidate} crashed",
+        "overtaken": f"{{candidate}} heard of term {campaign.overtaken_by}",
+        "repeated": "{candidate} campaigned again",
+        "stopped": "{candidate} gave up",
+    }[campaign.end]
+    return until + " before {voters} answered"
+
+
+def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
+    return {
+        "server": campaign.server,
+        "at_ms": campaign.at_ms,
+        "votes": campaign.votes,
+        "end": campaign.end or None,
+        "end_ms": campaign.end_ms,
+        "overtaken_by": campaign.overtaken_by,
+        "no_votes": [
+            {"server": server, "state": answer.state, "reason": answer.reason or None}
+            for server, answer in campaign.answers.items()
+            if server not in campaign.votes
+        ],
+    }
+
+
+def caption(term: Term) -> str:
+    """How many votes the candidates got, and why others are missing; the arrows show the rest."""
+    if term.winner is not None:
+        result = f"S{term.winner.server} wins with {counted(len(term.winner.votes), 'vote')}"
+        first = _first_campaign([term])
+        return result if first.end == "won" else f"{_in_vain(first)}; then {result}"
+    if not term.campaigns:
+        return term.words()
+    votes_of = ", ".join(
+        f"{len(campaign.votes)} for S{campaign.server}" for campaign in term.campaigns
+    )
+    reasons = missing_votes(term.campaigns, term.is_split)
+    return "; ".join([f"{term.failure}: {votes_of}, {term.needed} needed", *reasons])
+
+
+def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float) -> str:
+    """How long an election took, and why, in a sentence or two.
+
+    terms: those from `from_ms` until `to_ms`. leader: who leads when the trial ends, or None.
+    """
+    winner = next((term.winner for term in reversed(terms) if term.winner is not None), None)
+    took_ms = to_ms - from_ms
+    if winner is not None and winner.end_ms is not None:
+        took_ms = winner.end_ms - from_ms
+        result = f"S{winner.server} became leader after {took_ms:,.0f} ms"
+    elif leader is not None:
+        result = f"S{leader} led all the time"
+    else:
+        result = f"No leader within {took_ms:,.0f} ms"
+    failures: dict[str, list[str]] = {}
+    for term in terms:
+        if term.failure:
+            failures.setdefault(term.failure, []).append(str(term.number))
+    if failures:
+        reasons = [
+            f"{why if len(numbers) == 1 else why.replace('vote', 'votes')} in {_terms(numbers)}"
+            for why, numbers in failures.items()
+        ]
+        return f"{result}: {'; '.join(reasons)}."
+    if not terms:
+        return f"{result}." if leader is not None else f"{result}: no election timer expired."
+    first = _first_campaign(terms)
+    waited_ms = first.at_ms - from_ms
+    voted_ms = took_ms - waited_ms
+    is_quick = winner is not None and voted_ms < 0.1 * took_ms
+    if first.end != "won" and not is_quick:
+        return f"{result}. {_in_vain(first)}."
+    if waited_ms <= 0:
+        return f"{result}."
+    slowness = "" if is_quick else f", and voting took {voted_ms:,.0f} ms"
+    return f"{result}: no election timer expired for {waited_ms:,.0f} ms{slowness}."
+
+
+def _first_campaign(terms: Iterable[Term]) -> Campaign:
+    tried = [campaign for term in terms for campaign in (*term.pre_campaigns, *term.campaigns)]
+    return min(tried, key=lambda campaign: campaign.at_ms)
+
+
+def _in_vain(campaign: Campaign) -> str:
+    """Why a campaign or pre-campaign did not succeed."""
+    reasons = [text for text in missing_votes([campaign]) if not text.endswith(" down")]
+    return f"S{campaign.server} campaigned in vain{': ' * bool(reasons)}{', '.join(reasons)}"
+
+
+def _terms(numbers: Sequence[str]) -> str:
+    """Terms as text, such as "terms 2, 3 and 4"; if they are many, how many."""
+    if len(numbers) == 1:
+        return f"term {numbers[0]}"
+    if len(numbers) > 5:
+        return f"{len(numbers)} terms"
+    return f"terms {joined(numbers)}"

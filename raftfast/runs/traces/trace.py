@@ -1,0 +1,142 @@
+"""Traces a single trial: every message, timeout and change of state, in order."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from ... import engine as engines
+from ..._util.interrupts import interruptible
+from ..._util.limits import NS_PER_MS
+from ..._util.wording import counted
+from ...errors import InputError
+from ...scenarios.scenario import Scenario
+from ...statistics.columns import COLUMNS, TIMES
+from ..engine_config import engine_config
+from ..worker import Worker
+from .events import Timer, TraceEvent, events_of, timers_of
+from .term_summary import Term, summary, summary_lines
+
+_TRACE_ROWS = 4096
+
+
+@dataclass(frozen=True)
+class Transcript:
+    """The trace of one trial: its events and election timers in order, and its columns' values.
+
+    `outcome` is None for a column without a value, such as election_ms of a censored trial.
+    `slowest_of` is the number of trials of which this one is the slowest, None if not known.
+    """
+
+    scenario: Scenario
+    seed: int
+    trial: int
+    backend: str
+    events: tuple[TraceEvent, ...]
+    outcome: dict[str, float | int | None]
+    slowest_of: int | None = None
+    timers: tuple[Timer, ...] = ()
+
+    def lines(self) -> list[str]:
+        """The trace as lines of text, with times in ms."""
+        return self._framed([event.line() for event in self.events])
+
+    def summary(self) -> list[Term]:
+        """Return a summary of each term."""
+        return summary(self.scenario, self.events)
+
+    def summary_lines(self) -> list[str]:
+        """The summary and the faults as lines of text, with times in ms."""
+        return self._framed(summary_lines(self.summary(), self.events))
+
+    @property
+    def heading(self) -> str:
+        """Which trial this is."""
+        name = f"{self.scenario.name!r}, " if self.scenario.name else ""
+        name += f"strategy {self.scenario.strategy}, " if self.scenario.strategy else ""
+        rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
+        return f"{name}trial {self.trial} of seed {self.seed}{rank}"
+
+    def _framed(self, lines: list[str]) -> list[str]:
+        """The lines between the heading and the outcome."""
+        leader = self.final_leader
+        end = "nobody leads" if leader is None else f"S{leader[0]} leads in term {leader[1]}"
+        if self.scenario.stop.lasting_ms is not None:
+            end += f"; no working leader for {self.outcome['unavailable_ms']:.1f} ms"
+        return [f"{self.heading}; times in ms", *lines, self._result(), f"at the end, {end}"]
+
+    @property
+    def final_leader(self) -> tuple[int, int] | None:
+        """The leader with the highest term when the trial ends, and its term; None if none."""
+        terms: dict[int, int] = {}
+        for event in self.events:
+            if event.server is None or event.term is None:
+                continue
+            if event.event == "lead" or event.role == "leader":
+                terms[event.server] = event.term
+            elif event.event in ("become", "crash"):
+                terms.pop(event.server, None)
+        return max(terms.items(), key=lambda item: item[1], default=None)
+
+    def _result(self) -> str:
+        o = self.outcome
+        counts = (
+            f"{counted(o['campaigns'] or 0, 'campaign')}, {counted(o['messages'] or 0, 'message')}"
+        )
+        counts += f", {o['lost']} lost"
+        if o["violations"]:
+            counts += f"; {counted(o['violations'], 'safety violation')}"
+        if o["censored"]:
+            return f"censored at the limit of {self.scenario.stop.limit_ms:g} ms: {counts}"
+        if self.scenario.scenario.kind == "steady":
+            return f"S{o['leader']} led at the beginning: {counts}"
+        end = f"S{o['leader']} became leader after {o['election_ms']:.6f} ms"
+        if o["followed_ms"] is not None:
+            end += f", followed by all after {o['followed_ms']:.6f} ms"
+        return f"{end}: {counts}"
+
+    def to_dict(self) -> dict[str, Any]:
+        """The trace as a dict for JSON, without the fields of events that are None."""
+        return {
+            "scenario": self.scenario.to_dict(),
+            "seed": self.seed,
+            "trial": self.trial,
+            "slowest_of": self.slowest_of,
+            "backend": self.backend,
+            "events": [
+                {key: value for key, value in vars(event).items() if value is not None}
+                for event in self.events
+            ],
+            "outcome": self.outcome,
+            "final_leader": None
+            if self.final_leader is None
+            else dict(zip(("server", "term"), self.final_leader, strict=True)),
+        }
+
+
+def trace(
+    scenario: Scenario, trial: int, seed: int | None = None, *, engine: str | None = None
+) -> Transcript:
+    """Run trial number `trial` (from 0) of a scenario again, and record its events.
+
+    The trial is the same as in `run` with the same seed. Raises InputError for a negative trial or
+    a seed out of range, RunError if a trial exceeds a capacity.
+    """
+    if trial < 0:
+        raise InputError(f"{trial}: must be 0 or more", key="--trial")
+    if seed is not None:
+        scenario = scenario.replace(seed=seed)
+    engine = engine or engines.name()
+    config = engine_config(scenario)
+    worker = Worker(config, engine, trace_capacity=_TRACE_ROWS)
+    values, _ = interruptible(partial(worker.run, scenario.seed, trial, 1), worker.stop)
+    buffer = worker.ensemble.trace_buffer
+    rows = list(buffer.rows[: 8 * buffer.size])
+    events = tuple(events_of(rows, config.nodes, config.groups))
+    outcome = {
+        name: None if value < 0 else value / NS_PER_MS if name in TIMES else value
+        for name, value in zip(COLUMNS, values[:, 0].tolist(), strict=True)
+    }
+    timers = tuple(timers_of(rows))
+    return Transcript(scenario, scenario.seed, trial, engine, events, outcome, timers=timers)

@@ -1,0 +1,66 @@
+"""Generates the reference pages on commands and on the Python API from the code."""
+
+from __future__ import annotations
+
+import inspect
+import re
+
+import click
+
+import raftfast
+from raftfast import cli
+
+GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
+MAIN = (
+    "run", "compare", "sweep", "check", "tune", "Scenario", "Result", "Compared", "Spec",
+    "SweepResult", "Verdict", "Recommendation", "Draw", "Raft",
+)  # fmt: skip
+
+
+def commands_page() -> str:
+    """The help of every command, as it appears on a terminal of 100 columns."""
+    group = next(value for value in vars(cli).values() if isinstance(value, click.Group))
+    root = click.Context(group, info_name="raftfast", terminal_width=100, max_content_width=100)
+    parts = ["# Commands", GENERATED, f"```text\n{group.get_help(root)}\n```"]
+    for name in group.list_commands(root):
+        command = group.get_command(root, name)
+        text = command.get_help(click.Context(command, root, name))
+        parts += [f"## {name}", f"```text\n{text}\n```"]
+    return "\n\n".join(parts) + "\n"
+
+
+def _summary(value: object) -> str:
+    return " ".join((inspect.getdoc(value) or "").partition("\n\n")[0].split()).replace("|", "/")
+
+
+def _call(name: str, function: object) -> str:
+    """A signature without its types."""
+    parameters = inspect.signature(function).parameters.values()
+    plain = [x.replace(annotation=x.empty) for x in parameters if x.name not in ("self", "cls")]
+    return f"{name}{inspect.Signature(plain)}"
+
+
+def _members(kind: type) -> list[str]:
+    rows = []
+    for name, member in vars(kind).items():
+        function = getattr(member, "__func__", member)
+        if name[0] != "_" and inspect.isfunction(function):
+            rows.append(f"| `{_call(name, function)}` | {_summary(function)} |")
+        elif name[0] != "_" and (hasattr(member, "fget") or hasattr(member, "func")):
+            rows.append(f"| `{name}` | {_summary(member)} |")
+    return ["\n".join(["| member | purpose |", "|---|---|", *rows])] * bool(rows)
+
+
+def python_page() -> str:
+    """The docstrings of the public names."""
+    parts = ["# Python API", GENERATED, "Every name on this page can be imported from `raftfast`."]
+    for name in MAIN:
+        value = getattr(raftfast, name)
+        text = inspect.getdoc(value)
+        text = text if inspect.isclass(value) else f"{_call(name, value)}\n\n{text}"
+        parts += [f"## {name}", f"```text\n{text}\n```"]
+        parts += _members(value) if inspect.isclass(value) else []
+    others = sorted(x for x in raftfast.__all__ if x not in MAIN and re.match("[A-Z]", x))
+    rows = (f"| `{name}` | {_summary(getattr(raftfast, name))} |" for name in others)
+    parts += ["## Other types", "\n".join(["| type | purpose |", "|---|---|", *rows])]
+    return "\n\n".join(parts) + "\n"

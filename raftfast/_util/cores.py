@@ -86,7 +86,7 @@ def map_on_cores(
 def map_in_processes(
     work: Callable[[Task], Returned], tasks: Iterable[Task], jobs: int
 ) -> Generator[Returned, None, None]:
-    """Yield `work(task)` for each task in order. For more than one job, processes compute them.
+    """Yield `work(task)` for each task in order. Several jobs run in worker processes.
 
     Tasks are taken as they are needed. The processes end when the generator is closed. Raises
     RunError if one of them dies.

@@ -34,7 +34,7 @@ class Displayed:
         return html
 
     def plot(self) -> Axes | NDArray[np.object_]:
-        """Draw what `--plot` of the command draws, and return the axes, an array if they are many.
+        """Draw the same plot as the command's `--plot`, and return its axes, or an array of them.
 
         Raises InputError if matplotlib is missing.
         """

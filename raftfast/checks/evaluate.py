@@ -432,7 +432,7 @@ NOTHING = MetricEstimate(None, UNKNOWN)
 
 
 def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricEstimate:
-    """The estimate of a metric of trials; `summary` is their `Result.summary`.
+    """Estimate a metric from a set of trials, given their `Result.summary`.
 
     Censored trials count as in `comparison.find`: if a time is missing, it is beyond the limit, so
     a mean is the restricted one, and of a quantile only a lower bound may be known.

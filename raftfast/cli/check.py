@@ -107,7 +107,7 @@ def command(
     they must not be slower or fail more often, unless [measured.thresholds] in the file says
     otherwise. Every benchmark is compared by its name. Without a file, nothing else is checked.
 
-    Only the thresholds of the file can be breached. A scenario without a threshold relative to
+    Only the thresholds in the file can fail the check. A scenario without a threshold relative to
     the baseline also gets "*" = "+-1%".
     Throughput is in trials per run of a fixed zlib workload, so that machines can be compared.
 

@@ -218,7 +218,7 @@ def _format_of(out: str | None) -> str:
 @click.argument("out", metavar="OUT.db")
 @click.argument("parts", nargs=-1, required=True, metavar="PART.db...")
 def merge(out: str, parts: tuple[str, ...]) -> None:
-    """Copy the points of results files of the same sweep into OUT.db, which may exist.
+    """Merge results files of the same sweep into OUT.db, which may already exist.
 
     To run the missing points: raftfast sweep OUT.db
     """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Literal
 
@@ -26,7 +26,7 @@ class Member:
     read.
 
     None: there is no log of it."""
-    hint: str | None = None
+    hint: str | None = field(default=None, compare=False)
     """Its host or its file, by which people can recognise a member without a name."""
     leader_days: float | None = None
     """The time in which it was seen to lead. It is None if that is unknown, as with single /metrics

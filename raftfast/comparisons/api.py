@@ -282,7 +282,7 @@ def _scenario(side: Scenario | Result) -> Scenario:
 
 
 def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
-    """The names of the sides: `names`, or else their own ones if these differ."""
+    """Return labels for the sides: `names` if given, otherwise their own names if distinct."""
     if len(own) < 2:
         raise InputError(f"needs at least two sides, not {len(own)}", key="compare")
     labels = [*names] or [*own]

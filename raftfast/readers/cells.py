@@ -213,7 +213,8 @@ class TimeReader:
     def _decimal_mark(
         self, parts: Sequence[tuple[str, str]], others: Iterable[str], is_latency: bool
     ) -> str:
-        """Return the decimal mark of doubtful numbers. Raises InputError if nothing tells it."""
+        """Return the decimal separator for ambiguous numbers such as 1,234. Raises InputError if
+        nothing tells it."""
         doubtful = [(number, unit) for number, unit in parts if units.readings(number)]
         if not doubtful:
             return "."

@@ -77,5 +77,5 @@ def announce(reading: Reading) -> None:
 
 
 def readings() -> list[Reading]:
-    """Return the different readings since `collecting` began, in their order."""
+    """Return the distinct reports of files that were read since `collecting` began, in order."""
     return [*(_collected.get() or {}).values()]

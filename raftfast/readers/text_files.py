@@ -68,9 +68,12 @@ def load(file: TextFile) -> TextFile:
 
 def beginning(path: str | os.PathLike[str]) -> str:
     """Return the first 64 KiB of a regular file as text, to recognise its format; else ""."""
-    if not os.path.isfile(path) or not os.access(path, os.R_OK):
+    if not os.path.isfile(path):
         return ""
-    with open(path, "rb") as file:
-        start = file.read(2**16)
+    try:
+        with open(path, "rb") as file:
+            start = file.read(2**16)
+    except OSError:  # The reader of the whole file will report this.
+        return ""
     is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))
     return start.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")

@@ -11,7 +11,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[clients]: somebody who holds a lease in the cluster, and can lose it in an outage.
 
     lease: Whose lease it is, which [decides the keys
-    below](../guides/above-the-cluster.md#the-leases).
+        below](../guides/above-the-cluster.md#the-leases).
     holder: `"client"`: outside the cluster. `"leader"`: its leader, which loses the lease with its
         leadership. `"replica"`: the leader's server, which renews it elsewhere; the others begin an
         election only when it has expired.

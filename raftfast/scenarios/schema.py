@@ -160,8 +160,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     election_ms: Range of the election timeout.
     candidate_ms: Range for candidates. Unset: the same as `election_ms`.
     strategy: A [named strategy](../guides/strategies.md) or a formula. `strategy` before the first
-    table, or
-        in an option, is the same key.
+        table, or in an option, is the same key.
     formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
     parameters: Numbers for the formula or the class of a strategy, by name.
     heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, it must
@@ -353,8 +352,7 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     duplicate: Share of messages that arrive twice.
     ordered: Messages on one link arrive in the order in which they were sent.
     transport: `"tcp"`: lost messages are [sent again](../background/model.md#messages), and arrive
-    late.
-        `"datagram"`: they are not.
+        late. `"datagram"`: they are not.
     idle_timeout_ms: A server that has heard nothing from another for this long loses its next
         message to it. 0: never.
     matrix_ms: File with a table of one-way latencies between all servers, instead of `latency_ms`.
@@ -398,8 +396,7 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
     process_ms: Time to process a message or an expired timer, a distribution.
     persist_ms: Time to write a term, a vote or a client's entry to disk, a distribution.
     writes_block: What [waits](../background/model.md#logs-and-clients) while clients' entries are
-    written:
-        `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
+        written: `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
     candidacy: `"before"`: a candidate writes its own vote before it starts its timer and asks for
         votes. `"timer-first"`: it starts its timer, writes, and then asks. `"overlapped"`: it asks
         while it writes.

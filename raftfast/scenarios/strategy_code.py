@@ -55,7 +55,7 @@ class Code:
         return callbacks.is_python(self.implementation)
 
     def takes(self, parameter: str) -> bool:
-        """Return whether it is a class whose constructor has a parameter of this name."""
+        """Return whether the strategy is a class whose constructor accepts this parameter."""
         if not isinstance(self.implementation, type):
             return False
         try:

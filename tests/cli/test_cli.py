@@ -77,7 +77,7 @@ def test_help_lists_every_command() -> None:
 def test_help_says_how_similar_scenarios_differ() -> None:
     words = " ".join(raftfast("run", "--help").stdout.split())
     assert "rolling-upgrade Like rolling-restart, but the leader is last" in words
-    assert "slow-member No crash, unlike slow-disk" in words
+    assert "for a fifth of a timeout. Nobody crashes." in words
 
 
 def test_version_is_the_packages() -> None:
@@ -93,7 +93,7 @@ BAD_INPUT = {
     "no value": (["run", "-p", "cluster.nodes"], "KEY=VALUE"),
     "space": (["run", "-p", "cluster.nodes", "7"], "must be KEY=VALUE without spaces"),
     "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
-    "preset as a file": (["run", "etcd-3.5"], "no such file; did you mean --preset etcd-3.5?"),
+    "preset as a file": (["run", "etcd-3,5"], "no such file; did you mean --preset etcd-3.5"),
     "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "spec; use raft"),
     "checks": (["run", str(ROOT / "raftfast/checks/checklist.toml")], "raftfast check FILE"),
     "trace": (["trace", "--trial", "0", "-p", "network.loss=x"], "network.loss"),

@@ -51,7 +51,7 @@ def test_a_line_per_point_if_that_fits():
     assert lines[2].split() == ["protocol", "election_ms", "messages"]
     assert lines[3].split() == ["point", "key_0", "p99", "95", "%", "interval", "mean"]
     assert [line.split()[0] for line in lines[4:7]] == ["0", "~1", "2"]
-    assert lines[-1].startswith("~ its interval overlaps that of the first")
+    assert lines[-1].startswith("~ this interval overlaps the best point's")
 
 
 def test_what_all_points_simulate():

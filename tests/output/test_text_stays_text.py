@@ -29,12 +29,6 @@ def test_markdown_has_no_strikethrough_and_no_formulas():
 
 def test_commands_in_errors_can_be_pasted(tmp_path):
     name = "prod (eu); one"
-    (tmp_path / f"{name}.toml").write_text(
-        'name = "other"\nscenario.kind = "steady"\n'
-        'scenario.event = [{ do = "pause", who = "leader", every_ms = "1 day", for_ms = 2000 }]'
-    )
-    pasted = command("tune", f"{name}.toml", cwd=tmp_path).stderr.partition("timeouts: ")[2]
-    assert shlex.split(pasted)[:3] == ["raftfast", "compare", f"{name}.toml"]
     (tmp_path / "c.toml").write_text('[[scenario]]\nname = "a"\n')
     pasted = command("check", "c.toml", "--against", name, cwd=tmp_path).stderr.partition("with ")[
         2

@@ -212,7 +212,7 @@ BAD = [
     ("stop.max_ms", "5", "unknown key; [stop] has on, stable_ms, duration_ms, limit_ms"),
     ("timeouts.seed", "5", "it belongs before the first table"),
     ("timeouts.qqq", "5", "[timeouts] has election_ms, candidate_ms"),
-    ("protocol.pre_vote", "true", '"heartbeat-dead" or "dry-run"'),
+    ("protocol.pre_vote", "1", '"heartbeat-dead" or "dry-run"'),
     ("protocol.pre_vote", '"dry_run"', 'did you mean "dry-run"?'),
     ("protocol.pre_vote", '"perhaps"', 'must be "off", "on"'),
     ("protocol.check_quorum_ms", "-1", "from 0"),

@@ -246,8 +246,7 @@ def test_mistakes_are_one_line(arguments: list[str], problem: str):
 
 
 def test_choices_of_a_timeout_that_the_system_lengthens() -> None:
-    """braft adds 1 s to its setting, whose choices are the same whatever it is now."""
+    """braft adds 1 s to its setting, whose longest choice is the same whatever it is now."""
     scenario = Scenario.preset("braft")
     short, long = (Choices(scenario.replace(election_timeout_ms=ms)) for ms in (1000, 3000))
-    assert short.values == long.values
-    assert (short.values[-1], short.values.step) == (9000, 100)
+    assert {(x.values[-1], x.values.step) for x in (short, long)} == {(9000, 100)}

@@ -49,7 +49,7 @@ class PlottedColumn(GridColumn):
         return cls(value, low, high, column.point, column.ranked, name, largest, result.spec)
 
     def at(self, places: Any) -> PlottedColumn:
-        """The column at these places."""
+        """Return the values of the column at these indices."""
         names = ("value", "low", "high", "point")
         return replace(self, **{name: getattr(self, name)[places] for name in names})
 

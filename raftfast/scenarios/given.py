@@ -43,6 +43,9 @@ class Given:
     replaced: Mapping[str, object] = field(default_factory=dict)
     set_by: Mapping[str, str] = field(default_factory=dict)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"replaced": {}, "set_by": {}, **state})  # 0.2.0 pickled neither.
+
     def __contains__(self, key: str) -> bool:
         """Return whether a file, a preset or an option gives the key."""
         return self.rank.get(key, 0) > 0

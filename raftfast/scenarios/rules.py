@@ -58,6 +58,9 @@ class Resolved:
     structs: Mapping[str, Any]
     codes: Mapping[str, Code] = field(default_factory=dict)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"codes": {}, **state})  # Pickles of 0.2.0 have no codes.
+
 
 def resolve(
     layers: Iterable[Layer],

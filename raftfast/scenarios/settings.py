@@ -71,8 +71,6 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
     sets: dict[str, float | tuple[float, float]]
     plus: dict[str, float | tuple[float, float]] = {}
-    part: Literal["", "high", "width"] = ""
-    caps: dict[str, float] = {}
     unit: str = ""
     whole: str = ""
     zero: int = 0
@@ -80,11 +78,14 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     above: Limit = 0
     max: Limit = _VALUE_MAX
     advised_min_ms: float = 0.0
-    documented_max: int = _VALUE_MAX
     flag: str = ""
     environment: str = ""
     line: str = ""
     apply: str = ""
+    # New fields come last, because pickles have the values by position.
+    part: Literal["", "high", "width"] = ""
+    caps: dict[str, float] = {}
+    documented_max: int = _VALUE_MAX
 
     @property
     def unit_ms(self) -> float:

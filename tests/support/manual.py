@@ -20,7 +20,8 @@ MAIN = (
 def commands_page() -> str:
     """The help of every command, as it appears on a terminal of 100 columns."""
     group = next(value for value in vars(cli).values() if isinstance(value, click.Group))
-    root = click.Context(group, info_name="raftfast", terminal_width=100, max_content_width=100)
+    settings = {**group.context_settings, "terminal_width": 100, "max_content_width": 100}
+    root = click.Context(group, info_name="raftfast", **settings)
     parts = ["# Commands", GENERATED, f"```text\n{group.get_help(root)}\n```"]
     for name in group.list_commands(root):
         command = group.get_command(root, name)

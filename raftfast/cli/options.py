@@ -150,9 +150,11 @@ class ScenarioSource:
 
 def is_preset_name(argument: str | None) -> bool:
     """Return whether an argument names a preset. A file of the same name takes precedence."""
+    if argument is None or os.path.isfile(argument):  # Listing the presets would slow the start.
+        return False
     from ..scenarios import preset
 
-    return argument in preset.names() and not os.path.isfile(argument)
+    return argument in preset.names()
 
 
 def as_argument(path: str) -> str:

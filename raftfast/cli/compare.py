@@ -11,7 +11,7 @@ from click.shell_completion import CompletionItem
 from .._util import cores
 from .._util.limits import INT64_MAX
 from ..errors import InputError
-from .option_types import lengths_ms, rate
+from .option_types import rate
 from .options import (
     FILE,
     RunOptions,
@@ -27,6 +27,7 @@ from .options import (
     preset_option,
     refuse_column_options,
     run_options,
+    stall_ms_option,
     strategy_option,
     where_option,
     whole,
@@ -145,10 +146,7 @@ def _complete_side(
     help="Also estimate needless elections and downtime at this rate of leader stalls, such as "
     "1/day. The value own uses each scenario's stalls.",
 )  # fmt: skip
-@click.option(
-    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
-)  # fmt: skip
+@stall_ms_option
 @click.option(
     "--until", type=click.Choice(("decided",)), help="Add trials until no verdict is undecided.",
 )  # fmt: skip

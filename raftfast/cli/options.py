@@ -19,7 +19,7 @@ from ..errors import InputError
 from ..output.formats import FORMATS
 from ..readers.reading import readings
 from ..scenarios import builtin
-from .option_types import quantity, unit_ms
+from .option_types import lengths_ms, quantity, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -420,6 +420,10 @@ def examples(*commands: str) -> str:
     return "\n  ".join(["\b\nExamples:", *commands])
 
 
+stall_ms_option = click.option(
+    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
+    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
+)  # fmt: skip
 clients_option = click.option(
     "--clients", type=click.Choice(["kubernetes", "patroni", "pd", "cockroachdb"]),
     help="Also count how often this kind of client loses its lease because of an outage.",

@@ -11,7 +11,7 @@ from .._util.printable import in_line
 from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
 from ..tuning.places import PLACES
-from .option_types import lengths_ms, rate, rate_or_zero
+from .option_types import rate, rate_or_zero
 from .options import (
     FILE,
     as_argument,
@@ -24,6 +24,7 @@ from .options import (
     quiet_option,
     repeat,
     seconds,
+    stall_ms_option,
 )
 from .output import picture_options, show
 
@@ -75,10 +76,7 @@ from .output import picture_options, show
     help="How often the leader stalls, such as 1/day. Count only the leader's stalls, which are "
     "about a fifth of the total with five servers.",
 )  # fmt: skip
-@click.option(
-    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
-)  # fmt: skip
+@stall_ms_option
 @click.option(
     "--save", type=FILE, metavar="FILE",
     help="Write the cluster as a scenario, for `raftfast run` and other commands.",

@@ -6,16 +6,20 @@ import signal
 import sys
 from types import FrameType
 
+_KEPT_BYTES = 30 << 20
+
 
 def main() -> int:
     """Run the command line and return its exit code, also if Ctrl-C interrupts its import.
 
     SIGTERM, which stops containers and CI jobs, has the effect of Ctrl-C.
     """
-    # Numpy's threads for linear algebra, of which raftfast has none, wait busily at first. And
-    # imports make many objects, but no garbage to look for.
+    # raftfast needs no threads for linear algebra, and numpy's threads wait busily at first.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    gc.set_threshold(100_000)
+    gc.set_threshold(100_000)  # Imports create many objects, but no garbage.
+    # Once glibc has freed a large block, it keeps freed memory up to that size. Otherwise it
+    # returns every temporary array to the system, and the next array causes page faults again.
+    bytes(_KEPT_BYTES)
     process = os.getpid()
 
     def interrupt(number: int, frame: FrameType | None) -> None:

@@ -144,7 +144,10 @@ def rank(
         if x not in ("point", by, frontier, *swept, *ranges)
     ]
     derived = [name for name in (by, frontier, *per, *ranges, *others) if name in DERIVED]
+    timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
     with result.unchanging():
+        # Read all columns in one pass over the file.
+        result.table.columns([by, *per, *compared, *timeouts], also=result.interval_of(by))
         groups = _groups(result, ranked(result, by, largest=largest, where=where), per)
         chosen = [group.points for group in groups]
         if frontier is not None:
@@ -168,7 +171,7 @@ def rank(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None,
-        edges={} if frontier else _edges(result, groups, [x for x in keys if x not in per]),
+        edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )  # fmt: skip
 
 
@@ -176,9 +179,9 @@ def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) ->
     edges = {}
     for key in keys:
         best = [group.rows[0][key] for group in groups if group.rows]
-        if key.startswith("timeouts.") and all(type(x) in (int, float) for x in best):
-            values = result[key]
-            tried = [*np.unique(values[~np.isnan(values)])] if values.dtype.kind in "if" else []
+        if all(type(x) in (int, float) for x in best):
+            (values,) = result.table.columns([key])
+            tried = [] if result.table.numbers(key) is None else sorted({*values} - {None})
             if len(tried) > 2 and (tried[0] in best or tried[-1] in best):
                 edges[key] = "smallest" if tried[0] in best else "largest"
     return edges

@@ -29,7 +29,6 @@ from .specs.spec import Spec, has_enough, needed_columns
 from .storage.point_table import DERIVED, PointTable
 from .storage.store import RowBlock, Store
 
-_LONGEST_ELECTION = "election_ms.max"
 _SHORT_S = 1e-9  # only in a manipulated file is a session shorter
 
 
@@ -228,9 +227,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         an unknown column, and for a condition that is malformed or does not fit its column.
         """
         by = self.column(metric)
-        conditions, also = self.conditions(where), [*self.interval_of(by), _LONGEST_ELECTION]
         with self.unchanging():
-            meets, (_, values) = self.table.meet(conditions, [by], also)
+            meets, (_, values) = self.table.meet(self.conditions(where), [by], self.interval_of(by))
             points, numbers = self["point"].astype(np.int64), self.table.numbers(by)
             if numbers is None:
                 in_order = sorted(
@@ -259,7 +257,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def _lacks_election(self, column: str) -> NDArray[np.bool_]:
         if column.startswith("election_ms.") and not column.endswith(".count"):
-            return np.asarray(self[_LONGEST_ELECTION] == 0)
+            return np.asarray(self["election_ms.max"] == 0)
         return np.zeros(self["point"].size, dtype=bool)
 
     def conditions(self, where: str | Sequence[str]) -> list[Condition]:

@@ -7,9 +7,9 @@ from dataclasses import asdict, dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from ..._util.toml import inline
 from ..._util.wording import between, counted, decimals, number
 from ...comparisons.metrics import is_rate
-from ...comparisons.sweep_points import text_of
 from ...scenarios.range_parts import short_name
 from ...sweeps.export import as_text
 from ..plots.style import shorten
@@ -238,7 +238,7 @@ def _values(values: Mapping[str, Any]) -> str:
 def _value(value: Any) -> str:
     if isinstance(value, float):
         return f"{value:.4g}"
-    return value if isinstance(value, str) else text_of(value).replace(" ", "")
+    return value if isinstance(value, str) else inline(value).replace(" ", "")
 
 
 def _number(by: str, value: float | None) -> str:

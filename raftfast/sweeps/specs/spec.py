@@ -420,8 +420,7 @@ class Spec:
 
         firsts = map(self._grid.first_points, groups if self._grid.axes else ())
         explicit = np.arange(len(self._grid), self.size)
-        points: list[int] = np.unique(np.concatenate([*firsts, explicit])).tolist()
-        return points
+        return sorted({*np.concatenate([*firsts, explicit]).tolist()})
 
     def _axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
         """Return the axes that set any of these tables and keys."""

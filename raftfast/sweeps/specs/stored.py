@@ -145,12 +145,15 @@ def parse(text: str) -> Any:
         raise InputError(f"is not valid JSON: {error}", key="spec") from None
     level = [tables]
     for _ in range(_DEPTH_MAX):
-        within = [part for value in level for part in _parts(value)]
-        if any(isinstance(part, float) and not math.isfinite(part) for part in within):
-            raise InputError("has a number that is not finite", key="spec")
-        if any(isinstance(part, str) and len(part) > TEXT_MAX for part in within):
-            raise InputError(f"has a string of over {TEXT_MAX:,} characters", key="spec")
-        level = [part for part in within if isinstance(part, dict | list)]
+        parts, level = chain.from_iterable(map(_parts, level)), []
+        for part in parts:
+            if type(part) is float:
+                if not math.isfinite(part):
+                    raise InputError("has a number that is not finite", key="spec")
+            elif isinstance(part, dict | list):
+                level.append(part)
+            elif isinstance(part, str) and len(part) > TEXT_MAX:
+                raise InputError(f"has a string of over {TEXT_MAX:,} characters", key="spec")
     if level:
         raise InputError("is nested too deeply", key="spec")
     return tables

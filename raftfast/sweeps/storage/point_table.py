@@ -28,7 +28,7 @@ DERIVED = (*RANGES, *PART_KEYS)
 """The columns that every sweep has, even if its file does not."""
 
 _KEPT_MAX = 32  # columns
-_ALWAYS_READ = ("point", "trials", "censored", "violations")
+_ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
 
 
 class PointTable:
@@ -83,7 +83,8 @@ class PointTable:
         """Return a column of numbers as a shared array with nan for None, or else None."""
         (values,) = self.columns([name], also)
         if name not in self._arrays:
-            are_numbers = {*map(type, values)} <= {int, float, bool, type(None)}
+            is_statistic = self._places.get(name, 0) >= self.head_size
+            are_numbers = is_statistic or {*map(type, values)} <= {int, float, bool, type(None)}
             self._arrays[name] = np.array(values, dtype=np.float64) if are_numbers else None
         return self._arrays[name]
 

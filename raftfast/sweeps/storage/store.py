@@ -28,6 +28,7 @@ from . import database, sql_schema
 from .migration import OLDEST, migrate
 
 _CHECKED_MAX = 1 << 28  # bytes: checking the pages of a larger file takes seconds
+_CHECKED_TO_READ_MAX = 1 << 25  # bytes: for a larger file, the check takes longer than a query
 _READ_MAX = 1 << 22  # bytes: all points of a smaller file are read when it is opened
 _STEPS = 10_000_000  # of SQLite's virtual machine, between two calls of the progress handler
 _STEPS_A_BYTE = 4  # reading a whole file takes two at most
@@ -159,7 +160,7 @@ class Store:
             self._check_tables(sql_schema.metrics_of(version))
             if version != sql_schema.FORMAT:
                 self._migrate(version, in_place=log)
-            self._check_rows()
+            self._check_rows(_CHECKED_MAX if log else _CHECKED_TO_READ_MAX)
             if log:
                 self._begin_log()
         return self
@@ -217,9 +218,9 @@ class Store:
             raise InputError(problem, source=self.path)
         return int(version)
 
-    def _check_rows(self) -> None:
+    def _check_rows(self, checked_max_bytes: int) -> None:
         size = os.path.getsize(self.path)
-        if size <= _CHECKED_MAX:
+        if size <= checked_max_bytes:
             (verdict,) = self._db.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
                 raise self._damaged(verdict)
@@ -342,11 +343,13 @@ class Store:
         """
         query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
         with self._translate_errors():
-            columns: list[Sequence[Any]] = [*zip(*self._db.execute(query), strict=True)]
-        for name, cells in zip(names, columns, strict=False):
+            # Slices of one flat list take a third less time than transposing a list of rows.
+            flat = [*chain.from_iterable(self._db.execute(query))]
+        columns: list[Sequence[Any]] = [flat[i :: len(names)] for i in range(len(names))]
+        for name, cells in zip(names, columns, strict=True):
             if not _are(self._kinds[name], cells):
                 raise self._damaged(f"its column {name} has a value of the wrong type")
-        return columns or [()] * len(names)
+        return columns
 
     @contextmanager
     def reading(self) -> Iterator[None]:

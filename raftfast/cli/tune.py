@@ -131,7 +131,7 @@ def command(
         if preset is None and (place is None or stalls is None):
             raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")
         if stalls is None:
-            raise click.UsageError("--preset without files needs --stalls and --stall-ms")
+            raise click.UsageError("a preset without files needs --stalls and --stall-ms")
     with reporting(1, "simulations") as progress:
         advice = tune(
             files, goal=goal, needless_per_month=needless * MONTH_DAYS,

@@ -215,9 +215,11 @@ class EtcdLog:
         """Read a block of whole lines."""
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE])
+        # PD writes the lines of its etcd in its own format, without the name of a component.
+        own_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
         for at in range(0, len(block), _SAMPLE):
-            self._add_sample(block, _ETCD.search(block, at, at + _LINE_MAX))
-        for match in _ETCD.finditer(block, max(0, len(block) - _LINE_MAX)):
+            self._add_sample(block, own_line.search(block, at, at + _LINE_MAX))
+        for match in own_line.finditer(block, max(0, len(block) - _LINE_MAX)):
             self._add_sample(block, match)
         if not self.own_ids and (own := _OWN_ID.search(block)):
             for entry in entries(_line_at(block, own.start())[:_SAMPLE], self._clock):
@@ -262,7 +264,7 @@ class EtcdLog:
     def _add_sample(self, block: bytes, match: re.Match[bytes] | None) -> None:
         """Note the time of a line of etcd."""
         if match:
-            self.is_etcd = True
+            self.is_etcd = self.is_etcd or match.re is _ETCD
             line = _line_at(block, match.start())
             if len(line) < _SAMPLE:  # Longer ones have many messages, which are all read.
                 for entry in entries(line, self._clock):
@@ -281,7 +283,7 @@ class EtcdLog:
         understood = False
         if entry.time:
             self._cover(entry.time.at_s)
-            self.is_etcd = self.is_etcd or _ETCD.search(entry.text) is not None
+            self.is_etcd = self.is_etcd or self.system == "pd" or bool(_ETCD.search(entry.text))
             understood = self._add_line(entry, entry.text[:_LINE_MAX], entry.time.at_s)
         if told := _TELLING.findall(entry.text) or _PART.findall(entry.text)[:1]:
             self.read += understood

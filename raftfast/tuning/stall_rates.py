@@ -90,31 +90,34 @@ def of_cluster(data: ClusterData) -> StallRate:
     through the longest ones, averaged over all exponents that fit them: the fewer they are, the
     heavier the tail. If there are none, one is assumed that was just too short to matter.
 
-    Many stalls that cost a leader its leadership leave no line in its log. So elections without a
-    known cause count as stalls, as long as there are as many that a logged stall explains, and with
-    the lengths of the longest stalls. The others may have any cause. With hashicorp/raft, a leader
-    that stepped down without logging a length counts with the least length that is not logged.
+    Many stalls that cause an election leave no line in the log. So for each election that a logged
+    stall explains, one election without a known cause counts as a stall of a similar length. One
+    more counts with the shortest such length, but not for the tail. The rest may have any cause.
+    With hashicorp/raft, a step-down without a logged length counts as the shortest unlogged stall.
 
     Raises InputError if no log of a leader is there, so that nothing is known of stalls.
     """
     seen, days = _observed(data)
     explained, unexplained = data.needless
     hidden: list[float] = []
-    if known := min(explained, unexplained, seen.size):
-        shares = (np.arange(known) + 0.5) / known
-        hidden = np.quantile(seen[-explained:], shares).tolist()
+    doubtful: list[float] = []
     if data.lease_ms is not None:
         # A leader that logs no length has stalled for over three leases, or was cut off.
         hidden = [max(_LOGGED_LEASES * data.lease_ms, *seen[-1:], 0.0)] * data.unmeasured_stalls
+    elif known := min(explained, unexplained, seen.size):
+        shares = (np.arange(known) + 0.5) / known
+        hidden = np.quantile(seen[-explained:], shares).tolist()
+        doubtful = [float(seen[-explained:][0])] if unexplained > known else []
     least_ms = SHORTEST * data.interval_ms
     lengths = np.sort([*seen, *hidden])
     longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / _NEAR)]
     start = longest[0] if longest else least_ms
     # A gamma distribution of the exponent, 1 and 1 before the data, gives this average.
     count, logarithms = max(1, len(longest)), 1 + float(np.log(np.divide(longest, start)).sum())
+    all_lengths = np.sort([*lengths, *doubtful])
 
     def per_day(ms: float) -> float:
-        counted = lengths.size - int(np.searchsorted(lengths, ms, side="right"))
+        counted = all_lengths.size - int(np.searchsorted(all_lengths, ms, side="right"))
         beyond = math.log(max(1.0, ms / start))
         continued = count * (logarithms / (logarithms + beyond)) ** (count + 1)
         return max(counted, continued) / days

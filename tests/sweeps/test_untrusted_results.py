@@ -109,6 +109,7 @@ def test_a_table_whose_pages_refer_to_the_same_page_is_damage(
 ) -> None:
     """SQLite's check would find it, but takes too long for a large file."""
     monkeypatch.setattr(store, "_CHECKED_MAX", 0)
+    monkeypatch.setattr(store, "_CHECKED_TO_READ_MAX", 0)
     monkeypatch.setattr(store, "_READ_MAX", 0)
     monkeypatch.setattr(store, "_STEPS", 100_000)
     monkeypatch.setattr(store, "_STEPS_A_BYTE", 0.5)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
+from typing import get_args
 
 import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast.clusters.cluster_files import read_cluster
-from validation.cluster_files import DAY_S, History, write_ping
+from validation.cluster_files import DAY_S, Form, History, write_ping
 
 from ..support.command import raftfast as command
 
@@ -101,6 +102,12 @@ def test_logs_of_pd_get_the_settings_of_pd(tmp_path, options):
     assert "election-interval" in advice["text"]["configuration"]
 
 
+@pytest.mark.parametrize("form", get_args(Form))
+def test_the_quiet_days_after_the_last_stall_count(tmp_path, form):
+    files = stalling([1700], started()).write_logs(tmp_path, 20, form)
+    assert read_cluster(files).leader_days == pytest.approx(20, abs=0.01)
+
+
 @pytest.mark.parametrize("form", ["text", "json"])
 def test_a_rotated_log_tells_that_there_is_no_pre_vote(tmp_path, form):
     history = stalling([1700, 2000], has_pre_vote=False)
@@ -158,6 +165,22 @@ def test_one_incident_is_not_a_rate(tmp_path):
 def test_elections_under_an_earlier_timeout_do_not_count_against_this_one():
     advice = tune("--demo", "-p", "election-timeout=1700")
     assert advice["finding"].startswith("Keep 1700 ms: it meets your limit")
+
+
+def test_a_timeout_that_meets_the_limit_stays_although_it_has_cost_an_election(tmp_path):
+    history = stalling([350, 420, 300, 510, 380, 450, 330, 2400], started())
+    advice = tune(*history.write_logs(tmp_path, 30))
+    assert advice["observed"]["elections"]["stall"] == 1
+    assert advice["current"]["needless_per_month"] <= 1
+    assert advice["recommended"]["settings"] == advice["current"]["settings"]
+    assert advice["finding"].startswith("Keep 1000 ms")
+
+
+def test_the_advice_does_not_stop_one_step_short_of_the_limit(tmp_path):
+    history = stalling([6700, 2300, 6900, 7000], started(500, 3000, version="3.4.21"))
+    advice = tune(*history.write_logs(tmp_path, 16, "pd"))
+    assert (advice["reason"], advice["reached"]) == ("longer", True)
+    assert advice["recommended"]["needless_per_month"] <= 1
 
 
 def test_a_bound_of_the_search_is_named():

@@ -61,14 +61,14 @@ def test_rates_are_counted_and_continued():
     assert without == with_many
 
 
-def test_as_many_unexplained_elections_as_explained_ones_count_as_stalls():
+def test_unexplained_elections_count_as_stalls_up_to_one_more_than_the_explained_ones():
     lengths_ms = (300, 1500, 2500)
 
     def per_day(explained: int, unexplained: int) -> float:
         return of_cluster(data(lengths_ms, unexplained, explained=explained)).per_day(1400)
 
     assert [per_day(0, 9), per_day(1, 1), per_day(2, 1), per_day(2, 9)] == pytest.approx(
-        [0.2, 0.3, 0.3, 0.4]
+        [0.2, 0.3, 0.3, 0.5]
     )
 
 

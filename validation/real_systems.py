@@ -40,7 +40,8 @@ NAMESPACES = ("--net", "--pid", "--mount-proc", "--fork", "--kill-child")
 def measure(system: str, folder: Path, settings: dict[str, int], end: float) -> None:
     """Run a cluster until the monotonic time `end`, and write what happened to measured.csv.
 
-    It has the length of each pause in s, 0 for a crash, and the ms until a new leader.
+    Each line has the length of a pause in s, or 0 for a crash, and the ms until a new leader. At
+    least one crash is measured.
     """
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     cluster = SYSTEMS[system](folder, settings)
@@ -49,7 +50,7 @@ def measure(system: str, folder: Path, settings: dict[str, int], end: float) -> 
         print(cluster.version(), file=file)
         for number in range(sys.maxsize):
             settled_s = random.uniform(*cluster.settle_s)
-            if time.monotonic() + settled_s > end:
+            if number and time.monotonic() + settled_s > end:
                 return
             time.sleep(settled_s)
             if number % 3 == 2 and cluster.pauses_s[1]:

@@ -232,17 +232,13 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
     Raises InputError if all thresholds need a baseline, as the check could not fail.
     """
     path = os.path.join(os.path.dirname(wanted.source), _BASELINE)
-    beside = os.path.isfile(path)
+    beside, against = os.path.isfile(path), f"--against {shlex.quote(path)}"
     if wanted.needs_baseline(is_measured=is_measured):
-        options = (
-            f"--against {shlex.quote(path)}"
-            if beside
-            else f"--save {_BASELINE}, later --against it"
-        )
+        options = against if beside else f"--save {_BASELINE}, later --against it"
         problem = f"all thresholds are relative to a baseline; use {options}"
         raise InputError(problem, source=wanted.source)
     if beside:
-        advise(f"{path} is not used; to use it, add --against {shlex.quote(path)}")
+        advise(f"{path} is not used; to use it, add {against}")
 
 
 def _write_summary(shown: CheckReport) -> None:

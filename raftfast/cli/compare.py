@@ -24,6 +24,7 @@ from .options import (
     examples,
     is_given,
     keys_option,
+    parse_axes,
     preset_option,
     refuse_column_options,
     run_options,
@@ -31,27 +32,16 @@ from .options import (
     strategy_option,
     where_option,
     whole,
-)  # fmt: skip
+)
 from .output import check_safety, picture_options, show
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
-    from ..sweeps.specs.axes import Axis
     from .variants import Variant
 
 _ALWAYS = {"words", "form", "mode", "quiet"}
-_SIMULATION = {
-    "lists",
-    "ranges",
-    "file",
-    "preset",
-    "builtin",
-    "strategy",
-    "overrides",
-    "trials",
-    "seed",
-    "jobs",
-}
+_SCENARIO = {"file", "preset", "builtin", "strategy", "overrides"}
+_SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
     "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
@@ -196,9 +186,7 @@ def command(
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)
-        alone = not (words or lists or ranges or strategy) and common == ScenarioSource(
-            None, None, ()
-        )
+        alone = not (words or lists or ranges or strategy) and common == ScenarioSource()
         if alone and len(files) == 1 and not measured:
             problem = f"{files[0]}: add another file of measured times, or a scenario"
             raise InputError(problem, key="compare")
@@ -218,29 +206,18 @@ def command(
     options |= {"metrics": _names(metrics), "band": band / 100}
     from .variants import named, variants, with_strategies
 
-    axes = _axes(ranges, lists, preset or next(iter(words), None))
+    axes = parse_axes(ranges, lists, preset or next(iter(words), None))
     common, axes = with_strategies(strategy, words, common, axes)
     if measured:
         compare_with_measured(words, common, axes, measured, settings)
     elif by is not None:
-        _compare_points(
-            words, by, {**options, "where": where, "jobs": cores.workers(settings.jobs)}
-        )
+        options |= {"where": where, "jobs": cores.workers(settings.jobs)}
+        _compare_points(words, by, options)
     else:
         sides = variants(words, common, axes)
         options["reference"] = named(options["reference"], sides)
         options["stalls"] = (stalls, stall_ms) if stall_ms else stalls
         _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
-
-
-def _axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
-    if not ranges and not lists:
-        return []
-    from ..scenarios.settings import of_preset
-    from ..sweeps.specs.axes import parse_list, parse_range
-
-    with of_preset(preset):
-        return [*map(parse_range, ranges), *map(parse_list, lists)]
 
 
 def _names(metrics: str | None) -> list[str]:

@@ -68,7 +68,7 @@ def command(
     The real clock supports the rules of the Raft paper, pre-votes, and networks with latency and
     loss. Ticks, disks, faults and the rules of most real systems can only be simulated.
     """
-    is_default = source == ScenarioSource(None, None, source.overrides)
+    is_default = source == ScenarioSource(overrides=source.overrides)
     scenario = _default(source) if is_default else source.load()
     from ..runs.live.cluster import live
 

@@ -20,18 +20,20 @@ from ..comparisons.measured import (
     single_times,
 )
 from ..errors import InputError
+from ..output.reports.benchmarks import BenchmarksReport
+from ..output.reports.measured import FilesReport, Fit, FitReport
 from ..readers.elections import ElectionTimes, default_name
 from ..scenarios.preset import names
 from ..sweeps.storage.database import is_database
 from .options import RunOptions, ScenarioSource, advise, asked
 from .output import show
-from .variants import sides_of, variants
+from .run import report_violations, simulate
+from .variants import Variant, sides_of, variants
 
 if TYPE_CHECKING:
     from .._util.array_types import Floats
     from ..runs.result import Result
     from ..sweeps.specs.axes import Axis
-    from .variants import Variant
 
 _TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
 
@@ -73,9 +75,6 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     Benchmarks are matched by name. Raises InputError for a file that cannot be read, and if the
     first file has none in common with another.
     """
-    from ..output.reports.benchmarks import BenchmarksReport
-    from ..output.reports.measured import FilesReport
-
     every = read_series(paths, "compare")
     files = {
         path: joined_elections(
@@ -96,19 +95,10 @@ def compare_files(paths: Sequence[str], band: float) -> None:
             for path, name in mains.items()
             if name is not None
         }
-        (compared,) = compare_benchmarks([sides], [first], band)
-        show(FilesReport(compared, any(side.are_means for side in sides.values())))
+        show(_reports([sides], first, band)[0])
         return
     benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
-    reports = {
-        name: FilesReport(compared, any(side.are_means for side in sides.values()))
-        for name, sides, compared in zip(
-            common,
-            benchmarks,
-            compare_benchmarks(benchmarks, [first] * len(common), band),
-            strict=True,
-        )
-    }
+    reports = dict(zip(common, _reports(benchmarks, first, band), strict=True))
     unmatched = {
         path: [
             name if elections.has_times else f"{name} (every run failed)"
@@ -118,6 +108,15 @@ def compare_files(paths: Sequence[str], band: float) -> None:
         for path, series in every.items()
     }
     show(BenchmarksReport(reports, {path: names for path, names in unmatched.items() if names}))
+
+
+def _reports(
+    benchmarks: Sequence[dict[str, Elections]], reference: str, band: float
+) -> list[FilesReport]:
+    """Compare the files of each benchmark with the reference file."""
+    comparisons = compare_benchmarks(benchmarks, [reference] * len(benchmarks), band)
+    are_means = (any(side.are_means for side in sides.values()) for sides in benchmarks)
+    return [*map(FilesReport, comparisons, are_means)]
 
 
 def compare_with_measured(
@@ -133,9 +132,6 @@ def compare_with_measured(
     words, common, axes: as for `variants.variants`, but one scenario is enough. Raises InputError
     for a scenario without a failover, and for a file that cannot be read.
     """
-    from ..output.reports.measured import Fit, FitReport
-    from .run import report_violations
-
     sides = variants(words, common, axes) if axes else sides_of(words, common)
     measured = {path: _with_time(path) for path in paths}
     results = [(side, _simulate(side, settings)) for side in sides]
@@ -169,8 +165,6 @@ def _with_time(path: str) -> Floats:
 
 
 def _simulate(side: Variant, settings: RunOptions) -> Result:
-    from .run import simulate
-
     scenario = side.load()
     if scenario.stop.on == "duration":
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"

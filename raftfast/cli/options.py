@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -23,6 +23,7 @@ from .option_types import lengths_ms, quantity, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
+    from ..sweeps.specs.axes import Axis
 
 FILE = click.Path(dir_okay=False)
 MODES = ("auto", "bar", "plain", "none")
@@ -80,9 +81,9 @@ def seconds(text: str) -> float:
 class ScenarioSource:
     """The arguments that describe a scenario, as typed. With `point`, `path` is a results file."""
 
-    path: str | None
-    preset: str | None
-    overrides: tuple[str, ...]
+    path: str | None = None
+    preset: str | None = None
+    overrides: tuple[str, ...] = ()
     builtin: str | None = None
     point: int | None = None
     strategy: str | None = None
@@ -148,6 +149,17 @@ class ScenarioSource:
         return words + [word for text in self.overrides for word in ("-p", text)]
 
 
+def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
+    """Return the axes of the options -P and -L, which may name the settings of the preset."""
+    if not ranges and not lists:
+        return []
+    from ..scenarios.settings import of_preset
+    from ..sweeps.specs.axes import parse_list, parse_range
+
+    with of_preset(preset):
+        return [*map(parse_range, ranges), *map(parse_list, lists)]
+
+
 def is_preset_name(argument: str | None) -> bool:
     """Return whether an argument names a preset. A file of the same name takes precedence."""
     if argument is None or os.path.isfile(argument):  # Listing the presets would slow the start.
@@ -203,6 +215,11 @@ def _check_path(path: str) -> None:
 def keep(ctx: click.Context, param: click.Parameter, value: Any) -> None:
     """The callback of an option whose value `asked` returns."""
     ctx.meta[f"raftfast.{param.name}"] = value
+
+
+def kept_option(*names: str, **settings: Any) -> Decorator:
+    """Declare an option that is not passed to the command, but that `asked` returns."""
+    return click.option(*names, expose_value=False, **{"callback": keep, **settings})
 
 
 def asked(name: str) -> Any:
@@ -358,10 +375,9 @@ scenario_options = combined(
 
 def format_option(*formats: str) -> Decorator:
     """--format, one of these, by default the first, for `output.show`."""
-    kind = click.Choice(formats)
-    return click.option(
-        "--format", "form", type=kind, default=formats[0], show_default=True, callback=keep,
-        expose_value=False, help="Output format. --json is short for --format json.",
+    return kept_option(
+        "--format", "form", type=click.Choice(formats), default=formats[0], show_default=True,
+        help="Output format. --json is short for --format json.",
     )  # fmt: skip
 
 
@@ -380,9 +396,7 @@ where_option = click.option(
     "election_ms.p99<1.5s' or cluster.nodes=3,5. The operators <=, >, >= and != work, too. "
     "Repeatable.",
 )  # fmt: skip
-quiet_option = click.option(
-    "-q", "--quiet", is_flag=True, callback=keep, expose_value=False, help=_QUIET,
-)  # fmt: skip
+quiet_option = kept_option("-q", "--quiet", is_flag=True, help=_QUIET)
 seed_option = click.option(
     "-s", "--seed", type=whole(0, SEED_MAX), metavar="S",
     help="Random seed.  [default: from the scenario]",
@@ -399,10 +413,9 @@ def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command
         "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
         help="Number of workers, which does not change the result.  [default: all cores]",
     )  # fmt: skip
-    about = "How to show progress on stderr; auto picks a bar on a terminal, and otherwise lines."
-    progress = click.option(
+    progress = kept_option(
         "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
-        callback=keep, expose_value=False, help=about,
+        help="How to show progress on stderr; auto picks a bar on a terminal, and otherwise lines.",
     )  # fmt: skip
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
     return combined("settings", RunOptions, *options)(command)
@@ -431,18 +444,18 @@ clients_option = click.option(
 
 
 column_options = together(
-    click.option(
-        "--column", metavar="NAME", callback=keep, expose_value=False,
+    kept_option(
+        "--column", metavar="NAME",
         help="The column with the measured times, by its heading or its number from 1. It can "
         "also name a sheet, a benchmark or a metric.",
     ),
-    click.option(
-        "--unit", type=unit_ms, metavar="UNIT", callback=keep, expose_value=False,
+    kept_option(
+        "--unit", type=unit_ms, metavar="UNIT",
         help="The unit of measured times if their file does not state one: ns, us, ms or s.  "
         "[default: ms]",
     ),
-    click.option(
-        "--per", metavar="COLUMN", callback=keep, expose_value=False,
+    kept_option(
+        "--per", metavar="COLUMN",
         help="Group the measured times by the setting in this column. The value none pools all "
         "rows.",
     ),

@@ -11,7 +11,7 @@ from .._util import extras
 from .._util.files import check_name
 from ..errors import InputError, RunError
 from ..output import formats
-from .options import advise_readings, asked, keep, repeat, together
+from .options import advise_readings, asked, keep, kept_option, repeat, together
 
 if TYPE_CHECKING:
     from ..output.plots.heat_map import Layout
@@ -91,29 +91,20 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
 
 
 picture_options = together(
-    click.option(
-        "--plot", metavar="FILE", callback=_can_write, expose_value=False,
+    kept_option(
+        "--plot", metavar="FILE", callback=_can_write,
         help="Also save a plot of the result as a .svg, .png or .pdf file.",
     ),
-    click.option(
-        "--report", metavar="FILE", callback=_can_write, expose_value=False,
+    kept_option(
+        "--report", metavar="FILE", callback=_can_write,
         help="Also save a self-contained HTML report.",
     ),
 )  # fmt: skip
 """--plot and --report, for `draw`."""
 
 axes_options = together(
-    click.option(
-        "--x", metavar="KEY", callback=keep, expose_value=False,
-        help="Draw this key along the horizontal axis.",
-    ),
-    click.option(
-        "--y", metavar="KEY", callback=keep, expose_value=False,
-        help="Draw this key along the vertical axis.",
-    ),
-    click.option(
-        "--facet", metavar="KEY", callback=keep, expose_value=False,
-        help="Draw a panel for each value of this key.",
-    ),
-)  # fmt: skip
+    kept_option("--x", metavar="KEY", help="Draw this key along the horizontal axis."),
+    kept_option("--y", metavar="KEY", help="Draw this key along the vertical axis."),
+    kept_option("--facet", metavar="KEY", help="Draw a panel for each value of this key."),
+)
 """--x, --y and --facet, for `layout`."""

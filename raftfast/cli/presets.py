@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Mapping
-from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING
 
@@ -12,7 +10,6 @@ import click
 
 from ..output import formats
 from ..output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
-from ..output.reports.words import WIDTH
 from .options import complete_preset, format_option
 from .output import show
 
@@ -66,15 +63,12 @@ def command(name: str | None, lists_all: bool) -> None:
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
     shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
     name_width = max(map(len, shown))
-    shorten = partial(
-        textwrap.shorten, width=WIDTH - name_width - 2, placeholder=" ...", break_on_hyphens=False
-    )
     terminal: list[Item] = []
     cells: list[list[str]] = []
     for group, heading in _HEADINGS.items():
         texts = {name: about.summary for name, about in shown.items() if about.group == group}
-        rows = [[name.ljust(name_width), shorten(text)] for name, text in texts.items()]
-        terminal += [Heading(heading), Table([], rows, (0, 1))]
+        rows = [[name.ljust(name_width), text] for name, text in texts.items()]
+        terminal += [Heading(heading), Table([], rows, (0, 1), 1, is_prose=True)]
         cells += [[CodeText(name), text] for name, text in texts.items()]
     if older := len(presets) - len(shown):
         terminal.append(Aside(f"For {older} presets of older versions: raftfast presets --all"))

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, groupby
 from typing import TYPE_CHECKING
 
 import click
 
 from .._util.toml import inline, pairs
-from .._util.wording import joined
+from .._util.wording import joined, time
 from ..output import formats
 from ..output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
 from ..output.reports.words import WIDTH
@@ -24,19 +24,20 @@ if TYPE_CHECKING:
 
     Named = Mapping[str, NamedStrategy]
 
-_LABEL_WIDTH, _NAME_WIDTH = 16, 19
-_LINES = 2
+_NAME_WIDTH = 21
+_BLANK = Lines([""], indent=0)
 _CONDITIONS = (
-    "Average failover, and needless elections with a stall of 0.2 to 5 s a day; five servers, "
-    "election_ms = [1000, 2000]."
+    "The figures are the average failover time and the rate of needless elections, for five "
+    "servers with election_ms = [1000, 2000] whose leader stalls once a day for 0.2 to 5 s."
 )
 _OWN = (
-    "A strategy of your own is a formula, such as --strategy 'low_ms + step*server + 5*u' -p "
-    "timeouts.parameters.step=20. It can use server, nodes, campaigning, lost (campaigns in a "
+    "To try your own strategy, give a formula, such as --strategy 'low_ms + step*server + 5*u' -p "
+    "timeouts.parameters.step=20. It can use server, nodes, campaigning, lost (campaigns lost in a "
     "row), low_ms, high_ms, u (random, from 0 to 1), uniform_ms, now_ms, term, previous_ms, "
     "campaign_ms and gap_ms. --strategy FILE.py:Class loads a class whose method timeout_ms(draw) "
-    "gets the same fields."
+    "receives the same fields."
 )
+_MORE = "For the timers and voting rules of real systems, add --verbose."
 _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 
@@ -52,14 +53,19 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     "strategies", short_help="List the timeout strategies and voting rules, or show one."
 )
 @click.argument("name", required=False, metavar="[NAME]", shell_complete=_complete)
+@click.option(
+    "-v", "--verbose", is_flag=True,
+    help="Also list the timers and voting rules of real systems. Other formats always do.",
+)  # fmt: skip
 @format_option(*formats.FORMATS)
-def command(name: str | None) -> None:
-    """List the strategies, or show those called NAME: what each does, its source, and its TOML.
+def command(name: str | None, verbose: bool) -> None:
+    """List the timeout strategies, or show the definition and the source of the strategy NAME.
 
-    The named strategies come first: --strategy selects them in run, compare, sweep, trace and
-    check. The timers and voting rules of real systems follow, with who uses them and when they
-    hurt. For these, NAME is a key such as timeouts.timer, a value such as poll, or both:
-    timeouts.timer=poll.
+    You can pass a named strategy to the --strategy option of run, compare, sweep, trace and check.
+
+    NAME can also be a timer or a voting rule of real systems. Give a key such as timeouts.timer, a
+    value such as poll, or both, as in timeouts.timer=poll. The output then shows which systems use
+    the rule, and when it does harm.
     """
     from msgspec.structs import asdict
 
@@ -73,7 +79,7 @@ def command(name: str | None) -> None:
         if name is not None:
             return [*chain(*map(_named_page, named.items())), *chain(*map(_page, entries))]
         if width:
-            return [*_named_list(named), *_list(entries)]
+            return _list(named, entries if verbose else ())
         return [_named_table(named), _table(entries), *_best()]
 
     described = [{"name": name, **asdict(strategy)} for name, strategy in named.items()]
@@ -89,25 +95,6 @@ def command(name: str | None) -> None:
 def _named_table(named: Named) -> Table:
     rows = [[CodeText(name), _plain(x.what), _definition(x), x.source] for name, x in named.items()]
     return Table(["named strategy", "what it does", "definition", "source"], rows, range(4))
-
-
-def _named_list(named: Named) -> list[Item]:
-    """Every named strategy and what it does."""
-    lines = (
-        line
-        for name, strategy in named.items()
-        for line in textwrap.wrap(
-            _plain(strategy.what),
-            WIDTH,
-            initial_indent=f"  {name:<{_NAME_WIDTH}}  ",
-            subsequent_indent=" " * (_NAME_WIDTH + 4),
-        )
-    )
-    return [
-        Strong("Named strategies, for --strategy NAME"),
-        Lines([*lines, ""], indent=0),
-        Lines([*textwrap.wrap(_OWN, WIDTH), ""], indent=0),
-    ]
 
 
 def _plain(text: str) -> str:
@@ -143,25 +130,19 @@ def _table(entries: Sequence[CatalogEntry]) -> Table:
     return Table(header, [[CodeText(x.name), x.what, x.who, x.hurts] for x in entries], range(4))
 
 
-def _list(entries: Sequence[CatalogEntry]) -> list[Item]:
-    """Every value and what it does, grouped by key."""
-    indent = " " * (_LABEL_WIDTH + 4)
-    items: list[Item] = []
+def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
+    """Every named strategy, and then every value of each key, with what it does."""
+
+    def table(rows: Iterable[tuple[str, str]]) -> Table:
+        cells = [(f"  {name}".ljust(_NAME_WIDTH), _plain(text)) for name, text in rows]
+        return Table([], cells, (0, 1), 1, is_prose=True)
+
+    items: list[Item] = [Strong("Named strategies, for --strategy NAME")]
+    items += [table((name, x.what) for name, x in named.items()), _BLANK, _OWN, _BLANK]
     for key, group in groupby(entries, key=lambda entry: entry.key):
-        lines: list[str] = []
-        for entry in group:
-            label = textwrap.shorten(entry.label, _LABEL_WIDTH, placeholder=" ...")
-            lines += textwrap.wrap(
-                entry.what,
-                WIDTH,
-                initial_indent=f"  {label:<{_LABEL_WIDTH}}  ",
-                subsequent_indent=indent,
-                max_lines=_LINES,
-                placeholder=" ...",
-            )
-        items += [Strong(key), Lines(lines, indent=0)]
-    hint = "Who uses one, when it hurts, what it costs, and its TOML: raftfast strategies NAME"
-    return [*items, *_best(), Aside(hint)]
+        items += [Strong(key), table((entry.label, entry.what) for entry in group)]
+    items += [_BLANK, *_best()] if entries else [Aside(_MORE)]
+    return [*items, Aside("For the details of a strategy, run: raftfast strategies NAME")]
 
 
 def _best() -> list[Item]:
@@ -183,15 +164,13 @@ def _best() -> list[Item]:
     ]
     rows.append(["all others, about", *(_cost(known[place]["default"]) for place in known)])
     return [
-        Strong("Fast failover or few needless elections: no other one is better in both"),
+        Strong("Rules that no other rule beats in both failover time and needless elections"),
         Table(["", *known], rows),
         _CONDITIONS,
     ]
 
 
 def _cost(cost: Sequence[float]) -> str:
-    from .._util.wording import time
-
     return f"{time(cost[0])}, {cost[1]:.0f}/month"
 
 

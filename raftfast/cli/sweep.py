@@ -28,6 +28,7 @@ from .options import (
     examples,
     is_preset_name,
     keys_option,
+    parse_axes,
     preset_option,
     repeat,
     run_options,
@@ -137,17 +138,14 @@ def command(
     print the same as `raftfast export`, and json prints the same as `raftfast status`.
     """
     from ..output.reports.ranking import SweepReport
-    from ..scenarios.settings import of_preset
     from ..sweeps.runner import check_code, shard_of, sweep
-    from ..sweeps.specs.spec import parse_list, parse_range
     from ..sweeps.storage.database import is_database
     from .progress import reporting
     from .strategy_options import Loader
 
     preset, file = (file, None) if preset is None and is_preset_name(file) else (preset, file)
     loader = Loader(strategy)
-    with of_preset(preset):
-        axes = loader.axes([*map(parse_range, ranges), *map(parse_list, lists)])
+    axes = loader.axes(parse_axes(ranges, lists, preset))
     keys, path = loader.overrides(overrides), out
     with loader.blaming_option():
         if file is not None and is_database(file):

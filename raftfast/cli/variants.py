@@ -16,6 +16,7 @@ from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios.named_strategies import is_parameter, named as named_strategies
 from ..scenarios.preset import is_file
+from ..scenarios.range_parts import short_name
 from ..sweeps.storage.database import is_database
 from .options import ScenarioSource, advise, advise_once
 
@@ -49,11 +50,8 @@ class Variant:
             return self.source.load(warns=False)
         except InputError as error:
             for key, option in self.keys.items():
-                if (
-                    error.source == "-p"
-                    and error.key
-                    and (error.key.startswith(key) or key.startswith(error.key))
-                ):
+                is_same = error.key and (error.key.startswith(key) or key.startswith(error.key))
+                if error.source == "-p" and is_same:
                     raise InputError(error.problem, key=error.key, source=option) from None
             raise
 
@@ -97,9 +95,8 @@ def with_strategies(
 
 def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
     with suppress(InputError):  # The variants report it, unless they complete the scenario.
-        return (_source(words[0], common) if words else common).load(
-            warns=False
-        ).strategy is not None
+        source = _source(words[0], common) if words else common
+        return source.load(warns=False).strategy is not None
     return False
 
 
@@ -179,8 +176,6 @@ def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -
 def _variant(
     common: ScenarioSource, values: dict[str, Any], options: Mapping[str, str | None]
 ) -> Variant:
-    from ..scenarios.range_parts import short_name
-
     source = common
     for key, value in values.items():
         if key in _FIELDS and value != _OWN:

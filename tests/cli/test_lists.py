@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import io
 import json
-import re
 import tomllib
 from pathlib import Path
 from typing import Any
@@ -31,15 +30,14 @@ def _csv(*arguments: str) -> list[dict[str, str]]:
 # presets
 
 
-def test_presets_lists_each_on_a_line_of_80_columns() -> None:
-    *lines, last = raftfast("presets", "--all").stdout.splitlines()
+def test_presets_lists_each_with_its_whole_summary() -> None:
+    text = raftfast("presets", "--all").stdout
+    *lines, last = text.splitlines()
     assert "raftfast presets NAME" in last
-    lines = [line for line in lines if line[0].islower()]
-    assert sorted(line.split()[0] for line in lines) == preset.names()
+    assert sorted(line.split()[0] for line in lines if line[0].islower()) == preset.names()
     assert max(map(len, lines)) <= 80
-    # The visible part of the line must tell two versions of a system apart.
-    taught = [re.sub(r"\d+\.\d[.\d]*", "", line.partition(" ")[2]) for line in lines]
-    assert len(set(taught)) == len(taught)
+    for name in preset.names():
+        assert "".join(preset.describe(name).summary.split()) in "".join(text.split())
 
 
 @pytest.mark.parametrize("name", preset.names())
@@ -110,8 +108,9 @@ def test_an_unknown_preset_has_no_description() -> None:
 # strategies
 
 
-def test_strategies_are_listed_by_key_in_one_or_two_lines_each() -> None:
-    found, _, costs = raftfast("strategies").stdout.partition("Fast failover or few needless")
+def test_strategies_are_listed_by_key_on_request() -> None:
+    assert "timeouts.timer" not in raftfast("strategies").stdout
+    found, _, costs = raftfast("strategies", "-v").stdout.partition("\nRules that no other rule")
     assert " ".join(costs.split()).endswith("raftfast strategies NAME")
     assert max(map(len, costs.splitlines())) <= 80
     named, first, rest = found.partition("timeouts.timer\n")
@@ -121,7 +120,7 @@ def test_strategies_are_listed_by_key_in_one_or_two_lines_each() -> None:
     assert [line for line in lines if not line.startswith(" ")] == keys
     entries = [line for line in lines if line.startswith("  ") and line[2] != " "]
     assert len(entries) == len(ENTRIES)
-    assert len(lines) <= len(keys) + 2 * len(ENTRIES)
+    assert all("".join(x.what.replace("`", "").split()) in "".join(rest.split()) for x in ENTRIES)
     assert max(map(len, lines)) <= 80
 
 

@@ -7,12 +7,14 @@ import shlex
 
 import pytest
 
+from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 
 @pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
-def test_a_name_is_no_workflow_command(tmp_path, name, form):
+def test_a_name_is_no_workflow_command(tmp_path, monkeypatch, name, form):
+    shorten_turns(monkeypatch)
     (tmp_path / "c.toml").write_text(f"trials = 10\n[[scenario]]\nname = {json.dumps(name)}\n")
     for option in ("--save", "--against"):
         done = command("check", "c.toml", "--github", option, "b", "--format", form, cwd=tmp_path)
@@ -30,7 +32,5 @@ def test_markdown_has_no_strikethrough_and_no_formulas():
 def test_commands_in_errors_can_be_pasted(tmp_path):
     name = "prod (eu); one"
     (tmp_path / "c.toml").write_text('[[scenario]]\nname = "a"\n')
-    pasted = command("check", "c.toml", "--against", name, cwd=tmp_path).stderr.partition("with ")[
-        2
-    ]
-    assert shlex.split(pasted) == ["--save", name]
+    error = command("check", "c.toml", "--against", name, cwd=tmp_path).stderr
+    assert shlex.split(error.partition("with ")[2]) == ["--save", name]

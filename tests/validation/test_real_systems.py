@@ -117,7 +117,7 @@ def test_pauses_of_mongodb() -> None:
     reason="needs root, etcd, unshare and ip",
 )
 def test_the_command_measures_an_installed_system() -> None:
-    command = [sys.executable, "validation/real_systems.py", "etcd", "--minutes=0.2"]
+    command = [sys.executable, "validation/real_systems.py", "etcd", "--minutes=0"]
     done = subprocess.run(
         command, cwd=ROOT, env=environment(), capture_output=True, text=True, check=True
     )

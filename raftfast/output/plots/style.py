@@ -90,12 +90,7 @@ def style() -> Iterator[None]:
 
 
 def new_figure(
-    title: str,
-    facts: str = "",
-    height_in: float = 4.5,
-    held: str = "",
-    *,
-    made: str = "Simulated",
+    title: str, facts: str = "", height_in: float = 4.5, held: str = "", *, made: str = "Simulated"
 ) -> Figure:
     """An empty figure; its `subplots` adds axes.
 

@@ -139,9 +139,8 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
 def time_axis(shown: Timeline) -> TimeAxis:
     """The time axis of the picture."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
-    messages = [message for message in arrived if message.kind != "heartbeat"] or arrived[
-        : 3 * shown.servers
-    ]
+    messages = [message for message in arrived if message.kind != "heartbeat"]
+    messages = messages or arrived[: 3 * shown.servers]
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
@@ -197,10 +196,8 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
         if not matching:
             continue
         begin = np.array([(axis.position(message.from_ms), message.sender) for message in matching])
-        way = (
-            np.array([(axis.position(message.to_ms), message.receiver) for message in matching])
-            - begin
-        )
+        end = np.array([(axis.position(message.to_ms), message.receiver) for message in matching])
+        way = end - begin
         fates = np.array([message.fate for message in matching])
         way[fates == "lost", 1] = 0.5 * np.sign(way[fates == "lost", 1])
         late = fates == _LATE

@@ -81,11 +81,8 @@ class CheckReport(Report):
         """The heading, the results to show one by one, and the others of each scenario, and of
         measured elections."""
         for checked in self.report.checked:
-            yield (
-                f"{checked.name}: {_how(checked)}",
-                *_split_rest(checked, self.is_verbose),
-                checked,
-            )
+            heading = f"{checked.name}: {_how(checked)}"
+            yield heading, *_split_rest(checked, self.is_verbose), checked
         for part in self.report.measured:
             yield _elections(part, self.report.baseline is not None), part.results, (), None
 
@@ -114,10 +111,7 @@ class CheckReport(Report):
         return Table(header, rows, (0, 1, -1))
 
     def _changes(self) -> list[str]:
-        checked = self.report.checked
-        lines = [
-            f"- {scenario.name}: {change}" for scenario in checked for change in scenario.changes
-        ]
+        lines = [f"- {x.name}: {change}" for x in self.report.checked for change in x.changes]
         return ["Differences from the baseline:", *lines] if lines else []
 
     def _headline(self) -> str:
@@ -220,11 +214,8 @@ def _split_rest(
     for result in checked.results:
         if result.status == CHANGED and result.metric.endswith(".faster"):
             continue  # A probability between both runs, not a value that changed.
-        quiet = (
-            result.threshold is not None
-            and not result.has_own_threshold
-            and result.status != BREACHED
-        )
+        is_covered = result.threshold is not None and not result.has_own_threshold
+        quiet = is_covered and result.status != BREACHED
         quiet |= result.status == CHANGED and not is_verbose
         (rest if quiet else shown).append(result)
     return sorted(shown, key=lambda result: _ORDER.index(result.status)), rest
@@ -234,11 +225,8 @@ def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
     """A status and a line for the metrics that only "*" covers, and for those without any."""
     if covered := [result for result in rest if result.status != CHANGED]:
         yield OK, _rest_words(covered)
-    if changed := [result.metric for result in rest if result.status == CHANGED]:
-        yield (
-            CHANGED,
-            f"{counted(len(changed), 'metric')} without a threshold; --verbose lists them",
-        )
+    if changed := len(rest) - len(covered):
+        yield CHANGED, f"{counted(changed, 'metric')} without a threshold; --verbose lists them"
 
 
 def _rest_words(rest: Sequence[CheckResult]) -> str:

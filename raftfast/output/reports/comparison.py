@@ -297,17 +297,11 @@ class ComparisonReport(Report):
             (f"{self._label(pair.name)}{f' ({_common(pair.group)})' if pair.group else ''}", rows)
             for pair, rows in shown
         )
+        more = [x.more_trials for _, rows in shown for x in rows if x.more_trials is not None]
+        is_in_reach = more and compared.trials + min(more) <= MAX_TRIALS
         if lines and compared.by is not None:
             lines.append("To add trials, repeat the sweep with a larger -n")
-        elif (
-            self.results
-            and compared.looks == 1
-            and any(
-                row.more_trials is not None and compared.trials + row.more_trials <= MAX_TRIALS
-                for _, rows in shown
-                for row in rows
-            )
-        ):
+        elif self.results and compared.looks == 1 and is_in_reach:
             lines.append("To add trials until no verdict is undecided: --until decided")
         return lines
 
@@ -344,19 +338,11 @@ def _price_section(
     rows = []
     for price in sorted(prices, key=lambda price: price.expectation.failover_ms):
         what = price.expectation
-        if what.leaderless == 1:
-            rows.append([label(price.name), "never", "", "", "", "beaten" * bool(price.beaten_by)])
-            continue
-        rows.append(
-            [
-                label(price.name),
-                time(what.failover_ms),
-                time(what.failover_p99_ms),
-                often(what.needless_per_month),
-                without_leader(what.outage_ms_per_month),
-                "beaten" if price.beaten_by else "",
-            ]
-        )
+        cells = ["never", "", "", ""]
+        if what.leaderless != 1:
+            cells = [time(what.failover_ms), time(what.failover_p99_ms)]
+            cells += [often(what.needless_per_month), without_leader(what.outage_ms_per_month)]
+        rows.append([label(price.name), *cells, "beaten" if price.beaten_by else ""])
     header = ["", "failover", "99 % within", "needless elections", "no leader", ""]
     return [
         Strong(_price_finding(prices, label)),

@@ -90,14 +90,8 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     and the points that were left out."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
     has_intervals = any(effect.ci95 != (None, None) for effect in known)
-    top = next(
-        (
-            effect
-            for effect in known
-            if not _may_be_chance(effect) and (effect.ci95[0] is not None or not has_intervals)
-        ),
-        None,
-    )
+    comparable = (effect for effect in known if effect.ci95[0] is not None or not has_intervals)
+    top = next((effect for effect in comparable if not _may_be_chance(effect)), None)
     if top is None or not top.difference:
         notes = [f"No key has an effect on {ranking.by} that is clearly more than chance."]
     else:
@@ -181,11 +175,7 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
                 "" if relative.most is None else _ratio(relative.most),
-                *(
-                    [_values(relative.best), _values(relative.worst)]
-                    if effect.difference
-                    else ["", ""]
-                ),
+                *(_values(x) if effect.difference else "" for x in (relative.best, relative.worst)),
             ]
         name = shorten(_names(effect.best), key_max)
         rows.append([f"{_UNSURE * _may_be_chance(effect)}{name}", *cells])

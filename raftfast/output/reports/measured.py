@@ -200,11 +200,8 @@ def change_cells(row: Comparison) -> list[str]:
     low, high = ("?" if end is None else f"{100 * (end - 1):+.1f}" for end in row.ratio_ci95)
     change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
     within = "too few" if low == high == "?" else f"{low} to {high} %"
-    return [
-        *numbers([row.reference, row.value], _places(row.reference, row.value), 12),
-        change,
-        within,
-    ]
+    values = [row.reference, row.value]
+    return [*numbers(values, _places(*values), 12), change, within]
 
 
 def _places(*times_ms: float | None) -> int:

@@ -44,15 +44,9 @@ class TuningReport(Report):
             return Document([[*causes, *parts]])
         # If no stall explains the elections, or none is known, there is nothing to compare.
         has_table = advice.reason != "unexplained" and (advice.has_rates or advice.is_new)
-        return Document(
-            [
-                causes,
-                [headline],
-                [settings] if advice.is_new else [],
-                [table] if has_table else [],
-                [*remarks(advice), *check(advice, self.saved)],
-            ]
-        )
+        sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
+        sections += [[table] if has_table else [], [*remarks(advice), *check(advice, self.saved)]]
+        return Document(sections)
 
     def json(self) -> object:
         advice, data = self.advice, self.advice.data

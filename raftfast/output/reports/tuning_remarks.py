@@ -41,14 +41,9 @@ _HOW_TO_APPLY = {
 def remarks(advice: Recommendation) -> list[str]:
     """Return how far the answer can be trusted and how to apply it, a paragraph each."""
     data = advice.data
-    texts = []
+    texts: list[str] = []
     if advice.has_rates and advice.reason != "unexplained":
-        texts += [
-            _leader_lease(advice),
-            _lost_leases(advice),
-            _price(advice),
-            _fewer_stalls(advice),
-        ]
+        texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price, _fewer_stalls))
     if data is not None:
         texts.append(" ".join([*basis(advice, data), *data.notes]))
     texts += [current_settings(advice), *advice.cluster.scenario.caveats]
@@ -125,10 +120,8 @@ def _lost_leases(advice: Recommendation) -> str:
     if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
         return ""
     lost = [option.expectation.lost_leases_per_month or 0.0 for option in advice.options]
-    accepted, lease = (
-        advice.objective.lost_leases_per_month,
-        advice.cluster.scenario.clients.in_force,
-    )
+    accepted = advice.objective.lost_leases_per_month
+    lease = advice.cluster.scenario.clients.in_force
     holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
     if not max(lost):
         return f"With these timeouts, no outage cost a client of {holder} its lease."

@@ -6,11 +6,7 @@ import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..._util.wording import (
-    duration,
-    joined,
-    plural,
-)
+from ..._util.wording import duration, joined, plural
 from ...scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
@@ -18,7 +14,6 @@ if TYPE_CHECKING:
 
 WIDTH = 80
 """Tables fit a terminal of this width."""
-
 
 _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "steady": "running"}
 _UNTIL = {

@@ -131,11 +131,10 @@ class Histogram:
 
         Nothing is known of the last bucket except where it begins, so it ends there, too.
         """
+        buckets = zip(self.counts, pairwise((0.0, *self.limits_ms)), strict=True)
         return [
             (count, low_ms, low_ms if high_ms == math.inf else high_ms)
-            for count, (low_ms, high_ms) in zip(
-                self.counts, pairwise((0.0, *self.limits_ms)), strict=True
-            )
+            for count, (low_ms, high_ms) in buckets
             if count
         ]
 

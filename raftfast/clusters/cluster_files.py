@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from statistics import median
 
+from .._util.aliases import FilePath
 from .._util.error_messages import Origin
 from .._util.printable import in_line
 from .._util.units import DAY_S
@@ -45,7 +46,7 @@ class _OtherFileError(InputError):
 
 
 def read_cluster(
-    paths: Iterable[str | os.PathLike[str]] = (),
+    paths: Iterable[FilePath] = (),
     prometheus: str | None = None,
     since_days: float = SINCE_DAYS,
     present: Mapping[str, float] | None = None,
@@ -69,9 +70,7 @@ def read_cluster(
     return read_files(paths, prometheus, since_days).data(present=present)
 
 
-def read_files(
-    paths: Iterable[str | os.PathLike[str]], prometheus: str | None, since_days: float
-) -> Files:
+def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: float) -> Files:
     """Read the files of a cluster. The arguments and errors are those of `read_cluster`."""
     files = Files()
     for path in dict.fromkeys(os.fspath(path) for path in paths):

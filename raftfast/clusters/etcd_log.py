@@ -363,11 +363,10 @@ class EtcdLog:
             self._set("heartbeat_ms", at_s, heartbeat_ms)
         if election_ms := _duration(_TIMEOUT, line):
             self._set("election_ms", at_s, election_ms)
+        is_start = b"an etcd server" in line or b": name = " in line
         if (match := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
             self.names[member] = match[1].decode(errors="replace")
-        elif (b"an etcd server" in line or b": name = " in line) and (
-            own := _OWN_NAME.search(line)
-        ):
+        elif is_start and (own := _OWN_NAME.search(line)):
             self.own_name = own[own.lastindex or 1].decode(errors="replace")
 
     def _set(self, name: str, at_s: float, value: str | float | bool) -> None:
@@ -386,8 +385,7 @@ def _voters(match: re.Match[bytes]) -> frozenset[str]:
 
 
 def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:
-    match = _RAFT.search(line)
-    if not match:
+    if not (match := _RAFT.search(line)):
         return None
     part = [None if group is None else group.decode() for group in match.groups()]
     if node := part[0]:

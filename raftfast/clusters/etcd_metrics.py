@@ -90,8 +90,7 @@ class Cumulative:
 
         The mean is exact where all values are alike, and useless where some are very long.
         """
-        histogram = self.histogram()
-        if histogram is None:
+        if (histogram := self.histogram()) is None:
             return None
         total = sum(histogram.counts)
         below, low_ms = 0, 0.0

@@ -47,8 +47,8 @@ class EtcdSummary:
         pages: list[Page],
         pings_ms: list[float],
         present: Mapping[str, float],
-        system: str | None = None,
-        disk: Histogram | None = None,
+        system: str | None,
+        disk: Histogram | None,
     ) -> None:
         self.present, self.system, self.disk = present, system, disk
         defaults = Scenario.preset(system or _ETCD).timeouts
@@ -65,9 +65,8 @@ class EtcdSummary:
         mentioned -= self.removed
         self.pages = self._last_pages(pages, mentioned)
         self.all_pages = pages
-        voters = max(
-            (log.voters for log in self.logs if log.voters), default=None, key=lambda pair: pair[0]
-        )
+        logged_voters = (log.voters for log in self.logs if log.voters)
+        voters = max(logged_voters, default=None, key=lambda pair: pair[0])
         self.ids = voters[1] if voters and voters[1] else frozenset(mentioned)
         for log in self.logs:
             # The leader complains about late heartbeats to all members but itself.
@@ -84,16 +83,14 @@ class EtcdSummary:
         """If no line names any member, take hosts for members, or else logs of the same time."""
         if self.ids:
             return
-        names: list[str] = []
         ends_s: dict[str, float] = {}
         for log in self.logs:
             start_s, end_s = log.span or (0.0, 0.0)
             # A file that begins after another one has ended may be its rotated successor.
-            earlier = next((name for name in names if ends_s[name] <= start_s), None)
+            earlier = next((name for name in ends_s if ends_s[name] <= start_s), None)
             name = log.host or earlier or os.path.basename(log.source)
-            names += [name] * (name not in names)
             log.own_ids, ends_s[name] = {name}, end_s
-        self.ids = frozenset(names)
+        self.ids = frozenset(ends_s)
 
     def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
         """Return the last page of each process, in the order of their starts."""
@@ -143,11 +140,8 @@ class EtcdSummary:
             days = max(history.days, days or 0.0)
             share, is_changed = history.share_since, history.changed_s is not None
             members = [replace(member, leader_days=None, stalls=0) for member in members]
-        series = by_member(self.all_pages)
-        members = [
-            with_metrics(member, series, len(members) - 1, counts_stalls=history is not None)
-            for member in members
-        ]
+        series, peers = by_member(self.all_pages), len(members) - 1
+        members = [with_metrics(x, series, peers, counts_stalls=bool(history)) for x in members]
         fsyncs, fsyncs_per_s = self._fsyncs()
         data = ClusterData(
             members=tuple(members),
@@ -230,10 +224,10 @@ class EtcdSummary:
         kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
         if logged_days and not kept:
             return None
+        default_ms = self._assumed_ms(heartbeat_ms)
         history = history_of(
-            self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed,
-            self._assumed_ms(heartbeat_ms),
-        )  # fmt: skip
+            self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed, default_ms
+        )
         if history is None and kept and not logged_days:
             self._check_series()
         if history is None or history.days < LONGER * logged_days:
@@ -243,7 +237,7 @@ class EtcdSummary:
             day = datetime.fromtimestamp(history.changed_s, UTC).date()
             self.notes.append(
                 f"All members restarted on {day}, and metrics do not show their election timeout "
-                f"before that; {self._assumed_ms(heartbeat_ms):g} ms is assumed."
+                f"before that; {default_ms:g} ms is assumed."
             )
         if history.missing:
             missing = f"Those of {history.missing} of {len(self.ids)} members are missing"
@@ -345,8 +339,7 @@ class EtcdSummary:
         histograms = []
         count, seconds = 0, 0.0
         for page in self.pages:
-            histogram = page.fsyncs.histogram()
-            if histogram is None:
+            if (histogram := page.fsyncs.histogram()) is None:
                 continue
             histograms.append(histogram)
             until_s = page.taken_s or last_s
@@ -365,8 +358,7 @@ class EtcdSummary:
         known: dict[frozenset[str | None], float] = {}
         for page in self.pages:
             for other, round_trips in page.round_trips.items():
-                median_ms = round_trips.median_ms()
-                if median_ms is not None:
+                if (median_ms := round_trips.median_ms()) is not None:
                     ends = frozenset((page.member, other))
                     # Both ends measure the same. A stall of one can only make that longer.
                     known[ends] = min(median_ms, known.get(ends, math.inf))

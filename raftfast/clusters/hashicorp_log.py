@@ -13,7 +13,6 @@ import math
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import groupby
 from typing import NamedTuple
 
 from .._util.units import DAY_S, compound_ms
@@ -54,12 +53,6 @@ class _Event(NamedTuple):
     silent_ms: float = 0.0
 
 
-def system_of(text: bytes) -> str | None:
-    """Return "consul", "nomad" or "vault" if a text has lines of that system's Raft."""
-    match = _SYSTEM.search(text)
-    return match.lastgroup if match else None
-
-
 @dataclass
 class HashicorpLog:
     """The facts in one server's log. Blocks of whole lines are read in order with `add`."""
@@ -75,13 +68,14 @@ class HashicorpLog:
 
     def add(self, block: bytes) -> None:
         """Read a block of whole lines."""
-        self.system = self.system or system_of(block)
+        if self.system is None and (named := _SYSTEM.search(block)):
+            self.system = named.lastgroup
         if self.system is None:
             return
         lines = block.strip().splitlines()
         for ends in (lines[:20], lines[:-20:-1]):
-            times = filter(None, map(self._clock.read, ends))
-            self.times_s += [time.at_s for time in [next(times, None)] if time]
+            if time := next(filter(None, map(self._clock.read, ends)), None):
+                self.times_s.append(time.at_s)
         for line in lines:
             if b"raft" in line and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
@@ -218,15 +212,14 @@ def _elections(
         (at_s, "stall" if ends_s.has(at_s) else "unknown") for at_s in downs_s
     ]
     events = sorted({event for log in logs for event in log.events})
-    near = {
-        kind: Spans((x.at_s - _FOLLOWS_S, x.at_s + _FOLLOWS_S) for x in group)
-        for kind, group in groupby(sorted(events, key=lambda x: x.kind), key=lambda x: x.kind)
-    }
+    quorums, starts, transfers = (
+        Spans((x.at_s - _FOLLOWS_S, x.at_s + _FOLLOWS_S) for x in events if x.kind == kind)
+        for kind in ("quorum", "start", "transfer")
+    )
     for at_s in (event.at_s for event in events if event.kind == "leader"):
-        kinds = {kind for kind, spans in near.items() if spans.has(at_s)}
-        if "quorum" not in kinds:
-            other: Cause = "restart" if "start" in kinds else "unknown"
-            causes.append((at_s, "transfer" if "transfer" in kinds else other))
+        if not quorums.has(at_s):
+            other: Cause = "restart" if starts.has(at_s) else "unknown"
+            causes.append((at_s, "transfer" if transfers.has(at_s) else other))
     return tuple(
         Election(at_s, number, None, "", cause, timeout_ms)
         for number, (at_s, cause) in enumerate(sorted(causes), 1)

@@ -133,33 +133,27 @@ def _in_json(
     elif isinstance(value, str) and len(value) > 5:
         for line in value.splitlines():
             for entry in entries(line.encode(errors="replace"), clock):
-                yield LogEntry(entry.text, _better(entry, time), entry.writer or writer)
+                # Prefer the time that etcd wrote itself, unless it is only known to the second.
+                is_better = entry.time and (entry.time.exact or time is None)
+                yield LogEntry(
+                    entry.text, entry.time if is_better else time, entry.writer or writer
+                )
 
 
 def _is_bare(name: str, value: Any) -> bool:
     """Whether a field is a part of a message, whose other parts are beside it."""
     match = _BARE.search(value) if isinstance(value, str) else None
-    return name.endswith(("exceeded-duration", "exceeded_duration")) or (
-        match is not None and match.end() == len(match.string)
-    )
+    is_whole = match is not None and match.end() == len(match.string)
+    return is_whole or name.endswith(("exceeded-duration", "exceeded_duration"))
 
 
 def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[Time | None, bytes]:
     """Return the time and the writer that fields tell, or else those of what they are in."""
+    values = (value for key, value in fields.items() if _TIME_KEY.search(key))
     # Elasticsearch has lists of one value.
-    values = (
-        value[0] if isinstance(value, list) and value else value
-        for key, value in fields.items()
-        if _TIME_KEY.search(key)
-    )
-    times = map(unix_time, values)
+    times = (unix_time(x[0] if isinstance(x, list) and x else x) for x in values)
     for key, value in fields.items():
         if _WRITER_KEY.match(key):
             name = value.get("name") if isinstance(value, dict) else value
             writer += f"{name} ".encode() if isinstance(name, str) else b""
     return next(filter(None, times), time), writer
-
-
-def _better(entry: LogEntry, time: Time | None) -> Time | None:
-    """Return the time that etcd wrote itself, unless it is only known to the second."""
-    return entry.time if entry.time and (entry.time.exact or time is None) else time

@@ -48,14 +48,13 @@ def with_logs(
         incidents += stall.end_s - last_s > _BURST * member.days * DAY_S
         last_s = stall.end_s
     # A file can be there twice.
-    syncs = {
-        (x.end_s, x.length_ms) for x in pauses if (x.leader, x.known_from) == (member.id, "fsync")
-    }
+    syncs = (x for x in pauses if x.leader == member.id and x.known_from == "fsync")
+    distinct = sorted({(sync.end_s, sync.length_ms) for sync in syncs})
     return replace(
         member,
         leader_days=leader_s / DAY_S,
         stalls=incidents,
-        slow_syncs_ms=tuple(length_ms for _, length_ms in sorted(syncs)),
+        slow_syncs_ms=tuple(length_ms for _, length_ms in distinct),
         leader_losses=timeline.lone_losses(member.id, stalls),
         watched_days=max(0.0, member.days - leader_s / DAY_S),
     )

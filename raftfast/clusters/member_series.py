@@ -157,9 +157,8 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
         removed = absent - youngest.ids
         for id_ in absent - removed:
             series = [x for page in probing if len(x := page.pings.get((id_, math.inf), [])) > 2]
-            if series and not any(
-                x[-1][0] > now_s - _CURRENT_S and x[-1][1] > x[-3][1] for x in series
-            ):
+            recent = [points for points in series if points[-1][0] > now_s - _CURRENT_S]
+            if series and not any(points[-1][1] > points[-3][1] for points in recent):
                 removed.add(id_)
         return removed
     # Without round trips, a member is taken to be replaced if another one has begun after it.

@@ -134,16 +134,11 @@ def _counts(
     late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
+    hidden = min(explained, unexplained)
+    reads_ms, pings = _slow_reads(series), _slow_pings(series, late)
+    syncs = _slow_syncs(series, watched)
     return Counts(
-        late=late,
-        explained=explained,
-        hidden=min(explained, unexplained),
-        members=members,
-        heartbeat_ms=heartbeat_ms,
-        election_ms=election_ms,
-        reads_ms=_slow_reads(series),
-        pings=_slow_pings(series, late),
-        syncs=_slow_syncs(series, watched),
+        late, explained, hidden, members, heartbeat_ms, election_ms, reads_ms, pings, syncs
     )
 
 
@@ -236,8 +231,7 @@ def _counted(series: Members, watched: Spans) -> int:
         steps = [*filter(watched.covers, sery.leaders)]
         own = Spans(steps)
         if own.seconds >= _WHOLE * watched.seconds:
-            starts = sum(own.covers(Step(at_s, at_s, 0, 0)) for at_s in sery.starts)
-            counts.append(_grown(steps, watched) - starts)
+            counts.append(_grown(steps, watched) - sum(map(own.has, sery.starts)))
     return round(min(counts, default=0))
 
 
@@ -246,9 +240,6 @@ def _cause(at_s: float, old: MemberSeries, election_ms: float) -> Cause:
     near_s = 2 * old.step_s + election_ms / 1000
     if any(abs(start_s - at_s) <= near_s for start_s in old.starts[1:]):
         return "restart"
-    first, last = (bisect_left(old.late, at_s + x * near_s, key=_end_s) for x in (-1, 1))
+    ends_s = (at_s - near_s, at_s + near_s)
+    first, last = (bisect_left(old.late, end_s, key=lambda step: step.end_s) for end_s in ends_s)
     return "stall" if any(step.growth for step in old.late[first:last]) else "unknown"
-
-
-def _end_s(step: Step) -> float:
-    return step.end_s

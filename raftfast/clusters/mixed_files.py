@@ -43,9 +43,8 @@ class MixedFile:
         is_journal = first.startswith(_JOURNAL)  # Its export has lengths in binary.
         self.is_binary = not is_journal and len(_NULS.findall(first, 0, _START)) > _NULS_MAX
         for block in chain([first], blocks):
-            text, count = (
-                _NULS.subn(b"", block) if b"\0" in block and not is_journal else (block, 0)
-            )
+            has_nuls = b"\0" in block and not is_journal
+            text, count = _NULS.subn(b"", block) if has_nuls else (block, 0)
             self.nuls += count
             yield text
 

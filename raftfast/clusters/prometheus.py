@@ -36,6 +36,7 @@ _POINTS = 10_000
 """Prometheus gives at most 11,000 of a series."""
 _STEP_S = 15
 _OPTION = "--prometheus"
+_ASK_LESS = "ask for less with --since"
 # Only the end of a path is a page. Proxies of Kubernetes have /api/v1 in its middle.
 _PAGE = re.compile(
     r"/(?:graph|query|targets|alerts|status|classic(?:/\w+)?|metrics|federate"
@@ -110,9 +111,8 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
 
 def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]:
     """Return the times at which there are metrics of some member."""
-    return [
-        at_s for metric in server.ask_range(_MEMBERS, end_s, since_s) for at_s, _ in metric.points
-    ]
+    series = server.ask_range(_MEMBERS, end_s, since_s)
+    return [at_s for metric in series for at_s, _ in metric.points]
 
 
 def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:
@@ -145,20 +145,16 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
     common = [
         set.intersection(*(set(page.labels.items()) for page in members)) for _, members in clusters
     ]
-    own = [
-        min(labels - set.union(*common[:i], *common[i + 1 :]), default=None)
-        for i, labels in enumerate(common)
-    ]
-    return [f"?{urlencode([label])}" for label in sorted(filter(None, own))] or [
-        "a label in a query"
-    ]
+    own = [labels - set.union(*common[:i], *common[i + 1 :]) for i, labels in enumerate(common)]
+    queries = [f"?{urlencode([label])}" for label in sorted(map(min, filter(None, own)))]
+    return queries or ["a label in a query"]
 
 
 class _Prometheus:
     """A Prometheus. It is asked without a proxy, and redirects are not followed."""
 
-    def __init__(self, address: str, notes: list[str] | None = None) -> None:
-        self._notes = [] if notes is None else notes
+    def __init__(self, address: str, notes: list[str]) -> None:
+        self._notes = notes
         try:
             parts = urlsplit(address)
             port = parts.port
@@ -209,7 +205,7 @@ class _Prometheus:
         waited = f"did not accept a connection within {_CONNECT_S:g} s"
         try:
             self._connection.request("GET", path, headers=self._headers)
-            waited = f"did not answer within {_SILENT_S:g} s; ask for less with --since"
+            waited = f"did not answer within {_SILENT_S:g} s; {_ASK_LESS}"
             self._connection.sock.settimeout(_SILENT_S)
             response = self._connection.getresponse()
             status, where = response.status, response.getheader("Location")
@@ -227,15 +223,13 @@ class _Prometheus:
                 reason += f"; if it wants a client certificate, set {_CERTIFICATE} and {_KEY}"
             raise self.refused(f"cannot be asked: {reason}") from None
         if where and 300 <= status < 400:
-            raise self.refused(
-                f"sends to another address; if it is right, give {without_login(where)}"
-            )
+            target = without_login(where)
+            raise self.refused(f"sends to another address; if it is right, give {target}")
         if status in (400, 401) and b"no org id" in text:
             raise self.refused(f"wants a tenant; add ?{_TENANT}=NAME to the address")
         if status in (401, 403):
-            raise self.refused(
-                f"wants a login ({status}): //USER:PASSWORD@HOST or //bearer:TOKEN@HOST"
-            )
+            logins = "//USER:PASSWORD@HOST or //bearer:TOKEN@HOST"
+            raise self.refused(f"wants a login ({status}): {logins}")
         try:
             return series_in(text, self._notes)
         except ValueError as error:
@@ -249,11 +243,9 @@ class _Prometheus:
             parts.append(part)
             size += len(part)
             if size > _MIB_MAX * 2**20:
-                raise self.refused(f"answers with over {_MIB_MAX} MiB; ask for less with --since")
+                raise self.refused(f"answers with over {_MIB_MAX} MiB; {_ASK_LESS}")
             if time.monotonic() > until_s:
-                raise self.refused(
-                    f"took over {_ANSWER_S:g} s to answer; ask for less with --since"
-                )
+                raise self.refused(f"took over {_ANSWER_S:g} s to answer; {_ASK_LESS}")
         if response.length:  # `read1` does not complain.
             raise http.client.IncompleteRead(b"", response.length)
         response.close()  # Nor does it do that, and the next query would fail.

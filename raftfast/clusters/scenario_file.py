@@ -95,26 +95,16 @@ def _scenario(data: ClusterData) -> list[str]:
     every_ms = days * DAY_MS / len(data.stalls)
     if every_ms > DURATION_MS_MAX:
         return [*lines, "", f"{seen} are too rare to be simulated"]
-    return [
-        *lines,
-        "",
-        seen,
-        "[[scenario.event]]",
-        'do = "pause"',
-        'who = "leader"',
-        f"every_ms = {every_ms:.0f}",
-        "[scenario.event.for_ms]",
-        *_mixture(_groups(data.paused_ms)),
-    ]
+    lines += ["", seen, "[[scenario.event]]", 'do = "pause"', 'who = "leader"']
+    lines += [f"every_ms = {every_ms:.0f}", "[scenario.event.for_ms]"]
+    return lines + _mixture(_groups(data.paused_ms))
 
 
 def _groups(lengths_ms: Sequence[float]) -> list[tuple[int, float, float]]:
     """Return the parts of a mixture: stalls sorted by length, in groups of about equal size."""
     groups = min(_GROUPS_MAX, len(lengths_ms))
-    bounds = [len(lengths_ms) * i // groups for i in range(groups + 1)]
-    return [
-        (end - start, lengths_ms[start], lengths_ms[end - 1]) for start, end in pairwise(bounds)
-    ]
+    bounds = pairwise(len(lengths_ms) * i // groups for i in range(groups + 1))
+    return [(end - start, lengths_ms[start], lengths_ms[end - 1]) for start, end in bounds]
 
 
 def _mixture(parts: Sequence[tuple[int, float, float]]) -> list[str]:

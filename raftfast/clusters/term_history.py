@@ -10,6 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from operator import attrgetter
 
 from .cluster_data import Cause, Election, Stall
 from .etcd_log import LoggedCampaign, Pause, RaftEvent
@@ -20,6 +21,7 @@ _AFTER_STALL_S = 5.0
 """A follower that finds its leader again this close to the end of a stall lost it in the stall."""
 _FIRST_TERM = 2
 """Members of a new cluster begin in term 1."""
+_end_s, _term = attrgetter("end_s"), attrgetter("term")
 
 
 @dataclass(frozen=True)
@@ -37,11 +39,9 @@ class _Term:
     def merge(self, other: _Term) -> _Term:
         """Combine the facts that two members have logged about the same term."""
         first, second = sorted((self, other), key=lambda term: (not term.seen, term.at_s))
-        return replace(
-            first,
-            old_leader=first.old_leader or second.old_leader,
-            after_start=first.after_start or second.after_start,
-        )
+        old_leader = first.old_leader or second.old_leader
+        after_start = first.after_start or second.after_start
+        return replace(first, old_leader=old_leader, after_start=after_start)
 
 
 class TermHistory:
@@ -58,7 +58,7 @@ class TermHistory:
         histories: Sequence[Sequence[RaftEvent]],
         lost_peers: Sequence[tuple[float, str]],
         leader: str | None,
-        campaigns: Iterable[LoggedCampaign] = (),
+        campaigns: Iterable[LoggedCampaign],
     ) -> None:
         self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
         self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
@@ -216,12 +216,8 @@ class TermHistory:
                 return "transfer"
             # A member starts with the latest term that it knew. If it led in that, it had stopped.
             had_stopped = (old, last_term.get(old, number - 1)) in self._started_in
-            if (
-                term.after_start
-                or had_stopped
-                or follows(self._starts_s)
-                or follows(stopped_s[old])
-            ):
+            follows_restart = follows(self._starts_s) or follows(stopped_s[old])
+            if term.after_start or had_stopped or follows_restart:
                 return "restart"
             # The old leader tells the time of the term by its own clock, as that of its stalls.
             noticed_s = self._noticed.get((old or "", number), term.at_s)
@@ -252,11 +248,3 @@ class TermHistory:
                 out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms, returned))
             last_term[term.leader] = before = number
         return tuple(out)
-
-
-def _end_s(stall: Stall) -> float:
-    return stall.end_s
-
-
-def _term(campaign: LoggedCampaign) -> int:
-    return campaign.term

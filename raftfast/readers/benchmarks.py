@@ -99,7 +99,9 @@ def of_text(file: TextFile) -> Output | None:
         heading = line.replace('"', "")
         if heading.startswith("name,iterations,real_time,") or ",sample_measured_value," in heading:
             rows = [*csv.DictReader(file.lines[i:])]
-            return _parsed(file, _google if heading.startswith("name") else _criterion_rows, rows)
+            if heading.startswith("name"):
+                return _parsed(file, "Google Benchmark", _google, rows)
+            return _parsed(file, "criterion", _criterion_rows, rows)
     output = _go(file, file.lines)
     if output is None:
         refuse_statistics(file)
@@ -127,9 +129,9 @@ def of_json(file: TextFile, document: Any) -> Output | None:
         keys = {key for record in records[:_LINES_SEEN] for key in record}
         if {"Action", "Output"} <= keys:  # go test -json
             return _go(file, "".join(str(x.get("Output", "")) for x in records).splitlines())
-        for needed, read in _READERS.items():
+        for needed, (tool, read) in _READERS.items():
             if keys.issuperset(needed):
-                return _parsed(file, read, records)
+                return _parsed(file, tool, read, records)
     refuse_statistics(file)
     return None
 
@@ -138,13 +140,15 @@ _Records = Sequence[Mapping[str, Any]]
 
 
 def _parsed(
-    file: TextFile, read: Callable[[TextFile, _Records], Output], records: _Records
+    file: TextFile, tool: str, read: Callable[[Output, _Records], None], records: _Records
 ) -> Output:
+    output = Output(file, tool)
     try:
-        return read(file, records)
+        read(output, records)
     except (LookupError, TypeError, AttributeError, ValueError, ArithmeticError) as error:
         problem = f"looks like the output of a benchmark tool, but a field is wrong: {error}"
         raise file.fail(problem) from None
+    return output
 
 
 def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
@@ -177,13 +181,10 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
         benchmark.failures += result is None
         words = result[2].split() if result else []
         pairs = sorted(zip(words[1::2], words[::2], strict=True), key=lambda x: x[0] != _GO_TIME)
-        for metric, value in pairs:
-            benchmark.add(metric, _number(value), None, int(result[1]) if result else 1)
+        for metric, text in pairs:
+            value = float(text) if text.count(".") < 2 else math.nan
+            benchmark.add(metric, value, None, int(result[1]) if result else 1)
     return output
-
-
-def _number(text: str) -> float:
-    return float(text) if text.count(".") < 2 else math.nan
 
 
 def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str], str]:
@@ -201,27 +202,24 @@ def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str
     return {key: name if packages[name] == 1 else f"{key[0]}.{name}" for key, name in short.items()}
 
 
-def _pytest(file: TextFile, records: _Records) -> Output:
-    output = Output(file, "pytest-benchmark")
+def _pytest(output: Output, records: _Records) -> None:
     for record in records:
         stats = record["stats"]
         if not stats.get("data"):
-            raise file.fail("has no single times; run pytest with --benchmark-save-data, too")
+            problem = "has no single times; run pytest with --benchmark-save-data, too"
+            raise output.file.fail(problem)
         benchmark = output.benchmark(record.get("fullname") or record["name"])
         for time_s in stats["data"]:
             benchmark.add("time", time_s, "s", stats.get("iterations", 1))
-    return output
 
 
-def _hyperfine(file: TextFile, records: _Records) -> Output:
-    output = Output(file, "hyperfine")
+def _hyperfine(output: Output, records: _Records) -> None:
     for number, record in enumerate(records, 1):
         name = str(record["command"])
         benchmark = output.benchmark(f"{name} ({number})" if name in output.benchmarks else name)
         codes = record.get("exit_codes") or [0] * len(record["times"])
         for time_s, code in zip(record["times"], codes, strict=True):
             benchmark.add("times", time_s if code == 0 else math.inf, "s")
-    return output
 
 
 _GOOGLE_FIELDS = {
@@ -230,8 +228,7 @@ _GOOGLE_FIELDS = {
 }  # fmt: skip
 
 
-def _google(file: TextFile, records: _Records) -> Output:
-    output = Output(file, "Google Benchmark")
+def _google(output: Output, records: _Records) -> None:
     for record in records:
         name = record["name"]
         if record.get("run_type", "aggregate" if _AGGREGATE.search(name) else "") == "aggregate":
@@ -241,25 +238,20 @@ def _google(file: TextFile, records: _Records) -> Output:
         elif record.get("error_occurred") in (True, "true"):
             output.benchmark(record.get("run_name", name)).failures += 1
         else:
-            benchmark, iterations = (
-                output.benchmark(record.get("run_name", name)),
-                record["iterations"],
-            )
+            benchmark = output.benchmark(record.get("run_name", name))
+            iterations, unit = record["iterations"], record.get("time_unit", "ns")
             for metric in ("real_time", "cpu_time"):
                 if metric in record:
-                    benchmark.add(
-                        metric, record[metric], record.get("time_unit", "ns"), float(iterations)
-                    )
+                    benchmark.add(metric, record[metric], unit, float(iterations))
             for metric, value in record.items():
                 if metric not in _GOOGLE_FIELDS and type(value) in (int, float):
                     benchmark.add(metric, value, None)
     if not output.benchmarks:
-        raise file.fail("has only aggregates; run it without --benchmark_report_aggregates_only")
-    return output
+        problem = "has only aggregates; run it without --benchmark_report_aggregates_only"
+        raise output.file.fail(problem)
 
 
-def _jmh(file: TextFile, records: _Records) -> Output:
-    output = Output(file, "JMH")
+def _jmh(output: Output, records: _Records) -> None:
     has_modes = len({record["mode"] for record in records}) > 1
     for record in records:
         mode, metric = record["mode"], record["primaryMetric"]
@@ -267,15 +259,13 @@ def _jmh(file: TextFile, records: _Records) -> Output:
         benchmark = output.benchmark(" ".join([record["benchmark"], *words, *[mode] * has_modes]))
         batch = record.get("measurementBatchSize", 1)
         above, _, below = metric["scoreUnit"].partition("/")
-        scores = _histogram(file, metric) if mode == "sample" else chain(*metric["rawData"])
+        scores = _histogram(output.file, metric) if mode == "sample" else chain(*metric["rawData"])
         for score in scores:
             if above == "ops":  # The operations of all threads together.
                 benchmark.add("score", record.get("threads", 1) / score / batch, below, math.inf)
             else:  # A score is the time of a whole batch.
-                benchmark.add(
-                    "score", score / batch, above, batch if mode in ("ss", "sample") else math.inf
-                )
-    return output
+                iterations = batch if mode in ("ss", "sample") else math.inf
+                benchmark.add("score", score / batch, above, iterations)
 
 
 def _histogram(file: TextFile, metric: Mapping[str, Any]) -> Iterator[float]:
@@ -285,35 +275,30 @@ def _histogram(file: TextFile, metric: Mapping[str, Any]) -> Iterator[float]:
     return chain.from_iterable(repeat(value, count) for value, count in pairs)
 
 
-def _criterion_rows(file: TextFile, rows: _Records) -> Output:
-    output = Output(file, "criterion")
+def _criterion_rows(output: Output, rows: _Records) -> None:
     for row in rows:
         name = "/".join(filter(None, (row["group"], row["function"], row["value"])))
         iterations = float(row["iteration_count"])
         time = float(row["sample_measured_value"]) / iterations
         output.benchmark(name).add("sample_measured_value", time, row["unit"], iterations)
-    return output
 
 
-def _criterion(file: TextFile, records: _Records) -> Output:
+def _criterion(output: Output, records: _Records) -> None:
     """Read sample.json, or the messages of cargo-criterion. Both have the totals of iterations."""
-    output = Output(file, "criterion")
     for record in (x for x in records if "iters" in x or "measured_values" in x):
         benchmark = output.benchmark(record.get("id", ""))
         totals = record.get("times") or record["measured_values"]
-        for total, count in zip(
-            totals, record.get("iters") or record["iteration_count"], strict=True
-        ):
+        counts = record.get("iters") or record["iteration_count"]
+        for total, count in zip(totals, counts, strict=True):
             benchmark.add("times", total / count, record.get("unit", "ns"), count)
-    return output
 
 
 _READERS = {
-    ("name", "stats"): _pytest,
-    ("command", "times"): _hyperfine,
-    ("name", "real_time", "iterations"): _google,
-    ("benchmark", "primaryMetric"): _jmh,
-    ("iters", "times"): _criterion,
-    ("measured_values", "iteration_count"): _criterion,
+    ("name", "stats"): ("pytest-benchmark", _pytest),
+    ("command", "times"): ("hyperfine", _hyperfine),
+    ("name", "real_time", "iterations"): ("Google Benchmark", _google),
+    ("benchmark", "primaryMetric"): ("JMH", _jmh),
+    ("iters", "times"): ("criterion", _criterion),
+    ("measured_values", "iteration_count"): ("criterion", _criterion),
 }
 """By the keys that the records of a tool have."""

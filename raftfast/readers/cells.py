@@ -93,9 +93,9 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
     """
     text = _CAMEL_CASE.sub("_", heading.strip()) if not is_title else heading.strip()
     places = (_IN_BRACKETS, _AFTER_IN, _IN_TITLES if is_title else _AT_END)
+    lowered = re.sub(r"(?i)(?<![^\W_])(in|unit)(?![^\W_])", lambda match: match[0].lower(), text)
     for place in places:
-        words = place.findall(re.sub(r"(?i)(?<![^\W_])(in|unit)(?![^\W_])", _lower, text))
-        words = [word for word in words if _factor(word) or word.lower() in _DOUBTFUL]
+        words = [x for x in place.findall(lowered) if _factor(x) or x.lower() in _DOUBTFUL]
         if place is not _IN_BRACKETS:
             is_region = is_title or not (text.isupper() or text.endswith("_US"))
             words = [x for x in words if x.lower() != "min" and not (x == "US" and is_region)]
@@ -103,10 +103,6 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
             return tuple(word.lower() if text.isupper() or "_" in text else word for word in words)
     words = [] if is_title else words_of(text)
     return tuple(word for word in words if _factor(word) and word not in _ALSO_WORDS)
-
-
-def _lower(match: re.Match[str]) -> str:
-    return match[0].lower()
 
 
 def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str) -> Unit | None:

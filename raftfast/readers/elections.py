@@ -119,9 +119,8 @@ def _pooled(samples: Samples) -> list[str]:
 
 def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
     """Return whether the times differ between groups, by Kruskal and Wallis at p of about 0.001."""
-    pairs = sorted(
-        (math.inf if math.isnan(x) else x, y) for x, y in zip(times_ms, cells, strict=True)
-    )
+    comparable_ms = (math.inf if math.isnan(time_ms) else time_ms for time_ms in times_ms)
+    pairs = sorted(zip(comparable_ms, cells, strict=True))
     ranks = defaultdict(list)
     below = 0
     for _, equal in groupby(pairs, key=lambda pair: pair[0]):
@@ -158,10 +157,8 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     failures = times_ms.count(math.inf)
     if failures == len(times_ms):
         raise output.file.fail(f"every run of {', '.join(series)[:200]} failed")
-    what = (
-        (chosen[0].name or "a benchmark") if len(chosen) == 1 else counted(len(chosen), "benchmark")
-    )
-    notes = [f"{what} of {output.tool}"]
+    what = chosen[0].name if len(chosen) == 1 else counted(len(chosen), "benchmark")
+    notes = [f"{what or 'a benchmark'} of {output.tool}"]
     notes += [f"{counted(failures, 'more run')} failed"] if failures else []
     if any(benchmark.are_means for benchmark in chosen):
         notes.append("times are means of several iterations")

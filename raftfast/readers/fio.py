@@ -37,10 +37,8 @@ def sync_percentiles(text: str, source: str) -> Percentiles:
     tables += [(_JSON_CELL.findall(cells), _UNITS_MS["n"]) for cells in _JSON.findall(text)]
     tables = [(cells, unit_ms) for cells, unit_ms in tables if any(int(x) for _, x in cells)]
     if not tables:
-        problem = (
-            "is output of fio without sync percentiles; run fio 3.5 or later with --fdatasync=1"
-        )
-        raise InputError(problem, source=source)
+        problem = "is output of fio without sync percentiles"
+        raise InputError(f"{problem}; run fio 3.5 or later with --fdatasync=1", source=source)
     if len(tables) > 1:
         problem = f"has sync percentiles of {len(tables)} jobs; keep one, or use --group_reporting"
         raise InputError(problem, source=source)

@@ -83,10 +83,11 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     if len(names) == 1:  # One of the files that are compared may have only the times.
         return ChosenColumn(0, heading, bool(named))
     line = heading.line or None if heading else table.rows[0].line
+    documented, option = " or ".join(wanted.names), wanted.option("column")
     if len(named) > 1:
         some = joined([names[i] for i in named], "or")
-        problem = f"must have one column {' or '.join(wanted.names)}, not {len(named)}"
-        raise table.file.fail(f"{problem}; choose {some} with {wanted.option('column')}", line)
+        problem = f"must have one column {documented}, not {len(named)}"
+        raise table.file.fail(f"{problem}; choose {some} with {option}", line)
     if wanted.column is not None:
         if not named:
             known = f"only {', '.join(names)[:80]}" if heading else "and no heading"
@@ -100,25 +101,22 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     if heading is None:
         if not wanted.is_latency and candidates == [1] and _counts_rows(table.rows):
             return ChosenColumn(1, None, False)
-        problem = (
-            f"has {len(names)} columns; must have one, or a heading {' or '.join(wanted.names)}"
-        )
-        raise table.file.fail(f"{problem}; or choose one with {wanted.option('column')}", line)
+        problem = f"has {len(names)} columns; must have one, or a heading {documented}"
+        raise table.file.fail(f"{problem}; or choose one with {option}", line)
     chosen = [] if wanted.is_latency else _likely(table, names, candidates)
     if len(chosen) == 1:
         return ChosenColumn(chosen[0], heading, False)
-    problem = f"has no column {' or '.join(wanted.names)}"
+    problem = f"has no column {documented}"
     if candidates:
         some = ", ".join(names[i] or str(i + 1) for i in candidates)[:80]
-        problem += f"; choose another one with {wanted.option('column')}: {some}"
-        raise table.file.fail(problem, line)
+        raise table.file.fail(f"{problem}; choose another one with {option}: {some}", line)
     raise table.file.fail(f"{problem}, only {', '.join(names)[:80]}", line)
 
 
 def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
     """Remove the heading, if there is one, and what stands above it."""
     rows = table.rows
-    if len(rows) > 2 and _is_heading_of_pandas(rows):
+    if len(rows) > 2 and rows[0].cells == ["", "0"] and rows[1].cell(0) == "0":  # From pandas.
         return Row(rows[0].line, [cell and f"column {cell}" for cell in rows.pop(0).cells])
     if table.file.counts == "item" and rows[0].line == 0:  # The keys of JSON.
         return rows.pop(0)
@@ -144,24 +142,17 @@ def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
     return heading
 
 
-def _is_heading_of_pandas(rows: Sequence[Row]) -> bool:
-    return rows[0].cells == ["", "0"] and rows[1].cell(0) == "0"
-
-
 def _is_heading(row: Row, wanted: Wanted) -> bool:
     """Return whether a line has words, and neither numbers nor what stands in place of one."""
     if not wanted.is_latency and row.filled == 1 and NEVER.fullmatch(row.text):
         return False
-    has_words = any(
-        re.match(r"[(\[_]*[^\W\d]", cell) for cell in row.cells if cell.lower() != "n/a"
-    )
+    has_words = any(re.match(r"[(\[_]*[^\W\d]", x) for x in row.cells if x.lower() != "n/a")
     return has_words and row.is_text and not any(map(_NOT_FINITE.fullmatch, row.cells))
 
 
 def _is_named(row: Row, wanted: Wanted) -> bool:
-    return bool(_named(row.cells, wanted._replace(column=None))) or (
-        wanted.column is not None and wanted.column.lower() in map(str.lower, row.cells)
-    )
+    is_chosen = wanted.column is not None and wanted.column.lower() in map(str.lower, row.cells)
+    return is_chosen or bool(_named(row.cells, wanted._replace(column=None)))
 
 
 def _kind(name: str) -> str:
@@ -217,14 +208,11 @@ def _is_constant(table: TextTable, column: int) -> bool:
 def _check_named(table: TextTable, wanted: Wanted, names: Sequence[str], column: int) -> None:
     """Raise InputError if a documented heading probably means something else in this table."""
     if wanted.is_latency:
-        if (
-            _kind(names[column]) == "latency"
-            and sum(map(bool, map(_OF_PINGS.fullmatch, names))) > 1
-        ):
-            problem = (
-                "is a log of pings, whose latency is a round trip; rename the column to rtt_ms"
-            )
-            raise table.file.fail(f"{problem}, or to one_way_ms if it is not")
+        of_pings = [name for name in names if _OF_PINGS.fullmatch(name)]
+        if _kind(names[column]) == "latency" and len(of_pings) > 1:
+            problem = "is a log of pings, whose latency is a round trip"
+            remedy = "rename the column to rtt_ms, or to one_way_ms if it is not"
+            raise table.file.fail(f"{problem}; {remedy}")
         return
     candidates = _candidates(table, names) if _is_constant(table, column) else []
     varying = [i for i in candidates if not _is_constant(table, i) and _is_time(table, names, i)]

@@ -12,7 +12,7 @@ from typing import Any
 from .._util.units import readings
 from .cells import NEVER, is_unit
 from .tables import Row, TextTable, plain
-from .text_files import CELLS_MAX, TextFile
+from .text_files import TextFile
 
 _START = re.compile(r"[\s\[]*\{|\s*\[")
 _OF_OBJECTS = re.compile(r"[\s\[]*\{")
@@ -126,18 +126,9 @@ def _is_times(value: Any) -> bool:
     return _is_flat(value) and all(type(part) in (int, float) for part in value)
 
 
-def _texts(rows: Sequence[Sequence[Any]]) -> Iterator[list[str]]:
-    return ([*map(cell_of, row)] for row in rows)
-
-
 def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> TextTable:
-    _check_size(file, sum(map(len, rows)))
-    return TextTable(file, [Row(i, row) for i, row in enumerate(_texts(rows), first)])
-
-
-def _check_size(file: TextFile, cells: int) -> None:
-    if cells > CELLS_MAX:
-        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    file.check_cells(sum(map(len, rows)))
+    return TextTable(file, [Row(i, [*map(cell_of, row)]) for i, row in enumerate(rows, first)])
 
 
 def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> TextTable | None:
@@ -146,7 +137,7 @@ def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> Te
     if any(isinstance(x, list | dict) for part in named.values() for x in part.values()):
         return None
     if first and all(key.isdecimal() for key in first) and not all(map(str.isdecimal, named)):
-        _check_size(file, len(first) * len(named))
+        file.check_cells(len(first) * len(named))
         rows = [{column: cells.get(key) for column, cells in named.items()} for key in first]
         return _of_records(file, rows, name)
     is_matrix = any(key in named for key in first)
@@ -165,7 +156,7 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
     others = {i for i in (0, len(records) - 1) if len(records) > 2 and _is_other(records[i], usual)}
     kept = [(i + 1, record) for i, record in enumerate(records) if i not in others]
     names = [*dict.fromkeys(key for _, record in kept for key in record)]
-    _check_size(file, len(names) * len(kept))
+    file.check_cells(len(names) * len(kept))
     rows = [Row(i, [cell_of(record.get(key)) for key in names]) for i, record in kept]
     table = TextTable(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
     table.left_out["record"] += [", ".join(records[i]) for i in sorted(others)]

@@ -106,8 +106,10 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
     times = TimeReader(file, cells, unit=unit, is_latency=True)
 
+    labels = [f"{i + 1} ({names[i]})" if names else str(i + 1) for i in range(width)]
+
     def where(i: int, j: int) -> str:
-        return f"row {_place(i, names)}, column {_place(j, names)}: "
+        return f"row {labels[i]}, column {labels[j]}: "
 
     given_ms = [
         [
@@ -254,9 +256,8 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
         heading, rows = rows[0].cells, rows[1:]
     if not rows:
         raise table.file.fail("has a heading but no rows")
-    if not _has_numbered_names(table.rows) and not all(
-        len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows
-    ):
+    has_row_names = all(len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows)
+    if not has_row_names and not _has_numbered_names(table.rows):
         if heading and len(heading) != len(rows[0].cells):
             problem = f"has {len(heading)} headings for {len(rows[0].cells)} columns"
             raise table.file.fail(problem)
@@ -325,10 +326,8 @@ def _folded(name: str) -> str:
 
 
 def _is_name(cell: str) -> bool:
-    # "x" and "NA" can be names.
-    return (cell.isalpha() and cell.lower() != "nan") or not (
-        cell.lower() in EMPTY or is_number(cell)
-    )
+    is_word = cell.isalpha() and cell.lower() != "nan"  # "x" and "NA" can be names.
+    return is_word or not (cell.lower() in EMPTY or is_number(cell))
 
 
 def _has_names(cells: Sequence[str]) -> bool:
@@ -345,7 +344,3 @@ def _has_numbered_names(rows: Sequence[Row]) -> bool:
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
     # With an empty diagonal, the first row can be latencies, too.
     return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)
-
-
-def _place(index: int, names: Sequence[str]) -> str:
-    return f"{index + 1} ({names[index]})" if names else str(index + 1)

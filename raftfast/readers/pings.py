@@ -212,10 +212,8 @@ def _parts(line: str) -> list[str]:
     """Return a line for each ping: `fping -C` has all of a host in one, "10.0.0.2 : 0.4 - 0.5"."""
     if not (match := _FPING_ROW.match(line.rstrip())):
         return [line]
-    times = enumerate(match[1].split())
-    return [
-        f"a : [{i}], " + ("timed out" if ms == "-" else f"64 bytes, {ms} ms") for i, ms in times
-    ]
+    replies = ("timed out" if ms == "-" else f"64 bytes, {ms} ms" for ms in match[1].split())
+    return [f"a : [{i}], {reply}" for i, reply in enumerate(replies)]
 
 
 def _opens_or_closes(runs: list[_Run], line: str) -> bool:

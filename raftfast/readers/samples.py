@@ -178,11 +178,8 @@ def _with_failures(
     table: TextTable, cells: Sequence[str], values_ms: Sequence[float]
 ) -> list[float]:
     """Return the times with inf for elections that elected nobody, and nan for empty cells."""
-    missing = [cell for cell in cells if _is_missing(cell)]
-    if missing:
-        words = joined(
-            [*dict.fromkeys(x if x.lower() not in EMPTY else "empty" for x in missing)][:3]
-        )
+    if missing := ["empty" if x.lower() in EMPTY else x for x in cells if _is_missing(x)]:
+        words = joined([*dict.fromkeys(missing)][:3])
         table.notes.append(f"{counted(len(missing), 'more election')} without a time ({words})")
     timed = iter(values_ms)
     return [

@@ -169,9 +169,8 @@ class _Rows:
             return False
         if label[1:2].isdigit():  # A percentile, unless it continues the names of servers.
             before = self._labels[above[-1]][1:]
-            return not (
-                before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
-            )
+            is_next = before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
+            return not is_next
         total = math.fsum(values)
         named = {"min": [min(values)], "max": [max(values)], "n": [float(len(values))]}
         exact = named.get(label[:3], [total, total / len(values), median(values), len(values)])

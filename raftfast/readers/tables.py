@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 
 from .cells import NEVER, is_number, is_unit
-from .text_files import CELLS_MAX, TextFile
+from .text_files import TextFile
 
 _SEPARATORS = "|;\t,"
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
@@ -101,12 +101,8 @@ class TextTable:
     def _join_units(self) -> None:
         """Add a row of units to the heading above it."""
         rows = self.rows
-        if (
-            len(rows) > 2
-            and rows[0].is_text
-            and rows[1].cells == ["", *"-" * (self.width - 1)]
-            and self.width > 2
-        ):
+        dashes = ["", *"-" * (self.width - 1)]
+        if len(rows) > 2 and rows[0].is_text and len(dashes) > 2 and rows[1].cells == dashes:
             self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
         if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
             marks = [x for x in rows[1].cells if not is_unit(x) and any(map(str.isalnum, x))]
@@ -181,8 +177,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     if not lines:
         raise file.fail("has comments but no numbers")
     marks = _SEPARATORS + " " * spaces
-    if any(sum(line.count(mark) for _, line in lines) > CELLS_MAX for mark in marks):
-        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
     cells = _split([line for _, line in lines], separators, spaces)
     table.rows = [Row(lines[i][0], [*map(plain, row)]) for i, row in cells]
     _keep_missing_values(table.rows)
@@ -255,12 +250,9 @@ def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
     # One heading, or a number below a thousand, speaks for a single column.
     above = [row for _, row in words[: len(words) - len(rows)]]
     is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
-    is_single = is_single or (above and is_unit(above[-1][-1]) and not _is_counter(above[-1][0]))
+    if above and is_unit(above[-1][-1]) and not COUNTER.fullmatch(above[-1][0]):
+        is_single = True
     return (counts_up([row[0] for row in wide]) and len(wide) > 2) or not is_single
-
-
-def _is_counter(word: str) -> bool:
-    return COUNTER.fullmatch(word) is not None
 
 
 COUNTER = re.compile(
@@ -279,13 +271,12 @@ def _cells(texts: list[str], separator: str) -> _Lines:
     start = 0
     try:
         for row in reader:
-            if reader.line_num - start > _CELL_LINES_MAX or (
-                reader.line_num - start > 1
-                and "".join(texts[start : reader.line_num]).count('"') % 2
-            ):
+            end = reader.line_num
+            is_open = end - start > 1 and "".join(texts[start:end]).count('"') % 2
+            if is_open or end - start > _CELL_LINES_MAX:
                 raise csv.Error  # A quote is not closed.
             cells.append((start, row))
-            start = reader.line_num
+            start = end
     except csv.Error:
         cells = [(i, text.split(separator)) for i, text in enumerate(texts)]
     barred = [row for _, row in cells if len(row) > 1]

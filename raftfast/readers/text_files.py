@@ -40,6 +40,11 @@ class TextFile:
             if len(line) > _LINE_MAX:
                 raise self.fail(f"has over {_LINE_MAX:,} characters", number)
 
+    def check_cells(self, count: float) -> None:
+        """Raise InputError if a table with this number of cells is too large to read."""
+        if count > CELLS_MAX:
+            raise self.fail(f"has over {CELLS_MAX:,} cells")
+
 
 def locate(path: object, at: Origin, folder: PurePath) -> TextFile:
     """Return a file without its lines. Raises InputError if `path` cannot name one."""
@@ -66,14 +71,19 @@ def load(file: TextFile) -> TextFile:
     return TextFile(file.name, file.origin, tuple(text.replace("\ufeff", "").split("\n")))
 
 
-def beginning(path: str | os.PathLike[str]) -> str:
-    """Return the first 64 KiB of a regular file as text, to recognise its format; else ""."""
+def first_bytes(path: str) -> bytes:
+    """Return the first 64 KiB of a regular file, or no bytes for any other path."""
     if not os.path.isfile(path):
-        return ""
+        return b""
     try:
         with open(path, "rb") as file:
-            start = file.read(2**16)
+            return file.read(2**16)
     except OSError:  # The reader of the whole file will report this.
-        return ""
+        return b""
+
+
+def beginning(path: str) -> str:
+    """Return the first 64 KiB of a regular file as text, to recognise its format; else ""."""
+    start = first_bytes(path)
     is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))
     return start.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")

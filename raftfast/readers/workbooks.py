@@ -13,7 +13,7 @@ from .._util import extras
 from ..errors import InputError
 from .json_tables import cell_of
 from .tables import Row, TextTable
-from .text_files import CELLS_MAX, MIB_MAX, TextFile
+from .text_files import MIB_MAX, TextFile, first_bytes
 
 _ZIP, _OLD_EXCEL = b"PK\3\4", b"\xd0\xcf\x11\xe0"
 _UNPACKED_MIB_MAX = 4 * MIB_MAX
@@ -22,13 +22,7 @@ _DIMENSION = re.compile(rb'<dimension ref="[A-Z]+\d+:([A-Z]{1,3})(\d{1,9})"')
 
 def is_workbook(file: TextFile) -> bool:
     """Return whether a file begins as workbooks do."""
-    try:
-        if not os.path.isfile(file.name):
-            return False
-        with open(file.name, "rb") as stream:
-            return stream.read(len(_ZIP)) in (_ZIP, _OLD_EXCEL)
-    except (OSError, ValueError):
-        return False
+    return first_bytes(file.name).startswith((_ZIP, _OLD_EXCEL))
 
 
 def sheets(file: TextFile) -> list[TextTable]:
@@ -47,8 +41,7 @@ def sheets(file: TextFile) -> list[TextTable]:
         by_name = {name: book.get_sheet_by_name(name) for name in book.sheet_names}
     except library.CalamineError as error:
         raise file.fail(f"is no workbook that can be read ({error}); save it as CSV") from None
-    if sum(sheet.height * sheet.width for sheet in by_name.values()) > CELLS_MAX:
-        raise file.fail(f"has over {CELLS_MAX:,} cells")
+    file.check_cells(sum(sheet.height * sheet.width for sheet in by_name.values()))
     tables = []
     for name, sheet in by_name.items():
         lines = enumerate(sheet.to_python(), sheet.start[0] + 1) if sheet.start else ()
@@ -72,11 +65,11 @@ def _check_size(file: TextFile) -> None:
                 raise file.fail(f"has over {_UNPACKED_MIB_MAX} MiB when it is unpacked")
             if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
                 raise file.fail("is a zip archive; unpack it first")
-            # The library allocates every cell up to the last one, including the empty ones.
+            # The library allocates every cell up to the last one. As these include empty cells,
+            # twice the usual number is allowed.
             for part in (part for part in parts if "worksheets/" in part.filename):
                 with archive.open(part) as stream:
-                    if _cells_in(stream.read(2**12)) > 2 * CELLS_MAX:
-                        raise file.fail(f"has over {CELLS_MAX:,} cells")
+                    file.check_cells(_cells_in(stream.read(2**12)) / 2)
     except (zipfile.BadZipFile, RuntimeError, EOFError):
         raise file.fail("is a damaged workbook; save it again") from None
 

@@ -96,10 +96,7 @@ def tune(
             problem = "no files; must be logs and metrics of a cluster, a scenario, or a preset"
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
         paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
-        cluster = read(
-            paths, preset, overrides, stalls, place=place, prometheus=prometheus,
-            since_days=since_days,
-        )  # fmt: skip
+        cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
     if lost_leases_per_month is not None and cluster.scenario.clients.lease == "none":
         scenario = cluster.scenario.overridden(["clients.lease=kubernetes"])
         cluster = replace(cluster, scenario=scenario)

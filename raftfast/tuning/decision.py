@@ -157,9 +157,8 @@ def decide(
         shortfall: Shortfall = "few days" if reliable > least else "upper bound"
         return Decision(longer, "longer", shortfall if target > accepted else None)
     if evidence.per_month(elections) > accepted:
-        return Decision(
-            current, "unexplained" if evidence.others > evidence.by_stalls else "chance"
-        )
+        is_unexplained = evidence.others > evidence.by_stalls
+        return Decision(current, "unexplained" if is_unexplained else "chance")
     return _shorter(shortest(accepted), values[0], current, accepted, evidence)
 
 

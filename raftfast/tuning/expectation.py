@@ -243,19 +243,13 @@ def _harmless(
     """Return a length of stalls that nobody notices, in ms, or 0 if there is none; and for what
     share of such a stall the cluster has no working leader."""
     low_ms, high_ms = scenario.timeouts.election_ms
+    heartbeat_ms = scenario.timeouts.heartbeat_ms
     for share in _HARMLESS:
         length_ms = share * low_ms
         spacing_ms = length_ms + 2 * high_ms
-        heartbeat_ms = scenario.timeouts.heartbeat_ms
-        events: list[dict[str, object]] = [
-            {
-                "do": do,
-                "who": "leader",
-                "at_ms": [i * spacing_ms + part * heartbeat_ms for part in (1, 2)],
-                "for_ms": length_ms,
-            }
-            for i in range(_TRIED_EACH)
-        ]
+        stall = {"do": do, "who": "leader", "for_ms": length_ms}
+        starts_ms = (i * spacing_ms for i in range(_TRIED_EACH))
+        events = [{**stall, "at_ms": [x + heartbeat_ms, x + 2 * heartbeat_ms]} for x in starts_ms]
         tried = steady(scenario, events, _TRIED_EACH * spacing_ms + heartbeat_ms)
         columns = run(tried, _TRIED // _TRIED_EACH)
         if not any(map(columns.total, ("leader_changes", "needless_campaigns", counted))):

@@ -105,9 +105,8 @@ def _rejoins(data: ClusterData) -> Iterator[Finding]:
     if returned and not data.pre_vote:
         labels = {member.id: member.label for member in data.members}
         names = tuple(labels.get(id_, id_) for id_ in returned)
-        yield Finding(
-            "no pre-vote", names, {"count": returned.total(), "total": sum(data.needless)}
-        )
+        evidence = {"count": returned.total(), "total": sum(data.needless)}
+        yield Finding("no pre-vote", names, evidence)
 
 
 def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> int | None:

@@ -15,7 +15,7 @@ from typing import Any, Literal
 from .._util.error_messages import Origin
 from .._util.units import DAY_MS, MONTH_DAYS
 from ..clusters.cluster_data import ClusterData, Histogram, needless
-from ..clusters.cluster_files import SINCE_DAYS, Files, read_files
+from ..clusters.cluster_files import Files, read_files
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..readers import fio, pings
@@ -125,13 +125,12 @@ def _slowest_ms(latency: Distribution) -> float:
 
 def read(
     files: Sequence[str | os.PathLike[str]],
-    preset: str | None = None,
-    overrides: Sequence[str] = (),
-    stalls: Stalls | None = None,
-    *,
-    place: str | None = None,
-    prometheus: str | None = None,
-    since_days: float = SINCE_DAYS,
+    preset: str | None,
+    overrides: Sequence[str],
+    stalls: Stalls | None,
+    place: str | None,
+    prometheus: str | None,
+    since_days: float,
 ) -> TunedCluster:
     """Read a cluster.
 
@@ -210,16 +209,15 @@ def _of_files(
         problem = f"is another system than that of the files, {files.system or 'etcd'}; beside it, "
         raise InputError(f"{problem}give only output of ping or fio", source=f"--preset {preset}")
     heartbeat, timeout = settings.heartbeat_setting(declared), settings.election_setting(declared)
+    names = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
     if is_etcd:  # PD has names of its own, but those of etcd stay valid beside its logs.
-        names = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
         overrides = [f"{names.get(key, key)}={x}" for key, x in map(split_override, overrides)]
     # Each value is read by itself, as only the logs may have the other one that makes it valid.
     with settings.of_preset(system or _ETCD):
         typed = {key: x for layer in from_overrides(overrides) for key, x in layer.values.items()}
-    own = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
     present = {
         key: (value or declared[name].zero) * declared[name].unit_ms
-        for key, name in own.items()
+        for key, name in names.items()
         if name is not None and isinstance(value := typed.get(f"settings.{name}"), int)
     }
     data = files.data(system, present)
@@ -229,11 +227,7 @@ def _of_files(
 
 
 def of_steady(
-    scenario: Scenario,
-    stalls: Stalls | None = None,
-    place: str | None = None,
-    *,
-    needs_stalls: bool = True,
+    scenario: Scenario, stalls: Stalls | None, place: str | None, *, needs_stalls: bool = True
 ) -> TunedCluster:
     """Return the cluster of a scenario, with its repeated stalls of the leader or the given ones.
 
@@ -244,7 +238,7 @@ def of_steady(
     source: SettingsSource = "user" if is_given else "default"
     known = scenario.given_settings
     place = place or (scenario.system if scenario.system in places.WITH_PRESET else None)
-    scenario, is_kubernetes = _placed(scenario, place)
+    scenario, is_kubernetes = _placed(scenario, place, has_leases=False)
     cluster = TunedCluster(scenario, (), Evidence(days=0.0), source, known, place, is_kubernetes)
     if stalls is not None and stalls[0]:
         per_day, (low_ms, high_ms) = stalls
@@ -261,9 +255,7 @@ def of_steady(
     return replace(cluster, scenario=scenario, stalls=rates, evidence=Evidence())
 
 
-def _placed(
-    scenario: Scenario, place: str | None, *, has_leases: bool = False
-) -> tuple[Scenario, bool]:
+def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple[Scenario, bool]:
     """Return a scenario with the defaults and leases of its place, and whether it is Kubernetes.
 
     Raises InputError if the scenario lacks the settings of etcd that are pasted there.
@@ -281,9 +273,8 @@ def _placed(
     # If etcd would refuse a default beside what is given, the user has changed that one, too.
     if defaults and both[places.TIMEOUT] >= HEARTBEATS * both[places.HEARTBEAT]:
         scenario = scenario.replace(**both) if both != scenario.settings else scenario
-    is_kubernetes = (
-        has_leases or place in places.KUBERNETES or scenario.system in places.WITH_PRESET
-    )
+    is_distribution = place in places.KUBERNETES or scenario.system in places.WITH_PRESET
+    is_kubernetes = has_leases or is_distribution
     if is_kubernetes and not scenario.is_given("clients.lease"):
         scenario = scenario.replace(**{"clients.lease": "kubernetes"})
     if place == "openshift" and scenario.clients.lease == "kubernetes":
@@ -300,10 +291,7 @@ def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -
 
 
 def of_data(
-    data: ClusterData,
-    overrides: Sequence[str] = (),
-    stalls: Stalls | None = None,
-    place: str | None = None,
+    data: ClusterData, overrides: Sequence[str], stalls: Stalls | None, place: str | None
 ) -> TunedCluster:
     """Return the cluster that logs, metrics and pings describe.
 
@@ -324,7 +312,7 @@ def of_data(
         scenario = for_long(scenario, [event], rate.per_day(0.0))
         cluster = TunedCluster(scenario, [rate], evidence_of(data, timeout_ms))
     else:
-        cluster = of_steady(scenario.replace(**{_EVENTS: []}), stalls, needs_stalls=False)
+        cluster = of_steady(scenario.replace(**{_EVENTS: []}), stalls, None, needs_stalls=False)
     cluster = replace(
         cluster, source=source, known=known, place=place, is_kubernetes=is_kubernetes, data=data
     )
@@ -358,6 +346,7 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
     long_s = [x.end_s for x in data.stalls if x.paused_ms(data.interval_ms) > timeout_ms]
     troubles_s = long_s + [x.at_s for x in counted if x.cause == "stall" or x.is_unexplained]
     days = data.leader_days or math.inf
+    is_brief = bool(troubles_s) and max(troubles_s) - min(troubles_s) < _INCIDENT_S
     against_shorter: Reason | None = None
     if data.lease_ms is not None:
         against_shorter = "unseen"
@@ -370,8 +359,6 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
         shows_trouble=bool(explained or long_s or data.unmeasured_stalls),
         share=data.share_at_timeout,
         is_changed=data.timeout_changed,
-        is_incident=days < 1
-        and bool(troubles_s)
-        and max(troubles_s) - min(troubles_s) < _INCIDENT_S,
+        is_incident=days < 1 and is_brief,
         against_shorter=against_shorter,
     )

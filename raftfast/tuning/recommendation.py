@@ -108,10 +108,8 @@ class Recommendation(Displayed):
         best = self.best.expectation
         settings = ", ".join(f"{name} {self.best.settings[name]}" for name in self.varied)
         needless = f", {best.needless_per_month:.2g} needless elections a month" * self.has_rates
-        return (
-            f"<Recommendation for {self.preset!r}: {settings}, failover {best.failover_ms:.0f} ms"
-            f"{needless}>"
-        )
+        failover = f"failover {best.failover_ms:.0f} ms"
+        return f"<Recommendation for {self.preset!r}: {settings}, {failover}{needless}>"
 
     @property
     def present(self) -> Option | None:
@@ -173,9 +171,8 @@ class Recommendation(Displayed):
         # As many stalls are longer than this as cost a leadership.
         rate = self.cluster.stalls[0]
         per_day = self.best.expectation.needless_per_month / MONTH_DAYS
-        survived_ms = bisect_left(
-            range(_SURVIVED_MAX_MS), True, key=lambda ms: rate.per_day(ms) <= per_day
-        )
+        lengths_ms = range(_SURVIVED_MAX_MS)
+        survived_ms = bisect_left(lengths_ms, True, key=lambda ms: rate.per_day(ms) <= per_day)
         low, high = counted_per_day(self.cluster.logs, survived_ms)
         return MONTH_DAYS * low, MONTH_DAYS * high
 
@@ -262,9 +259,8 @@ class _Search:
         """Return the running cluster with a value."""
         if (key := self._key(value)) not in self._stallings:
             self._report()
-            self._stallings[key] = Stalling(
-                self._scenario_of(key), self.cluster.stalls, round_trip_ms=self._round_trip_ms
-            )
+            scenario, stalls = self._scenario_of(key), self.cluster.stalls
+            self._stallings[key] = Stalling(scenario, stalls, round_trip_ms=self._round_trip_ms)
         return self._stallings[key]
 
     def option(self, value: int | None) -> Option:
@@ -291,10 +287,8 @@ class _Search:
         accepted = self.objective.needless_per_month
         if self.objective.goal == "availability" and evidence.tells_rate(accepted):
             tried = {round((len(values) - 1) * (i / _STEPS) ** 3) for i in range(_STEPS + 1)}
-            best = min(
-                (values[i] for i in sorted(tried)),
-                key=lambda value: self.option(value).expectation.outage_ms_per_month,
-            )
+            options = {values[i]: self.option(values[i]) for i in sorted(tried)}
+            best = min(options, key=lambda value: options[value].expectation.outage_ms_per_month)
             return Decision(best, "chosen")
         if self.choices.must_change:
             evidence = replace(evidence, against_shorter="keep")

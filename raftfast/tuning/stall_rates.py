@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
+from .._util.array_types import Floats
 from .._util.units import DAY_MS
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
@@ -57,16 +57,11 @@ class StallRate:
 
     def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
         """The event of a scenario for stalls longer than `low_ms`, with the `lengths` of these."""
-        return {
-            "do": self.do,
-            "who": "leader",
-            "every_ms": round(DAY_MS / self.per_day(low_ms), 3),
-            "for_ms": self.lengths(low_ms, high_ms, groups),
-        }
+        every_ms = round(DAY_MS / self.per_day(low_ms), 3)
+        lengths = self.lengths(low_ms, high_ms, groups)
+        return {"do": self.do, "who": "leader", "every_ms": every_ms, "for_ms": lengths}
 
-    def lengths(
-        self, low_ms: float, high_ms: float, groups: int = _GROUPS
-    ) -> dict[str, list[list[Any]]]:
+    def lengths(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
         """The distribution of stalls longer than `low_ms`, as in a scenario.
 
         Those longer than `high_ms` are as long as that.
@@ -76,11 +71,8 @@ class StallRate:
         rates = [self.per_day(low_ms), *(self.per_day(ms) for ms in ends[1:])]
         shares = -np.diff([*rates, 0.0]) / rates[0]
         parts = zip(shares.tolist(), ends, [*ends[1:], high_ms], strict=True)
-        return {
-            "mixture": [
-                [round(share, 12), {"uniform": [a, b]}] for share, a, b in parts if share > 0
-            ]
-        }
+        mixture = [[round(share, 12), {"uniform": [a, b]}] for share, a, b in parts if share > 0]
+        return {"mixture": mixture}
 
 
 def of_cluster(data: ClusterData) -> StallRate:
@@ -157,7 +149,7 @@ def _mean_with(count: int, chance: float) -> float:
     return low
 
 
-def _observed(data: ClusterData) -> tuple[NDArray[np.float64], float]:
+def _observed(data: ClusterData) -> tuple[Floats, float]:
     """Return the lengths of stalls, ascending, and days."""
     if not data.leader_days:
         problem = "no log of a leader; give the logs and /metrics pages of all members"

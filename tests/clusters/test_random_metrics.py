@@ -91,4 +91,4 @@ def test_the_rates_are_the_known_ones(tmp_path, seed):
 def test_a_missing_series_is_named(tmp_path, name):
     (tmp_path / "answer.json").write_text(answer(random.Random(1), 3, without=[name]))
     with pytest.raises(InputError, match=name):
-        of_data(read_cluster([tmp_path / "answer.json"]))
+        of_data(read_cluster([tmp_path / "answer.json"]), (), None, None)

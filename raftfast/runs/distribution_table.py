@@ -58,9 +58,7 @@ class DistributionTable:
             for i, (_, component) in enumerate(parts):
                 self._fill(first + i, component, max(left_ms, 0.0))
         elif d.kind == "samples":
-            values = [
-                value for value in d.values_ms if value + d.plus_ms > above_ms or not above_ms
-            ]
+            values = [ms for ms in d.values_ms if ms + d.plus_ms > above_ms or not above_ms]
             start, count = len(self.pool), len(values)
             self.pool.extend(float(ns(value)) for value in values)
         elif d.kind == "constant":

@@ -12,7 +12,7 @@ from array import array
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from .. import engine
 from .._util.limits import ns
@@ -28,17 +28,7 @@ from ..core.config import (
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
 from ..scenarios.distributions import Distribution
-from ..scenarios.schema import (
-    Cluster,
-    Event,
-    Network,
-    Node,
-    Protocol,
-    Server,
-    Start,
-    Stop,
-    Timeouts,
-)
+from ..scenarios.schema import Cluster, Network, Node, Protocol, Server, Start, Stop, Timeouts
 from ..scenarios.simulated import Simulated
 from ..scenarios.timer_policies import policy, ranges
 from .distribution_table import DistributionTable, share_above
@@ -61,6 +51,8 @@ _QUORUM_CHECKS = {
     True: constants.QUORUM_CHECK_BY_AGE,
     "periodic": constants.QUORUM_CHECK_PERIODIC,
 }
+_STICKIES = {"off": 0, "until-own-timer": constants.STICKY_UNTIL_TIMEOUT}
+_WAITS = {"quorum": 0, "all": constants.WAIT_FOR_ALL, "higher": constants.WAIT_FOR_HIGHER}
 
 _BLOCKING = ("pause", "disk-stall")
 _SLOW_WRITE = 0.2
@@ -148,6 +140,7 @@ def environment_fields(
     faults, groups = fault_events.rows(start.event, nodes, table.add)
     writes = _writes(node, start.writes_per_s / 1000.0, heartbeat_ms, has_ticks, table)
     delays = _node_distributions(node, table)
+    can_stall = any(event.do in _BLOCKING for event in start.event)
     can_lose = bool(faults) or network.loss > 0 or any(link.loss for link in network.link)
     return {
         "drift_ppm": node.drift_ppm,
@@ -161,10 +154,7 @@ def environment_fields(
         "recheck": _row(recheck_ms, table),
         "faults": faults,
         "groups": groups,
-        "can_be_busy": int(
-            max(*delays, writes.slow_write) >= 0
-            or any(event.do in _BLOCKING for event in start.event)
-        ),
+        "can_be_busy": int(can_stall or max(*delays, writes.slow_write) >= 0),
         "overlapped_writes": int(node.candidacy == "overlapped"),
         "timer_before_write": int(node.candidacy != "before"),
         # Without events no server restarts.
@@ -205,7 +195,7 @@ def server_fields(
         "polled_by_loop": int(has_loop),
         "tick_ns": ns(timeouts.tick_ms),
         "tick_aligned": int(timeouts.tick_phase == "aligned"),
-        "voting": _voting(timeouts, protocol, cluster, start.event),
+        "voting": _voting(timeouts, protocol, cluster, start),
         "backoff": _backoff(timeouts, protocol, cluster),
         "repoll_ns": ns(protocol.repoll_ms),
         "repoll_denied": int(protocol.repoll_denied),
@@ -232,9 +222,7 @@ def _ranks(log: object, nodes: int) -> list[int]:
 # Voting.
 
 
-def _voting(
-    timeouts: Timeouts, protocol: Protocol, cluster: Cluster, events: tuple[Event, ...]
-) -> VotingConfig:
+def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Start) -> VotingConfig:
     nodes = cluster.nodes
     voters = set(cluster.voters)
     priorities = _priorities(protocol, nodes)
@@ -271,9 +259,7 @@ def _voting(
         pre_vote=_PRE_VOTES[protocol.pre_vote],
         lease_ns=[ns(time_ms) for time_ms in leases_ms],
         lease_timeout=[_range((time_ms, time_ms), timeouts)[0] for time_ms in leases_ms],
-        sticky={"off": 0, "until-own-timer": constants.STICKY_UNTIL_TIMEOUT}.get(
-            str(protocol.sticky), constants.STICKY_BY_AGE
-        ),
+        sticky=_STICKIES.get(str(protocol.sticky), constants.STICKY_BY_AGE),
         sticky_ns=[ns(time_ms) for time_ms in stickies_ms],
         sticky_timeout=[_range((time_ms, time_ms), timeouts)[0] for time_ms in stickies_ms],
         sticky_factor={"min": 1, "max": 2}.get(str(protocol.sticky), 0),
@@ -286,9 +272,7 @@ def _voting(
         checks_again=int(protocol.recheck_ms is not None and protocol.check_quorum is True),
         counts_refusals=int(counts_refusals),
         steps_down_on_rejection=int(protocol.on_rejection == "follower"),
-        wait_for={"quorum": 0, "all": constants.WAIT_FOR_ALL, "higher": constants.WAIT_FOR_HIGHER}[
-            protocol.wait_for
-        ],
+        wait_for=_WAITS[protocol.wait_for],
         pre_votes_own_term=int("pre-vote-own-term" in protocol.quirks),
         pre_votes_any_log=int("pre-vote-any-log" in protocol.quirks),
         ignores_shorter_logs=int("ignore-shorter-log" in protocol.quirks),
@@ -297,7 +281,7 @@ def _voting(
         check_quorum_ns=checks_ns,
         heartbeats_per_check=[-(-time // _heartbeat_ns(timeouts)) for time in checks_ns],
         own_intervals=int(timeouts.detector == "dynatune"),
-        transfers=int(any(event.do == "transfer" for event in events)),
+        transfers=int(any(event.do == "transfer" for event in start.event)),
         tie_break=int(protocol.priority == "tie-break"),
         priorities=priorities,
         term_steps=priorities if protocol.priority == "escape" else [1] * nodes,
@@ -356,21 +340,15 @@ def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> 
 
 
 def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
-    def server_ranges(server: Server) -> tuple[int, ...]:
-        election = server.election_ms or timeouts.election_ms
-        return _election_and_candidate(
-            timeouts, election, server.candidate_ms or timeouts.candidate_ms
-        )
-
-    of_servers = _per_server(timeouts, nodes, server_ranges)
+    of_servers = _per_server(timeouts, nodes, lambda server: _server_ranges(timeouts, server))
     delays = _escape_delays(timeouts, protocol, nodes)
     return [end + delay for ends, delay in zip(of_servers, delays, strict=True) for end in ends]
 
 
-def _election_and_candidate(
-    timeouts: Timeouts, election: tuple[float, float], candidate: tuple[float, float] | None
-) -> tuple[int, ...]:
+def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
     """The ranges of a follower's and a candidate's timeout: low, high, low, high."""
+    election = server.election_ms or timeouts.election_ms
+    candidate = server.candidate_ms or timeouts.candidate_ms
     if timeouts.tick_ms > 0 and timeouts.timer == "fixed":
         # The longest whole number of ticks below the end of the range.
         longest = _ticks(election, timeouts.tick_ms)[1] - (election[0] != election[1])
@@ -435,15 +413,11 @@ def _writes(
             slow_write = table.add(node.persist_ms, slow_ms)
     # A server that sends nothing misses its ticks. Without ticks it stands still instead.
     waits = "everything" if node.writes_block == "sending" and not has_ticks else node.writes_block
-    blocks = _constant("WRITES_BLOCK", waits)
-    return WritesConfig(interval, slow_interval, slow_write, blocks)
+    return WritesConfig(interval, slow_interval, slow_write, _constant("WRITES_BLOCK", waits))
 
 
 def _node_distributions(node: Node, table: DistributionTable) -> list[int]:
-    writes: list[Distribution | None] = [None] * 4
-    if node.persist is not None:
-        persist = node.persist
-        writes = [persist.candidate, persist.term, persist.vote, persist.lead]
+    writes = (None,) * 4 if node.persist is None else astuple(node.persist)
     return [
         _row(None if delay is None or delay.is_nothing else delay, table)
         for delay in (node.process_ms, node.persist_ms, *writes)
@@ -464,10 +438,9 @@ def _links(
     distributions = array("q", [distribution]) * (nodes * nodes)
     losses = array("d", [network.loss]) * (nodes * nodes)
     duplicates = array("d", [network.duplicate]) * (nodes * nodes)
-    if network.matrix is not None:
-        for i, delays in enumerate(network.matrix):
-            for j, delay_ms in enumerate(delays):
-                distributions[i * nodes + j] = table.add(Distribution("constant", (delay_ms,)))
+    for i, delays in enumerate(network.matrix or ()):
+        for j, delay_ms in enumerate(delays):
+            distributions[i * nodes + j] = table.add(Distribution("constant", (delay_ms,)))
     for link in network.link:
         own = None if link.latency_ms is None else table.add(link.latency_ms)
         for sender, to in link.pairs():

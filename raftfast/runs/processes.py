@@ -28,8 +28,7 @@ def _open_process(settings: tuple[EngineConfig, str]) -> None:
 
 def _run_in_process(seed: int, first: int, count: int) -> tuple[int, NDArray[np.int64], int]:
     assert _worker is not None
-    values, events = _worker.run(seed, first, count)
-    return first, values, events
+    return first, *_worker.run(seed, first, count)
 
 
 def run_processes(

@@ -108,9 +108,8 @@ def run(
         if not done.trials:
             raise
         part = Batch(done, time.perf_counter() - began, 0, jobs)
-        raise RunInterrupted(
-            Result(scenario.replace(trials=done.trials), config, part, engine)
-        ) from None
+        scenario = scenario.replace(trials=done.trials)
+        raise RunInterrupted(Result(scenario, config, part, engine)) from None
     return Result(scenario, config, batch, engine)
 
 
@@ -215,19 +214,13 @@ class Result(Displayed):
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
             raise InputError(problem, key="trials")
         check_memory(trials, trial_bytes=_TRIAL_BYTES)
+        config, engine, columns = self._config, self.backend, self._columns.copy()
         batch = run_batch(
-            self._config,
-            self.seed,
-            trials,
-            jobs=jobs,
-            engine=self.backend,
-            progress=progress,
-            onto=self._columns.copy(),
+            config, self.seed, trials, jobs=jobs, engine=engine, progress=progress, onto=columns
         )
         elapsed_s, events = self.elapsed_s + batch.elapsed_s, self.events + batch.events
         whole = Batch(batch.columns, elapsed_s, events, jobs)
-        scenario = self.scenario.replace(trials=trials)
-        return Result(scenario, self._config, whole, self.backend)
+        return Result(self.scenario.replace(trials=trials), config, whole, engine)
 
     @property
     def seed(self) -> int:

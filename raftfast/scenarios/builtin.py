@@ -103,26 +103,21 @@ def _bridge(cluster: Cluster, timeout_ms: float) -> Tables:
     """Two halves of the cluster lose contact; one server still reaches both."""
     middle = cluster.nodes // 2
     left, right = list(range(middle)), list(range(middle + 1, cluster.nodes))
-    return _steady(
-        60 * timeout_ms, {"do": "block", "from": left, "to": right, "at_ms": 10 * timeout_ms}
-    )
+    block = {"do": "block", "from": left, "to": right, "at_ms": 10 * timeout_ms}
+    return _steady(60 * timeout_ms, block)
 
 
 def _deaf(cluster: Cluster, timeout_ms: float) -> Tables:
     """Server 0 stops receiving messages, but can still send them."""
     others = list(range(1, cluster.nodes))
-    return _steady(
-        60 * timeout_ms,
-        {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * timeout_ms},
-    )
+    block = {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * timeout_ms}
+    return _steady(60 * timeout_ms, block)
 
 
 def _slow_disk(cluster: Cluster, timeout_ms: float) -> Tables:
     """The leader crashes, and all disks take a fifth of a timeout on average for a term or vote."""
-    return {
-        "scenario": {"kind": "leader-crash"},
-        "node": {"persist_ms": {"exponential": timeout_ms / 5}},
-    }
+    write_ms = {"exponential": timeout_ms / 5}
+    return {"scenario": {"kind": "leader-crash"}, "node": {"persist_ms": write_ms}}
 
 
 def _flaky_link(cluster: Cluster, timeout_ms: float) -> Tables:
@@ -169,15 +164,9 @@ def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
 
 def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
     """One disk stalls about every ten timeouts, for a fifth of a timeout. Nobody crashes."""
-    tables = _steady(
-        400 * timeout_ms,
-        {
-            "do": "disk-stall",
-            "who": cluster.nodes - 1,
-            "every_ms": 10 * timeout_ms,
-            "for_ms": {"exponential": timeout_ms / 5},
-        },
-    )
+    last, stall_ms = cluster.nodes - 1, {"exponential": timeout_ms / 5}
+    stall = {"do": "disk-stall", "who": last, "every_ms": 10 * timeout_ms, "for_ms": stall_ms}
+    tables = _steady(400 * timeout_ms, stall)
     return {**tables, "scenario": {**tables["scenario"], "writes_per_s": 10}}
 
 

@@ -23,6 +23,7 @@ from .value_types import NANOSECOND_MS, short_ids
 
 _POLLS_MAX = 100_000  # during one timeout
 _FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)
+_WITH_FACTOR, _WITH_STEP = ("rejections", "failures"), ("lost-elections", "kafka-2024")
 
 NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "cluster.leader": ("scenario.kind", ("leader-crash", "steady")),
@@ -34,12 +35,9 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "protocol.check_quorum_factor": ("protocol.check_quorum", (True, "periodic")),
     "protocol.recheck_ms": ("protocol.check_quorum", (True,)),
     "timeouts.escape_ms": ("protocol.priority", ("escape",)),
-    "timeouts.backoff_factor": ("timeouts.backoff", ("rejections", "failures")),
-    "timeouts.backoff_ms": ("timeouts.backoff", ("lost-elections", "kafka-2024")),
-    "timeouts.backoff_max_ms": (
-        "timeouts.backoff",
-        ("rejections", "failures", "lost-elections", "kafka-2024"),
-    ),
+    "timeouts.backoff_factor": ("timeouts.backoff", _WITH_FACTOR),
+    "timeouts.backoff_ms": ("timeouts.backoff", _WITH_STEP),
+    "timeouts.backoff_max_ms": ("timeouts.backoff", (*_WITH_FACTOR, *_WITH_STEP)),
     **{f"clients.{name}": ("clients.lease", (*LEASES,)) for name in Clients.__struct_fields__[1:]},
 }
 """Keys that have an effect only with some values of another key."""
@@ -103,9 +101,7 @@ def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
     if priorities and len(priorities) != nodes:
         problem = f"priorities must have one per server, {nodes} in all, not {len(priorities)}"
         raise merged.error(problem, "protocol.priorities", "cluster.nodes")
-    if protocol.priority == "escape" and (
-        max(priorities, default=nodes) > nodes or min(priorities, default=1) < 1
-    ):
+    if protocol.priority == "escape" and not all(1 <= priority <= nodes for priority in priorities):
         problem = f'with priority "escape", priorities must be from 1 to cluster.nodes ({nodes})'
         raise merged.error(problem, "protocol.priorities", "cluster.nodes", "protocol.priority")
 
@@ -273,9 +269,8 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
     own = [entry.election_ms[0] for entry in timeouts.server if entry.election_ms is not None]
     shortest_ms = low_ms = min([timeouts.election_ms[0], *own])
     is_too_long = timeouts.heartbeat_ms >= low_ms
-    by_ticks = False
-    if timeouts.tick_ms > 0 and not is_too_long:
-        by_ticks = True
+    by_ticks = timeouts.tick_ms > 0 and not is_too_long
+    if by_ticks:
         low_ms = (math.ceil(low_ms / timeouts.tick_ms - 1e-9) - 1) * timeouts.tick_ms
         is_too_long = timeouts.heartbeat_ms > low_ms
     drift = structs["node"].drift_ppm * 1e-6

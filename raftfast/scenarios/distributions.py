@@ -192,9 +192,8 @@ def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> 
         raise at.part("column").mismatch(column, "a heading as a string, or a number from 1")
     if unit is not None and str(unit).lower() not in TIMES_MS:
         raise at.part("unit").mismatch(unit, '"ns", "us", "ms" or "s"')
-    wanted = Wanted(
-        LATENCIES, None if column is None else str(column), TIMES_MS.get(str(unit).lower())
-    )
+    heading = None if column is None else str(column)
+    wanted = Wanted(LATENCIES, heading, TIMES_MS.get(str(unit).lower()))
     values_ms = read_samples(spec["samples"], at.part("samples"), folder, wanted)
     return Distribution("samples", (), values_ms=values_ms)
 

@@ -138,8 +138,7 @@ def rows(
         elif event.from_:
             ends = _pairs(event)
         do: int = getattr(constants, f"FAULT_{event.do.upper()}".replace("-", "_"))
-        head = (entry, do, *at, every)
-        out += [(*head, *pair, duration, amount) for pair in ends]
+        out += [(entry, do, *at, every, *pair, duration, amount) for pair in ends]
     return out, groups
 
 

@@ -232,9 +232,8 @@ class _Translator:
         pattern = "".join("v" if operand in self.varying else "-" for operand in operands)
         if varies := "v" in pattern:
             self.varying.add(result)
-            if pattern not in _MONOTONIC.get(operation, ()) or self.irregular.intersection(
-                operands
-            ):
+            keeps_order = pattern in _MONOTONIC.get(operation, ())
+            if not (keeps_order and self.irregular.isdisjoint(operands)):
                 self.irregular.add(result)
         self.instructions[varies].extend((operation, result, x, y, otherwise))
         return result

@@ -227,8 +227,7 @@ def _unknown(table: str, name: str, value: object) -> str:
         near = suggestion(name, tables)
         problem = f"unknown table; did you mean [{near}]?" if near else ""
         return problem or unknown_key(name, tables, "a scenario")
-    homes = [key for key in KEYS if key.rpartition(".")[2] == name]
-    if homes:
+    if homes := [key for key in KEYS if key.rpartition(".")[2] == name]:
         home = homes[0].rpartition(".")[0]
         place = f"in [{home}]" if home else "before the first table"
         return f"unknown key; it belongs {place}: did you mean {' or '.join(homes)}?"
@@ -362,14 +361,11 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
     Raises InputError with the name of the file if it cannot be read, has no keys, or is not valid
     TOML, then with line and column. `what` describes the expected contents in errors.
     """
-    text = read_text(path, f"a TOML file with {what}", most_mib=_MIB_MAX)
-    text = text.replace("\r\n", "\n").replace("\r", "\n")
-    return _parsed(text, what, os.fspath(path))
-
-
-def _parsed(text: str, what: str, source: str) -> dict[str, object]:
     import tomllib
 
+    source = os.fspath(path)
+    text = read_text(path, f"a TOML file with {what}", most_mib=_MIB_MAX)
+    text = text.replace("\r\n", "\n").replace("\r", "\n")
     if _LONG_KEY.search(text):
         raise InputError(f"has a key of over {_KEY_PARTS_MAX} parts", source=source)
     try:

@@ -6,7 +6,6 @@ that the command line or a Python argument has loaded (`strategy_code`).
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Mapping
 from dataclasses import replace
@@ -20,7 +19,9 @@ from .._util.error_messages import Origin, hint, show
 from .._util.units import MS_MAX
 from .._util.wording import joined
 from .given import Given
+from .preset import packaged_toml
 from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
+from .value_types import rounded
 
 CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
 """FILE.py:Class, as the command line names a strategy in Python."""
@@ -55,11 +56,7 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
 @cache
 def named() -> Mapping[str, NamedStrategy]:
     """Return all named strategies by their names, `uniform` first."""
-    import tomllib
-    from importlib import resources
-
-    text = (resources.files(__package__) / "named_strategies.toml").read_text(encoding="utf-8")
-    return msgspec.convert(tomllib.loads(text), dict[str, NamedStrategy])
+    return msgspec.convert(packaged_toml("named_strategies.toml"), dict[str, NamedStrategy])
 
 
 def is_parameter(key: str) -> bool:
@@ -151,24 +148,22 @@ def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
     if low == high and strategy.timers != ["fixed"]:
         # A single timeout T leaves no choice. Raft's usual range is from T to 2 T.
         high = min(2 * low, MS_MAX)
-        keys[_ELECTION] = [_tidy(low), _tidy(high)]
+        keys[_ELECTION] = [rounded(low), rounded(high)]
     keys |= {key: _default(key) for key in _RIVAL_RULES} | strategy.keys
     for key, widths in strategy.widths.items():
-        keys[key] = _tidy(min(max(widths * (high - low), tick_ms), MS_MAX))
+        keys[key] = rounded(min(max(widths * (high - low), tick_ms), MS_MAX))
     merged = _with_keys(merged, keys, rank)
 
     # Parameters of a formula or a strategy in a lower layer have another meaning.
     layers = enumerate(merged.layers[:rank])
     below = max((i for i, x in layers if not x.values.keys().isdisjoint((STRATEGY, FORMULA))),
                 default=0)  # fmt: skip
-    values = {f"{PARAMETERS}.{name}": value for name, value in strategy.parameters.items()}
+    values: dict[str, object] = {f"{PARAMETERS}.{k}": v for k, v in strategy.parameters.items()}
     ranks = dict.fromkeys(values, rank)
     kept = [key for key in merged.values if not is_parameter(key) or merged.rank[key] > below]
-    return replace(
-        merged,
-        values=values | {key: merged.values[key] for key in kept},
-        rank=ranks | {key: merged.rank[key] for key in kept},
-    )
+    values |= {key: merged.values[key] for key in kept}
+    ranks |= {key: merged.rank[key] for key in kept}
+    return replace(merged, values=values, rank=ranks)
 
 
 def _with_keys(merged: Given, keys: Mapping[str, object], rank: int) -> Given:
@@ -193,11 +188,6 @@ def _default(key: str) -> Any:
     return getattr(_DEFAULTS[table], name)
 
 
-def _tidy(time_ms: float) -> float:
-    rounded = round(time_ms, 6)
-    return int(rounded) if rounded == int(rounded) else rounded
-
-
 def _parameter(key: str, merged: Given) -> tuple[str, float]:
     """Return the name and the value of a parameter. Raises InputError for an invalid one."""
     from .formulas import FUNCTIONS, INPUTS
@@ -210,6 +200,6 @@ def _parameter(key: str, merged: Given) -> tuple[str, float]:
         raise at.error(f"{name} already has a meaning in formulas; choose another name")
     if isinstance(value, bool) or not isinstance(value, int | float):
         raise at.mismatch(value, "a number")
-    if not abs(value) < 1e300 or math.isnan(value):
+    if not abs(value) < 1e300:
         raise at.mismatch(value, "a finite number")
     return name, value

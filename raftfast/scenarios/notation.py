@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
-from typing import Any
 
 from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole
 from ..errors import InputError
@@ -16,6 +15,7 @@ from .distributions import FILE_KEYS
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
 from .schema import KEYS, checked
+from .value_types import integer
 
 _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
 """A key that takes one way to write a switch takes the other one, too."""
@@ -90,8 +90,3 @@ def _converted(name: str, value: object) -> object:
         return value if count is None else integer(count * 1000 / rate[1])
     number = parse(value, TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}, bare=None)
     return value if number is None else integer(number)
-
-
-def integer(value: Any) -> Any:
-    """Return 7 for 7.0, and any other value as it is."""
-    return int(value) if isinstance(value, float) and value.is_integer() else value

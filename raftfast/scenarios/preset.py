@@ -57,20 +57,27 @@ class About(NamedTuple):
 def _folder() -> Traversable:
     from importlib import resources
 
-    return resources.files(__package__) / "presets"
+    return resources.files(__package__)
+
+
+def packaged_toml(name: str) -> dict[str, Any]:
+    """Return the tables of a TOML file that is installed in this package."""
+    import tomllib
+
+    return tomllib.loads((_folder() / name).read_text(encoding="utf-8"))
 
 
 @cache
 def names() -> list[str]:
     """Return the names of all presets, sorted."""
-    files = (entry.name for entry in _folder().iterdir())
+    files = (entry.name for entry in (_folder() / "presets").iterdir())
     return sorted(file.removesuffix(_SUFFIX) for file in files if file.endswith(_SUFFIX))
 
 
 def text(name: str) -> str:
     """Return the text of a preset's file. Raises InputError for an unknown name."""
     if name in names():
-        return (_folder() / f"{name}{_SUFFIX}").read_text(encoding="utf-8")
+        return (_folder() / "presets" / f"{name}{_SUFFIX}").read_text(encoding="utf-8")
     raise Origin("preset").wrong(name, f"unknown preset; {suggest(str(name))}")
 
 
@@ -116,12 +123,8 @@ def earlier_values(name: str) -> list[dict[str, Any]]:
     """Return what was replaced each time when a preset was corrected, the latest first: dotted keys
     with the values from before, None for those that were unset, and "settings" with the earlier
     declarations if these have changed."""
-    import tomllib
-    from importlib import resources
-
-    source = resources.files(__package__) / "earlier_presets.toml"
     changes = []
-    for corrected in tomllib.loads(source.read_text(encoding="utf-8"))["corrected"]:
+    for corrected in packaged_toml("earlier_presets.toml")["corrected"]:
         declarations = [x for x in corrected.pop("settings", ()) if name in x.pop("presets")]
         values = {
             key: None if value == "unset" else value

@@ -56,12 +56,8 @@ def apply(merged: Given) -> Given:
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
         # A setting of a higher layer, which is not merged like a key, may have replaced the range.
-        keys = [f"{key}.{part}" for part in PARTS]
-        keys = [
-            part_key
-            for part_key in keys
-            if merged.rank.get(part_key, -1) >= merged.rank.get(key, 0)
-        ]
+        part_keys, lowest = [f"{key}.{part}" for part in PARTS], merged.rank.get(key, 0)
+        keys = [part_key for part_key in part_keys if merged.rank.get(part_key, -1) >= lowest]
         keys.sort(key=lambda part_key: -merged.rank[part_key])
         if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
             names = joined([PART_KEYS[key][1] for key in keys])
@@ -96,9 +92,8 @@ def _changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[
         low = parts["width"] / (parts["ratio"] - 1)
     else:
         raise merged.error("a width and a ratio of 1 do not determine a range; give low", *keys)
-    high = parts.get(
-        "high", low + parts["width"] if "width" in parts else low * parts.get("ratio", 1)
-    )
+    derived = low + parts["width"] if "width" in parts else low * parts.get("ratio", 1)
+    high = parts.get("high", derived)
     if not 0 <= low <= high:
         problem = f"gives the range [{low:.12g}, {high:.12g}]; it must have 0 <= low <= high"
         raise merged.error(problem, *keys)
@@ -107,11 +102,8 @@ def _changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[
 
 def _number(key: str, merged: Given) -> float:
     value, is_ratio = merged.values[key], PART_KEYS[key][1] == "ratio"
-    if (
-        isinstance(value, int | float)
-        and not isinstance(value, bool)
-        and is_ratio <= value <= MS_MAX
-    ):
+    lowest = 1 if is_ratio else 0
+    if isinstance(value, int | float) and not isinstance(value, bool) and lowest <= value <= MS_MAX:
         return value
     expected = "a number from 0 to 1e9 milliseconds"
     if is_ratio:

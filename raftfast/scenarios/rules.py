@@ -19,10 +19,9 @@ from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
 from .given import Given, Layer
 from .layers import merge_layers, nested, with_derived_keys
-from .notation import integer
 from .preset import is_preset
 from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
-from .value_types import UNSETTABLE, Key, convert, short_ids
+from .value_types import UNSETTABLE, Key, convert, integer, short_ids
 
 if TYPE_CHECKING:
     from ..readers.latencies import Latencies
@@ -271,10 +270,8 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
     if places is None:
         if len(table.matrix) > nodes and table.names:
             shown = ", ".join(map(show, table.names[:nodes]))
-            problem = (
-                f"has {len(table.names)} places for {nodes} servers; say where these are, such as"
-            )
-            raise merged.error(f"{problem} network.places = [{shown}]", key, "cluster.nodes")
+            problem = f"has {len(table.names)} places for {nodes} servers; say where these are, "
+            raise merged.error(f"{problem}such as {_PLACES} = [{shown}]", key, "cluster.nodes")
         return
     if len(places) != nodes:
         problem = f"must have a place for each of {nodes} servers, not {len(places)}"

@@ -211,12 +211,10 @@ class Scenario(Simulated):
 
     def with_earlier_presets(self) -> Iterator[Scenario]:
         """Yield the same scenario with each earlier version of its preset, the latest first."""
-        layers = self._resolved.given.layers[1:]
+        layers = [*self._resolved.given.layers[1:]]
         name = _preset_of(layers)
         for replaced in earlier_values(name) if name else ():
-            layers = tuple(
-                _before_correction(x, replaced) if is_preset(x.source) else x for x in layers
-            )
+            layers = [_before_correction(x, replaced) if is_preset(x.source) else x for x in layers]
             # A value of today's may be impossible with those of then.
             with suppress(InputError):
                 yield self.from_layers(layers, like=self)
@@ -313,7 +311,7 @@ class Scenario(Simulated):
 
     def to_toml(self) -> str:
         """Return the text of a TOML file that `load` turns back into an equal scenario."""
-        return toml.file_text(_sections(self.to_dict()))
+        return toml.file_text(toml_sections(self.to_dict()))
 
     def to_short_toml(self) -> str:
         """Like `to_toml`, with the preset by its name, and only what was given beside it.
@@ -336,7 +334,7 @@ class Scenario(Simulated):
                     own[key.partition(".")[2]] = value
                 else:
                     keys[key] = value
-        top, *tables = _sections(nested(keys))
+        top, *tables = toml_sections(nested(keys))
         return toml.file_text([top, ["[settings]", *toml.pairs(own)] if own else [], *tables])
 
     def __repr__(self) -> str:
@@ -348,8 +346,7 @@ class Scenario(Simulated):
 
     def _over(self, layers: Iterable[Layer]) -> Scenario:
         """Return the scenario with more layers over its own, without reading its files again."""
-        own = self._resolved.given.layers[1:]
-        return self.from_layers((*own, *layers), like=self)
+        return self.from_layers((*self._resolved.given.layers[1:], *layers), like=self)
 
 
 def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
@@ -400,14 +397,14 @@ def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:
     return Layer(layer.source, layer.folder, {k: v for k, v in values.items() if v is not None})
 
 
-def _sections(table: Mapping[str, Any], name: str = "") -> list[list[str]]:
+def toml_sections(table: Mapping[str, Any], name: str = "") -> list[list[str]]:
     """Return the TOML lines of a table of a scenario: its keys first, then each table in it."""
     lines = [f"[{name}]"] if name else []
     below: list[list[str]] = []
     for key, value in table.items():
         path = dotted(name, key)
         if path in TABLES:
-            below += _sections(value, path)
+            below += toml_sections(value, path)
         elif path in RECORDS:
             below += [[f"[[{path}]]", *toml.pairs(entry)] for entry in value]
         else:

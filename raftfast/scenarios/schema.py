@@ -43,6 +43,14 @@ if TYPE_CHECKING:
     Timer = str
 else:
     Timer = Literal[tuple(POLICIES)]
+_Terms = Annotated[
+    tuple[Annotated[int, Meta(ge=0, le=100_000)], ...],
+    Meta(description="a list of terms from 0 to 100000, one a server, such as [3, 6, 3]"),
+]
+_Parameters = Annotated[
+    tuple[tuple[str, int | float], ...],
+    Meta(description="a table of numbers, such as { factor = 1.5 }"),
+]
 
 
 class Top(Struct, frozen=True, kw_only=True):
@@ -97,13 +105,7 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
         ),
     ] = "majority"
     leader: Annotated[NodeId, Meta(description="an id from 0, such as 0")] | None = None
-    terms: (
-        Annotated[
-            tuple[Annotated[int, Meta(ge=0, le=100_000)], ...],
-            Meta(description="a list of terms from 0 to 100000, one a server, such as [3, 6, 3]"),
-        ]
-        | None
-    ) = None
+    terms: _Terms | None = None
 
     @property
     def running(self) -> tuple[int, ...]:
@@ -212,13 +214,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     server: tuple[Server, ...] = ()
     strategy: Annotated[str, Meta(description='a name or a formula, such as "slots"')] | None = None
     formula: Annotated[str, Meta(description='a formula, such as "low_ms + 50*u"')] | None = None
-    parameters: (
-        Annotated[
-            tuple[tuple[str, int | float], ...],
-            Meta(description="a table of numbers, such as { factor = 1.5 }"),
-        ]
-        | None
-    ) = None
+    parameters: _Parameters | None = None
     code: Any = None
 
     @property

@@ -17,7 +17,7 @@ from functools import cache, cached_property
 from typing import Any, Literal
 
 import msgspec
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from .._util.error_messages import Origin, unknown_key
 from .._util.units import MS_MAX
@@ -27,6 +27,7 @@ from . import notation, preset
 from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
 from .schema import KEYS, STRATEGY, TABLES, checked
+from .value_types import rounded
 
 _DOT = f"{SETTINGS}."
 _DECLARATION = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\].*((?:\n(?!\[).*)*)', re.MULTILINE)
@@ -142,9 +143,8 @@ def _own_names() -> Mapping[str, str]:
 def _declarations() -> Iterator[tuple[str, str, str]]:
     """Yield the preset, the name and the lines of every declaration."""
     for system in preset.names():
-        for name, lines in _DECLARATION.findall(
-            preset.text(system)
-        ):  # Much faster than to parse it.
+        # Much faster than parsing the file.
+        for name, lines in _DECLARATION.findall(preset.text(system)):
             yield system, name.strip('"'), lines
 
 
@@ -228,7 +228,7 @@ def apply(merged: Given) -> Given:
         for key, factor in setting.caps.items():
             is_open = merged.rank.get(key, 0) < max(at, merged.rank[SETTINGS] + 1)
             if is_open and key in values and number * factor < checked(key, values[key]):
-                values[key] = _tidy(number * factor)
+                values[key] = rounded(number * factor)
     return replace(merged, values=values, rank=rank, set_by=set_by)
 
 
@@ -239,10 +239,10 @@ def _value(merged: Given, name: str, key: str, number: float, before: object) ->
     if len(added) != len(factors):
         plus = Origin(f"{_DOT}{name}.plus", merged.layer(SETTINGS).source)
         raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
-    ends = [_tidy(number * part + ms) for part, ms in zip(factors, added, strict=True)]
+    ends = [rounded(number * part + ms) for part, ms in zip(factors, added, strict=True)]
     if setting.part:
-        low = _tidy(checked(key, before)[0])
-        ends = [low, _tidy(low + ends[0]) if setting.part == "width" else ends[0]]
+        low = rounded(checked(key, before)[0])
+        ends = [low, rounded(low + ends[0]) if setting.part == "width" else ends[0]]
     if ends[-1] > MS_MAX:
         problem = f"raises {key} to {ends[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
         raise merged.error(problem, _DOT + name, _DOT + setting.unit)
@@ -281,12 +281,8 @@ def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
 
 def without_advice(declared: Any) -> dict[str, Setting]:
     """Return the declarations of a layer without what only `raftfast tune` uses."""
-    return {
-        name: msgspec.structs.replace(
-            setting, advised_min_ms=0.0, documented_max=_VALUE_MAX, apply=""
-        )
-        for name, setting in declared.items()
-    }
+    defaults = {"advised_min_ms": 0.0, "documented_max": _VALUE_MAX, "apply": ""}
+    return {name: structs.replace(setting, **defaults) for name, setting in declared.items()}
 
 
 def declared(name: str) -> dict[str, Setting]:
@@ -335,9 +331,8 @@ def in_numbers(name: str, value: object) -> object:
 
 def given(values: Given) -> dict[str, float]:
     """Return the settings in force that a file or an option gives, and not just the preset."""
-    return {
-        name: number for name, number in in_force(values).items() if _DOT + name in values.values
-    }
+    numbers = in_force(values)
+    return {name: number for name, number in numbers.items() if _DOT + name in values.values}
 
 
 def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str, float]) -> range:
@@ -357,18 +352,16 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
     """
 
     def fill(form: str, value: int) -> str:
-        return _PLACE.sub(lambda match: str(_tidy(float(match[1] or 1) * value)), form)
+        return _PLACE.sub(lambda match: str(rounded(float(match[1] or 1) * value)), form)
 
-    def join(forms: Iterable[tuple[str, str]], between: str) -> str:
-        return between.join(
-            fill(form, values[setting_name]) for setting_name, form in forms if form
-        )
+    def join(field: str, between: str) -> str:
+        forms = {name: getattr(known[name], field) for name in known if name in values}
+        return between.join(fill(form, values[name]) for name, form in forms.items() if form)
 
-    in_use = [(key, setting) for key, setting in known.items() if key in values]
     texts = {
-        "flags": join(((key, setting.flag) for key, setting in in_use), " "),
-        "environment": join(((key, setting.environment) for key, setting in in_use), "\n"),
-        "configuration": join(((key, setting.line) for key, setting in in_use), "\n"),
+        "flags": join("flag", " "),
+        "environment": join("environment", "\n"),
+        "configuration": join("line", "\n"),
     }
     return {where: lines for where, lines in texts.items() if lines}
 
@@ -411,7 +404,7 @@ def _numbers(merged: Given) -> dict[str, float]:
         low, high = _ends(layer, key, name)
         time_ms = {"": low, "high": high, "width": high - low}[setting.part]
         number = (time_ms - _added(setting, key)[0]) / _parts(factor)[0]
-        implied[name] = _tidy(number / implied.get(setting.unit, 1))
+        implied[name] = rounded(number / implied.get(setting.unit, 1))
     return {
         name: merged.values.get(_DOT + name, implied[name]) or setting.zero  # type: ignore[misc]
         for name, setting in declared.items()
@@ -423,8 +416,7 @@ def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
     # Without timeouts of their own, candidates have those of followers.
     key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
     if key in layer.values:
-        value = checked(key, layer.values[key], layer.source)
-        ends = _parts(value)
+        ends = _parts(checked(key, layer.values[key], layer.source))
         if ends[0]:
             return ends[0], ends[-1]
     problem = f"needs {key} above 0 in the same file, for its default"
@@ -434,7 +426,7 @@ def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
 def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
     """Raise InputError for a value that the system refuses."""
     for bound, factor, other in setting.limits:
-        end = _tidy(factor * numbers.get(other, 1))
+        end = rounded(factor * numbers.get(other, 1))
         if not _BOUNDS[bound](numbers[name], end):
             times = "" if factor == 1 else f"{factor:g} times "
             problem = f"must be {bound} {f'{times}{other} ({end})' if other else end}"
@@ -453,8 +445,3 @@ def _added(setting: Setting, key: str) -> tuple[float, ...]:
     if key in setting.plus:
         return _parts(setting.plus[key])
     return (0,) * len(_parts(setting.sets[key]))
-
-
-def _tidy(value: float) -> float:
-    """Return a whole number as an integer, and any other without errors of rounding."""
-    return value if type(value) is int else notation.integer(round(value, 6))

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import re
-import tomllib
 from collections.abc import Mapping
-from importlib import resources
 from typing import Any, NamedTuple
 
 from .._util.error_messages import Origin, hint
-from .._util.toml import file_text, inline, pairs
+from .._util.toml import file_text, inline
 from .named_strategies import NamedStrategy, named
+from .preset import packaged_toml
+from .scenario import toml_sections
 
-_FILE = resources.files(__package__) / "strategies.toml"
-_COSTS = resources.files(__package__) / "strategy_prices.toml"
 _LONG = re.compile(r"\b\d{5,}\b")
 _IGNORED = re.compile(r"[\s\"']")
 
@@ -51,7 +49,7 @@ class CatalogEntry(NamedTuple):
 def entries() -> tuple[CatalogEntry, ...]:
     """Return all strategies in the order of the file, grouped by key."""
     catalog = []
-    for key, strategies in tomllib.loads(_FILE.read_text(encoding="utf-8")).items():
+    for key, strategies in packaged_toml("strategies.toml").items():
         table, _, name = key.rpartition(".")
         for entry in strategies:
             file = entry.pop("file", {table: {name: entry["value"]}})
@@ -61,24 +59,14 @@ def entries() -> tuple[CatalogEntry, ...]:
 
 def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
     """Return a scenario file with one empty line between tables."""
-    parts = []
-    for table, keys in tables.items():
-        lists = {
-            name: value
-            for name, value in keys.items()
-            if isinstance(value, list) and isinstance(value[0], dict)
-        }
-        if own := {name: value for name, value in keys.items() if name not in lists}:
-            parts.append([f"[{table}]", *pairs(own)])
-        for name, entries in lists.items():
-            parts += [[f"[[{table}.{name}]]", *pairs(entry)] for entry in entries]
+    parts = [lines for lines in toml_sections(tables) if len(lines) > 1]  # No empty tables.
     return _LONG.sub(lambda number: f"{int(number[0]):_}", file_text(parts))
 
 
 def costs() -> dict[str, dict[str, tuple[float, float]]]:
     """Return by situation what each strategy, by name, and the "default" cost there: the ms until
     there is a new leader after a crash, and needless elections a month."""
-    file = tomllib.loads(_COSTS.read_text(encoding="utf-8"))
+    file = packaged_toml("strategy_prices.toml")
     places = enumerate(file["situations"])
     return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
 

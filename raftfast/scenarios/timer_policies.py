@@ -19,21 +19,16 @@ from ..core.config import TimersConfig
 _HEARD = constants.ON_CONTACT | constants.ON_VOTE_GRANTED
 _EXPIRED = constants.ON_CAMPAIGN_SKIPPED | constants.ON_PRE_CAMPAIGN
 _BEGINS = constants.ON_START | constants.ON_LEADER_STEP_DOWN
+_NEW_ROLE = _BEGINS | constants.ON_CAMPAIGN | constants.ON_FOLLOW_LEADER
 
 _REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.ON_CAMPAIGN, restart_on=0)
 # Heartbeats and granted votes do not affect a free-running timer; a change of role in a term does.
-_FREE_RUNNING = _BEGINS | _EXPIRED | constants.ON_CAMPAIGN | constants.ON_FOLLOW_LEADER
+_FREE_RUNNING = _NEW_ROLE | _EXPIRED
 
 POLICIES: Mapping[str, TimersConfig] = {
     "redraw": _REDRAW,
     # As in etcd, where reset() draws at a change of term or role. Other events only restart.
-    "keep": TimersConfig(
-        redraw_on=_BEGINS
-        | constants.ON_CAMPAIGN
-        | constants.ON_NEW_TERM
-        | constants.ON_FOLLOW_LEADER,
-        restart_on=_HEARD | _EXPIRED,
-    ),
+    "keep": TimersConfig(redraw_on=_NEW_ROLE | constants.ON_NEW_TERM, restart_on=_HEARD | _EXPIRED),
     "poll": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=1),
     "poll-own-draw": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=2),
     "boot": replace(_REDRAW, single_draw=1),

@@ -33,12 +33,7 @@ _DURATION = "from 1e-6 (one nanosecond) to 3.2e11 milliseconds (ten years)"
 DurationMs = Annotated[
     float, Meta(ge=NANOSECOND_MS, le=DURATION_MS_MAX, description=f"a number {_DURATION}")
 ]
-_DurationMsOrZero = Annotated[
-    float,
-    Meta(
-        ge=0, le=DURATION_MS_MAX, description="a number from 0 to 3.2e11 milliseconds (ten years)"
-    ),
-]
+_DurationMsOrZero = Annotated[float, Meta(ge=0, le=DURATION_MS_MAX)]
 Moment = Annotated[
     tuple[_DurationMsOrZero, _DurationMsOrZero],
     Meta(description="a number of milliseconds or a list [low, high], such as [10, 20]"),
@@ -139,6 +134,16 @@ def key_of(kind: Any, needed: bool) -> Key:
     )
 
 
+def integer(value: Any) -> Any:
+    """Return 7 for 7.0, and any other value as it is."""
+    return int(value) if isinstance(value, float) and value.is_integer() else value
+
+
+def rounded(value: float) -> float:
+    """Round to six decimals, which removes floating-point errors. Whole numbers become integers."""
+    return integer(round(value, 6))  # type: ignore[no-any-return]
+
+
 def short_ids(ids: tuple[int, ...]) -> object:
     """Return ids as people write them: a single one without a list."""
     return ids[0] if len(ids) == 1 else ids
@@ -180,6 +185,4 @@ def _prepared(key: str, shape: Key, value: object) -> object:
         return (value,)
     if isinstance(value, int | float) and key in ("timeouts.strategy", "timeouts.formula"):
         return show(value)  # A number is a formula, too.
-    if key == "trials" and isinstance(value, float) and value.is_integer():
-        return int(value)
-    return value
+    return integer(value) if key == "trials" else value

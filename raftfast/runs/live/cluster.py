@@ -244,10 +244,9 @@ class _Cluster:
         self.passes = 0
         self.next_pass_ns = 0
         self.links = Links(config, seed, engine)
-        nodes = config.nodes
         self.logs = config.logs
         if config.distinct_logs:
-            shares = [self.links.random(constants.DRAW_LOG, 0, i) for i in range(nodes)]
+            shares = [self.links.random(constants.DRAW_LOG, 0, i) for i in range(config.nodes)]
             self.logs = [sorted(shares).index(share) for share in shares]
         self.servers = {i: _Server(i) for i in scenario.cluster.running}
         self.absence_ns = round(scenario.timeouts.election_ms[1] * NS_PER_MS)
@@ -266,11 +265,9 @@ class _Cluster:
             self.start(began)
             self.loop(until)
         elapsed_s = (time.monotonic_ns() - began) / _NS_PER_S
-        self.log(
-            None,
-            f"stopped after {elapsed_s:.1f} s; elections: {len(self.leaders)}, "
-            f"kills: {self.kills}, heartbeats followed: {self.followed}",
-        )
+        counts = f"elections: {len(self.leaders)}, kills: {self.kills}"
+        followed = f"heartbeats followed: {self.followed}"
+        self.log(None, f"stopped after {elapsed_s:.1f} s; {counts}, {followed}")
         return {
             "elections": len(self.leaders),
             "leaders": self.leaders,
@@ -341,11 +338,8 @@ class _Cluster:
             low, high = self.scenario.timeouts.poll_ms
             rhythm = f"one loop checks their timers every {low:g} to {high:g} ms"
             self.next_pass_ns = now + constants.FIRST_PASS_NS
-        self.log(
-            None,
-            f"{len(self.servers)} of {self.scenario.cluster.nodes} servers run, election timeout "
-            f"{timeout} ms, {rhythm}",
-        )
+        running = f"{len(self.servers)} of {self.scenario.cluster.nodes} servers run"
+        self.log(None, f"{running}, election timeout {timeout} ms, {rhythm}")
         crashing = None
         if self.scenario.scenario.kind == "leader-crash":
             crashing = self.start_after_crash(now)
@@ -457,8 +451,7 @@ class _Cluster:
             self.log(server, f"{what} term {term}: {why}")
         elif raft.term > term and raft.voted_for == server.id:
             server.campaign_ns = now
-            begin = _CAMPAIGN_REASONS[role]
-            self.log(server, f"{begin}, campaigns for term {raft.term}")
+            self.log(server, f"{_CAMPAIGN_REASONS[role]}, campaigns for term {raft.term}")
         elif any(isinstance(message, PreVoteRequest) for message in ready.messages):
             self.log(server, f"timed out, asks for pre-votes for term {raft.term + 1}")
         if ready.became is Role.LEADER:
@@ -467,9 +460,8 @@ class _Cluster:
         if requests or ready.became is not None:
             server.requests = {**requests}
         if requests and self.config.repoll_ns:
-            self.schedule(
-                now + self.config.repoll_ns, partial(self.repoll, server, server.requests)
-            )
+            repoll = partial(self.repoll, server, server.requests)
+            self.schedule(now + self.config.repoll_ns, repoll)
         self.send(ready.messages, now)
 
     def send(self, messages: Iterable[Message], now: int) -> None:
@@ -493,8 +485,7 @@ class _Cluster:
         votes = f"{raft.votes} of {raft.nodes} votes"
         took = f"{took_ms:.0f} ms after its campaign began"
         self.log(server, f"elected with {votes} in term {term}, {took}")
-        others = [leader for elected_in, leader in self.leaders if elected_in == term]
-        if others:
+        if others := [leader for elected_in, leader in self.leaders if elected_in == term]:
             self.violations += 1
             self.log(None, f"SAFETY VIOLATED: server {others[0]} was elected in term {term}, too")
         self.leaders.append([term, server.id])

@@ -37,19 +37,6 @@ from .messages import (
     whole,
 )
 
-__all__ = [
-    "AppendRequest",
-    "AppendResponse",
-    "Message",
-    "PreVoteRequest",
-    "PreVoteResponse",
-    "Raft",
-    "Ready",
-    "Role",
-    "VoteRequest",
-    "VoteResponse",
-]
-
 NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""
 
@@ -157,7 +144,7 @@ class Raft:
         first_vote = constants.NONE
         if voted_for is not None:
             first_vote = whole("voted_for", voted_for, 0, self._nodes - 1)
-        first_term = count("term", term)
+        term = count("term", term)
         length = count("log", log)
         self._now_ns = whole("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX)
         election = bounds("election_ms", election_ms)
@@ -186,9 +173,7 @@ class Raft:
         plain = chosen.CustomTimeouts(self._raft, StrategyConfig(), 0)
         self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, plain)
         self._timeouts.clear(0)
-        self._raft.become_follower(
-            self._server, first_term, first_vote, constants.NONE, self._now_ns
-        )
+        self._raft.become_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
         self._raft.set_log(self._server, length)
         self._timeouts.start(self._server, self._now_ns, 1)
         self._role = Role.FOLLOWER
@@ -269,9 +254,8 @@ class Raft:
         for kind in FORMATS:
             if isinstance(message, kind):
                 return self._handle(message, kind, now_ns)
-        raise TypeError(
-            f"message: must be a message of leader election, not {type(message).__name__}"
-        )
+        name = type(message).__name__
+        raise TypeError(f"message: must be a message of leader election, not {name}")
 
     def on_timeout(self, now_ns: int) -> Ready:
         """Handle the timer: a leader sends heartbeats, any other server campaigns.

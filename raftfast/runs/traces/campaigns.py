@@ -130,11 +130,8 @@ class _CampaignReader:
             server.handling = None
         if event.broadcast_ms is not None:
             for traced in self.servers:
-                traced.term, traced.voted_for, traced.leader_term = (
-                    event.term,
-                    event.server,
-                    event.term,
-                )
+                traced.term = traced.leader_term = event.term
+                traced.voted_for = event.server
             server.role = "leader"
         if event.message is not None:
             self._read_message(event, server)
@@ -216,10 +213,8 @@ class _CampaignReader:
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
-        request = _Request(
-            event.term, server.refusal(event, is_pre, self.protocol), server.protection(is_pre)
-        )
-        server.asked[event.peer, is_pre] = request
+        reasons = server.refusal(event, is_pre, self.protocol), server.protection(is_pre)
+        request = server.asked[event.peer, is_pre] = _Request(event.term, *reasons)
         server.handling = answer = _answer(campaign, event.server, event.term)
         if answer is not None and answer.state in _ON_THE_WAY:
             # Unless an answer follows: it is sent at once, or when a write is done.

@@ -99,17 +99,15 @@ class Term:
         for pre_campaign in self.pre_campaigns:
             if pre_campaign.end != "won":
                 failed.setdefault(pre_campaign.server, []).append(pre_campaign)
-        overtaken = [
-            i for i, failures in failed.items() if [x.end for x in failures] == ["overtaken"]
-        ]
+        ends = {server: [x.end for x in failures] for server, failures in failed.items()}
+        overtaken = [server for server in ends if ends[server] == ["overtaken"]]
         if overtaken:
             yield f"{_all(overtaken)} only pre-campaigned"
         for server, failures in failed.items():
             if server not in overtaken:
                 often = f" {len(failures)} times, last" if len(failures) > 1 else ""
-                text = (
-                    f"S{server} pre-campaigned{often} with {_votes(failures[-1])} of {self.needed}"
-                )
+                votes = f"{_votes(failures[-1])} of {self.needed}"
+                text = f"S{server} pre-campaigned{often} with {votes}"
                 reasons = ", ".join(missing_votes(failures[-1:], False))
                 yield f"{text}: {reasons}" if reasons else text
 
@@ -129,16 +127,9 @@ def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[s
     entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
     entries += faults(events)
     entries.sort(key=lambda entry: entry[0])
-    return [
-        line
-        for at_ms, text in entries
-        for line in textwrap.wrap(
-            f"{at_ms:9.1f}  {text}",
-            _WIDTH,
-            subsequent_indent=" " * (_TERM_COLUMN + 9),
-            break_on_hyphens=False,
-        )
-    ]
+    indent = " " * (_TERM_COLUMN + 9)
+    wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=indent, break_on_hyphens=False)
+    return [line for at_ms, text in entries for line in wrapper.wrap(f"{at_ms:9.1f}  {text}")]
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
@@ -248,11 +239,9 @@ def caption(term: Term) -> str:
         return result if first.end == "won" else f"{_in_vain(first)}; then {result}"
     if not term.campaigns:
         return term.words()
-    votes_of = ", ".join(
-        f"{len(campaign.votes)} for S{campaign.server}" for campaign in term.campaigns
-    )
+    votes = (f"{len(campaign.votes)} for S{campaign.server}" for campaign in term.campaigns)
     reasons = missing_votes(term.campaigns, term.is_split)
-    return "; ".join([f"{term.failure}: {votes_of}, {term.needed} needed", *reasons])
+    return "; ".join([f"{term.failure}: {', '.join(votes)}, {term.needed} needed", *reasons])
 
 
 def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float) -> str:
@@ -308,6 +297,4 @@ def _terms(numbers: Sequence[str]) -> str:
     """Terms as text, such as "terms 2, 3 and 4"; if they are many, how many."""
     if len(numbers) == 1:
         return f"term {numbers[0]}"
-    if len(numbers) > 5:
-        return f"{len(numbers)} terms"
-    return f"terms {joined(numbers)}"
+    return f"{len(numbers)} terms" if len(numbers) > 5 else f"terms {joined(numbers)}"

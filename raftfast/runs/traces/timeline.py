@@ -97,9 +97,8 @@ def timeline(transcript: Transcript) -> Timeline:
     shown = [term for term in terms if term.at_ms <= to_ms and term.end_ms >= failed_ms]
     # The campaign that deposed the leader began before.
     tried = [campaign for term in shown for campaign in (*term.pre_campaigns, *term.campaigns)]
-    from_ms = max(
-        (campaign.at_ms for campaign in tried if campaign.at_ms <= failed_ms), default=failed_ms
-    )
+    earlier_ms = [campaign.at_ms for campaign in tried if campaign.at_ms <= failed_ms]
+    from_ms = max(earlier_ms, default=failed_ms)
     captions = [
         Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
     ]

@@ -81,10 +81,9 @@ class Transcript:
 
     def _result(self) -> str:
         o = self.outcome
-        counts = (
-            f"{counted(o['campaigns'] or 0, 'campaign')}, {counted(o['messages'] or 0, 'message')}"
-        )
-        counts += f", {o['lost']} lost"
+        campaigns, messages = o["campaigns"] or 0, o["messages"] or 0
+        counts = f"{counted(campaigns, 'campaign')}, {counted(messages, 'message')}, "
+        counts += f"{o['lost']} lost"
         if o["violations"]:
             counts += f"; {counted(o['violations'], 'safety violation')}"
         if o["censored"]:
@@ -98,6 +97,7 @@ class Transcript:
 
     def to_dict(self) -> dict[str, Any]:
         """The trace as a dict for JSON, without the fields of events that are None."""
+        leader = self.final_leader
         return {
             "scenario": self.scenario.to_dict(),
             "seed": self.seed,
@@ -109,9 +109,7 @@ class Transcript:
                 for event in self.events
             ],
             "outcome": self.outcome,
-            "final_leader": None
-            if self.final_leader is None
-            else dict(zip(("server", "term"), self.final_leader, strict=True)),
+            "final_leader": None if leader is None else {"server": leader[0], "term": leader[1]},
         }
 
 

@@ -114,9 +114,8 @@ def statistics(
     risk = seen.before[seen.end[seen.samples]] - seen.before[:-1]
     risk += cut.count_from(seen.samples, seen.values)
     risk += at_limit[seen.samples] * (limits[seen.samples] >= seen.values)
-    curves = _Curves(
-        seen, risk, np.where(np.isnan(limits), np.fmax(seen.maxima, cut.maxima), limits)
-    )
+    horizons = np.where(np.isnan(limits), np.fmax(seen.maxima, cut.maxima), limits)
+    curves = _Curves(seen, risk, horizons)
     quantiles = [
         seen.first_where(curves.survival <= 1 - share + SURVIVAL_SLACK)
         for share in percentiles.values()

@@ -124,11 +124,8 @@ class Columns(_Arrays):
         return f"<Columns of {self.trials} trials: {', '.join(COLUMNS)}>"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return (
-            Columns,
-            (),
-            {"_chunks": self._chunks},
-        )  # A dict would be pickled with all its arrays.
+        # A dict would be pickled with all its arrays.
+        return Columns, (), {"_chunks": self._chunks}
 
     def add(self, first: int, block: NDArray[np.int64]) -> None:
         """Add trials from number `first` on; `block[c, i]` is the engine's value of column c."""
@@ -251,10 +248,8 @@ class Columns(_Arrays):
 
     def total(self, name: str) -> int:
         """The sum of a column of counts."""
-        import numpy as np
-
         return sum(
-            values * count if isinstance(values, int) else int(np.sum(values, dtype=np.int64))
+            values * count if isinstance(values, int) else int(values.sum(dtype="int64"))
             for count, values in self._walk(COLUMNS.index(name))
         )
 

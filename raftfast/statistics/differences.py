@@ -146,10 +146,8 @@ def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
 def newcombe(hits: tuple[int, int], sizes: tuple[int, int], z: float) -> tuple[float, float]:
     """Newcombe's interval of the difference of two shares, second - first."""
     (p, low, high), (q, floor, top) = (wilson(h, n, z) for h, n in zip(hits, sizes, strict=True))
-    return (
-        float(q - p - math.hypot(q - floor, high - p)),
-        float(q - p + math.hypot(top - q, p - low)),
-    )
+    below, above = math.hypot(q - floor, high - p), math.hypot(top - q, p - low)
+    return float(q - p - below), float(q - p + above)
 
 
 def p_of_interval(interval: Callable[[float], tuple[float, float]]) -> float:

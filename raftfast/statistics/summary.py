@@ -55,9 +55,8 @@ class Ordered:
 
     def pick(self, ranks: Ints | int) -> Floats:
         """The values with these ranks, from 1 for the smallest."""
-        return self.values[
-            ranks - 1 if self.cumulative is None else self.cumulative.searchsorted(ranks)
-        ]
+        entries = ranks - 1 if self.cumulative is None else self.cumulative.searchsorted(ranks)
+        return self.values[entries]
 
     def at(self, rank: int) -> float:
         """The value with this rank."""
@@ -67,9 +66,8 @@ class Ordered:
         """The distinct values, ascending, and how often each occurs."""
         values, cumulative = self.values, self.cumulative
         if cumulative is None:
-            cumulative = np.flatnonzero(
-                np.append(values[1:] != values[:-1], [True] * (values.size > 0))
-            )
+            is_last = np.append(values[1:] != values[:-1], [True] * (values.size > 0))
+            cumulative = np.flatnonzero(is_last)
             values = values if cumulative.size == values.size else values[cumulative]
             cumulative += 1
         counts = cumulative.copy()
@@ -108,10 +106,9 @@ def order(values: Floats) -> Ordered:
         raise ValueError(f"values must be finite or nan, found {low if math.isinf(low) else high}")
     if low == high:
         return Ordered(np.array([low]), np.array([values.size]))
-    if high - low < min(values.size, LEVELS_MAX) and max(-low, high) < 2.0**53:
-        tallied = _count_integers(values, int(low))
-        if tallied is not None:
-            return tallied
+    is_narrow = high - low < min(values.size, LEVELS_MAX) and max(-low, high) < 2.0**53
+    if is_narrow and (tallied := _count_integers(values, int(low))) is not None:
+        return tallied
     return Ordered(np.sort(values))
 
 
@@ -213,12 +210,7 @@ def summarise_complete(
     return uncensored.entry(computed.tolist()[0])
 
 
-def summarise_censored(
-    seen: Ordered,
-    cut: Ordered,
-    limit: float | None,
-    percentiles: Mapping[str, float] = PERCENTILES,
-) -> dict[str, Any]:
+def summarise_censored(seen: Ordered, cut: Ordered, limit: float | None) -> dict[str, Any]:
     """The entry of a metric with values `seen` and censored trials beyond `cut` (see
     `summarise`)."""
     curve, count, at_risk = Survival.of(seen, cut), seen.size, cut.size
@@ -234,7 +226,7 @@ def summarise_censored(
         "sd": None,
         "restricted_mean": area,
         "min": seen.at(1) if count else None,
-        **dict(zip(percentiles, curve.quantiles(percentiles.values()), strict=True)),
+        **dict(zip(PERCENTILES, curve.quantiles(PERCENTILES.values()), strict=True)),
         "max": seen.at(count) if count else None,
         "ci95": {"mean": None, **intervals},
     }
@@ -306,11 +298,8 @@ def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
         centre = (share + weight / 2) / (1 + weight)
         half = np.sqrt(weight * (share * (1 - share) + weight / 4)) / (1 + weight)
         # Rounding must not move an end away from 0 or 1.
-        return (
-            share,
-            (centre - half) * (hits > 0),
-            (centre + half) * (hits < trials) + (hits == trials),
-        )
+        high = (centre + half) * (hits < trials) + (hits == trials)
+        return share, (centre - half) * (hits > 0), high
 
 
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:

@@ -54,9 +54,8 @@ def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: Bina
     file.write(csv_text([names]).encode())
     for block in blocks:
         if names != result.columns:
-            file.write(
-                csv_text(map(as_text, row) for row in result.table.rows(block, names)).encode()
-            )
+            rows = result.table.rows(block, names)
+            file.write(csv_text(map(as_text, row) for row in rows).encode())
             continue
         for head, cells in zip(block.heads, block.cells, strict=True):
             file.write(b"%b,%b\n" % (csv_text([map(as_text, head)])[:-1].encode(), _numbers(cells)))
@@ -90,8 +89,7 @@ def _write_json(result: SweepResult, blocks: Blocks, names: list[str], file: Bin
 
 
 def _write_jsonl(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
-    for text in _objects(result, blocks, names):
-        file.write(text + b"\n")
+    file.writelines(text + b"\n" for text in _objects(result, blocks, names))
 
 
 def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
@@ -109,9 +107,8 @@ def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: 
         while group := [*islice(parts, _BLOCKS_IN_GROUP)]:
             numbers = np.concatenate([array for _, array in group]).T
             cells = zip(*(row for rows, _ in group for row in rows), strict=True)
-            columns = dict(zip(statistics, numbers, strict=True)) | dict(
-                zip(others, cells, strict=False)
-            )
+            columns = dict(zip(statistics, numbers, strict=True))
+            columns |= zip(others, cells, strict=False)
             arrays = [_array(pa, columns[name], kind, types[kind]) for name, kind in kinds.items()]
             writer.write_table(pa.table(arrays, schema=schema))
 
@@ -139,11 +136,8 @@ def _kind(result: SweepResult, name: str) -> type:
 
 def _write_markdown(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     # The names of columns are checked keys, in which Markdown interprets nothing.
-    lines = [
-        names,
-        ["--:"] * len(names),
-        *([*map(_shown, x)] for x in _rows(result, blocks, names)),
-    ]
+    rows = ([*map(_shown, row)] for row in _rows(result, blocks, names))
+    lines = [names, ["--:"] * len(names), *rows]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
 
 

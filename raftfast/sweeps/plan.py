@@ -125,9 +125,8 @@ class Plan:
         self._unopened = len(points)
         self.done: set[int] = set()
         self._trials: dict[int, int] = {}  # of finished points that need more
-        for point, trials, *known in zip(
-            *store.columns(["point", *needed_columns(spec)]), strict=True
-        ):
+        columns = store.columns(["point", *needed_columns(spec)])
+        for point, trials, *known in zip(*columns, strict=True):
             if has_enough(spec, trials, *known):
                 self.done.add(point)
             else:

@@ -43,10 +43,8 @@ def rows_of(
     statistics = np.column_stack([metrics, summary.rates().reshape(block.size, -1), *available])
     trials = summary.trials.tolist()
     names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
-    counts = zip(
-        trials, summary.censored.tolist(), summary.totals("violations"), names, strict=True
-    )
-    return Rows([*counts], statistics)
+    censored, violations = summary.censored.tolist(), summary.totals("violations")
+    return Rows([*zip(trials, censored, violations, names, strict=True)], statistics)
 
 
 def summary_of(

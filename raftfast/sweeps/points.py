@@ -97,8 +97,7 @@ class Runner:
     def stop(self) -> None:
         """Make `run` return soon with the finished pieces. May be called by another thread."""
         self.stopped.set()
-        worker = self._worker
-        if worker is not None:
+        if (worker := self._worker) is not None:
             worker.stop()
 
     def trials_done(self) -> float:

@@ -145,24 +145,16 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         Raises InputError if a row, even one that is left out, does not match its checksum.
         """
         conditions = self.conditions(where)
-        names = [condition.column for condition in conditions]
-        if conditions:
-            self.table.meet(conditions)  # This raises its errors before the first row is written.
-        return (
-            x
-            for block in self.table.blocks()
-            if (x := self._meeting(block, conditions, names)).heads
-        )
-
-    def _meeting(
-        self, block: RowBlock, conditions: Sequence[Condition], names: Sequence[str]
-    ) -> RowBlock:
         if not conditions:
-            return block
+            return self.table.blocks()
+        self.table.meet(conditions)  # This raises its errors before the first row is written.
+        filtered = (self._meeting(block, conditions) for block in self.table.blocks())
+        return (block for block in filtered if block.heads)
+
+    def _meeting(self, block: RowBlock, conditions: Sequence[Condition]) -> RowBlock:
+        names = [condition.column for condition in conditions]
         columns = zip(*self.table.rows(block, names), strict=True)
-        meets = np.all(
-            [condition.holds(x) for condition, x in zip(conditions, columns, strict=True)], axis=0
-        )
+        meets = np.all([*map(Condition.holds, conditions, columns)], axis=0)
         heads, cells = ([*compress(rows, meets)] for rows in block[:2])
         return RowBlock(heads, cells, block.statistics[meets])
 
@@ -184,7 +176,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def _frame(self, pandas: Any) -> Any:
         """Return all rows as a data frame, without creating an object for each statistic."""
-        names = self.columns[self.table.head_size :]
+        size = self.table.head_size
+        names = self.columns[size:]
         heads: list[Sequence[Any]] = []
         with self.unchanging():
             numbers = np.empty((len(names), len(self["point"])))
@@ -193,9 +186,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
                 heads += block.heads
         if not heads:
             return pandas.DataFrame()
-        columns = dict(
-            pandas.DataFrame(heads, columns=self.columns[: self.table.head_size]).items()
-        )
+        columns = dict(pandas.DataFrame(heads, columns=self.columns[:size]).items())
         for name, values in zip(names, numbers, strict=True):
             is_missing = np.isnan(values)
             if is_missing.all():
@@ -231,9 +222,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             meets, (_, values) = self.table.meet(self.conditions(where), [by], self.interval_of(by))
             points, numbers = self["point"].astype(np.int64), self.table.numbers(by)
             if numbers is None:
-                in_order = sorted(
-                    range(len(values)), key=lambda i: order(values[i]), reverse=largest
-                )
+                keys = [*map(order, values)]
+                in_order = sorted(range(len(values)), key=keys.__getitem__, reverse=largest)
                 places = np.array(sorted(in_order, key=lambda i: values[i] is None), dtype=np.intp)
             else:
                 numbers = np.where(self._lacks_election(by), np.nan, numbers)
@@ -342,9 +332,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         needs no more.
         """
         failures = self._store.failures()
-        points, broken, *needed = self.table.columns(
-            ["point", "violations", *needed_columns(self.spec)]
-        )
+        names = ["point", "violations", *needed_columns(self.spec)]
+        points, broken, *needed = self.table.columns(names)
         is_done = map(partial(has_enough, self.spec), *needed)
         done, violations = len({*compress(points, is_done)} - {*failures}), sum(broken)
         trials = sum(needed[0]) + sum(self._store.trials_begun().values())

@@ -9,7 +9,7 @@ import time
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -119,13 +119,9 @@ def sweep(
     check_code(spec, path)
     points = shard_of(spec.size, shard)
     with open_locked(spec, path) as (store, spec, in_child):
-        workers = make(
-            executor, spec, jobs, samples=samples, scheduler=scheduler, in_child=in_child
-        )
-        try:
+        workers = make(executor, spec, jobs, samples, scheduler, in_child)
+        with closing(workers):
             _Sweep(spec, store, workers, points, fail_fast, progress).run()
-        finally:
-            workers.close()
     # The lock is released: another sweep may add trials while these results are open.
     return SweepResult(store)
 
@@ -194,8 +190,7 @@ class _Sweep:
         self.failed: set[int] = set()
         self.trials = 0
         self.finished = 0
-        self.had_workers = time.monotonic()
-        self.began = self.folded = time.monotonic()
+        self.began = self.folded = self.had_workers = time.monotonic()
         self.saved = -math.inf  # The first results are stored at once.
         self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
 
@@ -271,10 +266,8 @@ class _Sweep:
         if self.suspects and not self.pending:
             self._submit(self.suspects.pop())
         while not any(task.alone for task in self.pending.values()) and not self.suspects:
-            if len(self.pending) >= 2 * self.workers.workers:
-                break
-            pieces = self.plan.take(TASK_S, self.workers.workers)
-            if not pieces:
+            workers = self.workers.workers
+            if len(self.pending) >= 2 * workers or not (pieces := self.plan.take(TASK_S, workers)):
                 break
             self._submit(_Task(pieces))
 

@@ -63,7 +63,7 @@ def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
 
 def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
     """Return the distinct keys in ascending order, and the sum of the counts of each."""
-    order = keys.argsort(kind="stable")
+    order = keys.argsort(kind="stable")  # This merges runs that are in order already.
     keys = keys[order]
     (starts,) = np.diff(keys, prepend=-1).nonzero()
     return keys[starts], np.add.reduceat(counts[order], starts)

@@ -75,9 +75,8 @@ class Collector:
                 "and values below 2**60"
             )
         if len(self._keys) <= (end := self.bins + min(len(COLUMNS) * builder.trials, POINT_KEYS)):
-            self._keys, self._counts = (
-                _grown(x, self.bins, end) for x in (self._keys, self._counts)
-            )
+            self._keys = _grown(self._keys, self.bins, end)
+            self._counts = _grown(self._counts, self.bins, end)
         if len(self._sums) < (end := self._sums_end + _SUMS * SERIES_COUNT):
             self._sums = _grown(self._sums, self._sums_end, end)
         self.bins = builder.read_bins(self._keys, self._counts, self.bins, self._size * POINT_KEYS)
@@ -86,9 +85,8 @@ class Collector:
 
     def take(self) -> HistogramBlock:
         """Return the points so far, and begin a new block."""
-        keys, counts = (
-            np.array(x[: self.bins], dtype=np.int64) for x in (self._keys, self._counts)
-        )
+        keys = np.array(self._keys[: self.bins], dtype=np.int64)
+        counts = np.array(self._counts[: self.bins], dtype=np.int64)
         sums = np.array(self._sums[: self._sums_end], dtype=np.int64).reshape(-1, _SUMS).T
         block = HistogramBlock(self._size, keys, counts, sums[0], _large_values(sums[1:]))
         self._size = self.bins = self._sums_end = 0

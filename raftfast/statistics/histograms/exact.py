@@ -34,7 +34,7 @@ from ..columns import (
 )
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
 from ..summary import Ordered
-from .bins import BinnedSeries, bin_edges
+from .bins import BinnedSeries, bin_edges, merged_bins
 from .histograms import Histograms, count_block, merge, new_builder
 
 _TASK_TRIALS = 25 * CHUNK_MAX
@@ -233,8 +233,4 @@ def _tally(
     if ends is not None:
         cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]
         parts = [(x[cut], counts[cut]) for (x, counts), cut in zip(parts, cuts, strict=True)]
-    values, counts = map(np.concatenate, zip(*parts, strict=True))
-    order = values.argsort(kind="stable")  # This merges runs that are in order already.
-    values = values[order]
-    (starts,) = np.diff(values, prepend=-1).nonzero()
-    return values[starts], np.add.reduceat(counts[order], starts)
+    return merged_bins(*map(np.concatenate, zip(*parts, strict=True)))

@@ -71,10 +71,8 @@ class Histograms:
         collector = Collector()
         collector.add(builder)
         block = collector.take()
-        large = map(LargeValues._make, block.large.T.tolist())
-        return cls(
-            block.keys, block.counts, dict(zip(block.large_series.tolist(), large, strict=True))
-        )
+        sums = zip(block.large_series.tolist(), block.large.T.tolist(), strict=True)
+        return cls(block.keys, block.counts, {series: LargeValues(*row) for series, row in sums})
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Histograms:

@@ -53,9 +53,8 @@ def pack(block: HistogramBlock) -> list[bytes]:
         first, bins_each = point * SERIES_COUNT, constants.HISTOGRAM_BINS if long else _BINS
         size = block.table.encode(first, first + SERIES_COUNT, bins_each, out)
         raw = b"".join((_THREE_FIELDS, out[:size], msgspec.msgpack.encode(sums)))
-        records.append(
-            _as_stored(raw) if len(raw) < _COMPRESSED_MIN else zlib.compress(raw, _LEVEL)
-        )
+        is_small = len(raw) < _COMPRESSED_MIN
+        records.append(_as_stored(raw) if is_small else zlib.compress(raw, _LEVEL))
     return records
 
 
@@ -67,9 +66,8 @@ def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, b
     minima, maxima, totals, squares = block.large
     joined = minima | (maxima | (totals | squares << bits) << bits) << bits
     sums: list[dict[int, bytes]] = [{} for _ in range(block.size)]
-    for point, name, number, size in zip(
-        points.tolist(), series.tolist(), joined, sizes.tolist(), strict=True
-    ):
+    entries = zip(points.tolist(), series.tolist(), joined, sizes.tolist(), strict=True)
+    for point, name, number, size in entries:
         sums[point][name] = number.to_bytes(4 * size, "little")
     return sums
 

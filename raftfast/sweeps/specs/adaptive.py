@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ..._util.error_messages import Origin
 from ...scenarios.schema import checked
-from ...statistics.columns import COLUMNS, stop_rule_of
+from ...statistics.columns import stop_rule_of
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -82,9 +82,8 @@ class Adaptive:
 
 def metrics() -> list[str]:
     """Return the names of the metrics that have an interval."""
-    from ...statistics.intervals import INTERVALS
-    from ...statistics.summary import FLAGS, RATES
+    from ...statistics.histograms.rows import METRICS, RATES
+    from ...statistics.uncensored import WITH_INTERVAL
 
-    columns = [name for name in COLUMNS if name not in FLAGS]
-    named = [f"{column}.{part}" for column in columns for part in ("mean", *INTERVALS)]
-    return named + [f"rate.{name}" for name in (*RATES, "availability")]
+    named = [f"{metric}.{statistic}" for metric in METRICS for statistic in WITH_INTERVAL]
+    return named + [f"rate.{name}" for name in RATES]

@@ -202,8 +202,7 @@ def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
     if not are_numbers or len({*rows}) < len(rows):
         seen: set[str] = set()
         for row in rows:
-            text = canonical(row)
-            if text in seen:
+            if (text := canonical(row)) in seen:
                 raise at.wrong(row, "is given twice")
             seen.add(text)
     return Axis(keys, columns, at.source)
@@ -336,9 +335,8 @@ def parse_range(text: str) -> Axis:
     numbers = [parse_value(text, key, RANGE) for text in texts]
     numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
     if not all(map(_is_number, numbers)):
-        raise at.wrong(
-            written, "has a unit that the key does not take, or a number that is too large"
-        )
+        problem = "has a unit that the key does not take, or a number that is too large"
+        raise at.wrong(written, problem)
     return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
 
 
@@ -363,10 +361,7 @@ def parse_list(text: str) -> Axis:
     folder = Path.cwd()
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":
-        values = [
-            str(folder / os.path.expanduser(name)) if isinstance(name, str) else name
-            for name in values
-        ]
+        values = [str(folder / os.path.expanduser(x)) if isinstance(x, str) else x for x in values]
     return _axis_of(key, values, at)
 
 

@@ -21,6 +21,9 @@ from ...scenarios.scenario import preset_layers, table_layers
 from ...scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
 
+Layers = tuple[Layer, ...]
+"""Layers of a scenario, the lowest first."""
+
 _SELF = "."
 """The name of the scenario file that is itself the spec; no other file can have it."""
 
@@ -49,16 +52,14 @@ class Base:
 
     sources: BaseSources
     own: Layer
-    over: tuple[Layer, ...]
+    over: Layers
     source: str | None
     folder: PurePath
-    presets: dict[str, tuple[Layer, ...]] = field(default_factory=dict)
-    files: dict[str, tuple[Layer, ...]] = field(default_factory=dict)
+    presets: dict[str, Layers] = field(default_factory=dict)
+    files: dict[str, Layers] = field(default_factory=dict)
 
     @classmethod
-    def read(
-        cls, table: object, over: tuple[Layer, ...], source: str | None, folder: PurePath
-    ) -> Base:
+    def read(cls, table: object, over: Layers, source: str | None, folder: PurePath) -> Base:
         """Read a [base] table; `over` is the layer of the -p options. Raises InputError."""
         table = Origin("base", source).table(table, "[base]")
         for name in TOP_KEYS:
@@ -78,11 +79,7 @@ class Base:
 
     @classmethod
     def of_scenario(
-        cls,
-        tables: Mapping[str, Any],
-        over: tuple[Layer, ...],
-        source: str | None,
-        folder: PurePath,
+        cls, tables: Mapping[str, Any], over: Layers, source: str | None, folder: PurePath
     ) -> Base:
         """Return the base of a spec that is a scenario file with these tables. Raises InputError.
 
@@ -137,11 +134,10 @@ class Base:
         """
         if isinstance(self.folder, Path):
             return self.folder
-        raise Origin(key, self.source).wrong(
-            name, "the results file is damaged and lacks its contents"
-        )
+        problem = "the results file is damaged and lacks its contents"
+        raise Origin(key, self.source).wrong(name, problem)
 
-    def _read_file(self, folder: Path, name: str) -> tuple[Layer, ...]:
+    def _read_file(self, folder: Path, name: str) -> Layers:
         path = folder / os.path.expanduser(name)
         try:
             return table_layers(read_toml(path), str(path), path.parent)
@@ -150,16 +146,15 @@ class Base:
 
     def with_layers(self, replaced: Mapping[str | None, Layer]) -> Base:
         """Return the same base with other layers of presets and files, by their sources."""
-        presets, files = (
-            {
-                name: tuple(replaced.get(layer.source, layer) for layer in layers)
-                for name, layers in named.items()
-            }
-            for named in (self.presets, self.files)
-        )
+
+        def with_replaced(layers: Layers) -> Layers:
+            return tuple(replaced.get(layer.source, layer) for layer in layers)
+
+        presets = {name: with_replaced(layers) for name, layers in self.presets.items()}
+        files = {name: with_replaced(layers) for name, layers in self.files.items()}
         return replace(self, presets=presets, files=files)
 
-    def below(self, sources: BaseSources) -> tuple[Layer, ...]:
+    def below(self, sources: BaseSources) -> Layers:
         """Return the layers of the preset and the file, which must have been read.
 
         Raises InputError if both are given and the file names a preset itself.
@@ -170,7 +165,7 @@ class Base:
             raise Origin("preset", self.source).wrong(sources.preset, problem)
         return (*preset, *file)
 
-    def source_layers(self, sources: BaseSources) -> tuple[tuple[Layer, ...], tuple[Layer, ...]]:
+    def source_layers(self, sources: BaseSources) -> tuple[Layers, Layers]:
         """Return the layers of the preset, and those of the file."""
         preset = () if sources.preset is None else self.presets[sources.preset]
         return preset, () if sources.file is None else self.files[sources.file]
@@ -189,11 +184,11 @@ class Base:
         keys = {key: value for key, value in own.items() if key not in BASE_KEYS}
         return from_keys(keys, source=self.source, folder=self.folder)
 
-    def above(self, own: Mapping[str, Any]) -> tuple[Layer, ...]:
+    def above(self, own: Mapping[str, Any]) -> Layers:
         """Return the layers of [base]'s keys, of the -p options, and of a point's own values."""
         return (self.own, *self.over, self.layer_of(own))
 
-    def layers(self, own: Mapping[str, Any]) -> tuple[Layer, ...]:
+    def layers(self, own: Mapping[str, Any]) -> Layers:
         """Return all layers of a point with these values of its own. Raises InputError."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
         below, above = self.below(sources), self.above(own)

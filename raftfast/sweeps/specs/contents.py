@@ -77,11 +77,6 @@ class _Entry(Struct, rename={"distribution": "law"}):
         times_ms = (ms for row in (*rows, self.within_ms) for ms in row)
         return bool(square) and places and all(0 <= ms <= MS_MAX for ms in times_ms)
 
-    @property
-    def read(self) -> Distribution | Latencies:
-        """As it was read from the file."""
-        return self.distribution or Latencies(self.matrix or (), self.names, self.within_ms)
-
 
 def restore(stored: object) -> ParsedFiles:
     """Return the contents from what `store` returned. Raises InputError for anything else."""
@@ -91,7 +86,10 @@ def restore(stored: object) -> ParsedFiles:
         raise InputError(mismatch(stored, "a list of file contents"), key="contents") from None
     if not all(entry.is_valid for entry in entries):
         raise InputError("has contents that no valid file can have", key="contents")
-    return {(entry.written, entry.folder): entry.read for entry in entries}
+    return {
+        (x.written, x.folder): x.distribution or Latencies(x.matrix or (), x.names, x.within_ms)
+        for x in entries
+    }
 
 
 def comparable_value(

@@ -32,12 +32,17 @@ class Grid:
     def __init__(self, axes: Sequence[Axis], excludes: Excludes, source: str | None) -> None:
         self.axes = tuple(axes)
         self.excludes = excludes
-        self.total = math.prod(map(len, self.axes)) if self.axes else 0
+        self.keys = tuple(key for axis in self.axes for key in axis.keys)
+        """The keys of all axes, in order."""
+        sizes = [len(axis) for axis in self.axes]
+        self._steps = [(math.prod(sizes[i + 1 :]), size) for i, size in enumerate(sizes)]
+        """By axis the number of combinations of those that vary faster, and its length."""
+        self.total = math.prod(sizes) if sizes else 0
         if self.total > POINTS_MAX:
-            lengths = " x ".join(f"{len(axis):,}" for axis in self.axes)
+            lengths = " x ".join(f"{size:,}" for size in sizes)
             problem = f"{lengths} combinations are {self.total:,} points; at most {POINTS_MAX:,}"
             raise InputError(problem, key="sweep", source=source)
-        compared = len(excludes) * sum(map(len, self.axes))
+        compared = len(excludes) * sum(sizes)
         if compared > _COMPARED_MAX or len(excludes) * self.total > _EXCLUDED_MAX:
             problem = f"{len(excludes):,} tables are too many for {self.total:,} points"
             raise InputError(problem, key="exclude", source=source)
@@ -46,11 +51,6 @@ class Grid:
 
     def __len__(self) -> int:
         return self.total if self._included is None else len(self._included)
-
-    @property
-    def keys(self) -> tuple[str, ...]:
-        """The keys of all axes, in order."""
-        return tuple(key for axis in self.axes for key in axis.keys)
 
     @property
     def combinations(self) -> NDArray[np.integer]:
@@ -88,12 +88,6 @@ class Grid:
             step, size = self._steps[i]
             place = place * size + self.combinations // step % size
         return np.unique(place, return_index=True)[1]
-
-    @cached_property
-    def _steps(self) -> list[tuple[int, int]]:
-        """By axis the number of combinations of those that vary faster, and its length."""
-        sizes = [len(axis) for axis in self.axes]
-        return [(math.prod(sizes[i + 1 :]), size) for i, size in enumerate(sizes)]
 
     @cached_property
     def _included(self) -> NDArray[np.integer] | None:

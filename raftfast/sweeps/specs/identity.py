@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-import msgspec
+from msgspec import to_builtins
 
 from ..._util.error_messages import show
 from ...scenarios.given import SETTINGS, Layer
@@ -99,9 +99,7 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
         return {}
     behind = keys_behind(base.all_layers())
     return {
-        f"layer {i}: {key}": msgspec.to_builtins(
-            without_advice(value) if key == SETTINGS else value
-        )
+        f"layer {i}: {key}": to_builtins(without_advice(value) if key == SETTINGS else value)
         for i, values in enumerate(layers)
         for key, value in values.items()
         if key in behind or key == SETTINGS or is_setting(key)
@@ -116,11 +114,8 @@ def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple
         if key in merged and key not in _ELSEWHERE:
             layer = merged.layer(key)
             comparable = comparable_value(key, value, layer.source, layer.folder, known)
-            if (
-                key == _LOSS
-                and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
-                and names_file(_LATENCY, merged.values[_LATENCY])
-            ):
+            is_below = key == _LOSS and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
+            if is_below and names_file(_LATENCY, merged.values[_LATENCY]):
                 # The loss measured by a ping file replaces one that a lower layer gives.
                 comparable = {f"below {_LATENCY}": value}
             yield key, comparable, merged.rank[key]

@@ -34,7 +34,7 @@ from .axes import (
     scenario_key,
     tables_of,
 )
-from .base import Base
+from .base import Base, Layers
 from .grid import read_excludes
 from .sampling import read_sample
 
@@ -126,9 +126,10 @@ class SpecParser:
                 raise InputError(problem, source=self.source)
             problem = "nothing varies; add [sweep], [[zip]], [[point]] or [sample], or use -P or -L"
             raise InputError(problem, key="sweep", source=self.source)
-        self._check_over(typed, both, points, base)
+        varied = {key for axis in both for key in axis.keys}.union(*(keys for _, keys in points))
+        self._check_over(typed, varied, base)
         if under is not None:
-            if any("under" in keys for keys in (*(x.keys for x in both), *(x for _, x in points))):
+            if "under" in varied:
                 raise varying_key_error("under", under, "--scenario", self.source)
             with Origin("--scenario").blamed():
                 base.sources = base.sources_of({"under": under})
@@ -151,7 +152,7 @@ class SpecParser:
             known=known,
         )
 
-    def _top(self, base: Base, over: tuple[Layer, ...]) -> dict[str, Any]:
+    def _top(self, base: Base, over: Layers) -> dict[str, Any]:
         """Return the name, seed and trials: from the options, else from the spec. Without those,
         the seed and trials are those of the file or preset that [base] names."""
         top = asdict(Top())
@@ -166,8 +167,7 @@ class SpecParser:
     def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
         """Replace the axes of the spec that the command line gives again, and append its others."""
         both = list(written)
-        for ax in axes:
-            axis = _from_folder(ax, self.folder)
+        for axis in (_from_folder(given, self.folder) for given in axes):
             (key,) = axis.keys
             at = next((a for a, other in enumerate(both) if key in other.keys), len(both))
             if at < len(both) and both[at].source != self.source:
@@ -201,16 +201,9 @@ class SpecParser:
             points.append((name, values))
         return points
 
-    def _check_over(
-        self,
-        over: tuple[Layer, ...],
-        axes: Sequence[Axis],
-        points: Sequence[Explicit],
-        base: Base,
-    ) -> None:
+    def _check_over(self, over: Layers, varied: set[str], base: Base) -> None:
         """Raise InputError for a -p option of a key that varies: it would have no effect."""
-        keys = {key for axis in axes for key in axis.keys}.union(*(values for _, values in points))
-        vary = {*map(layer_key, keys)}
+        vary = {*map(layer_key, varied)}
         behind = keys_behind(base.all_layers())
         for layer in over:
             for key, value in layer.values.items():
@@ -219,10 +212,8 @@ class SpecParser:
                 if is_parameter(key):
                     continue
                 whole = scenario_key(key)
-                setting = [
-                    whole_key for whole_key in (whole, behind.get(whole, "")) if whole_key in vary
-                ]
-                parts = sorted(varied for varied in vary if varied != whole == scenario_key(varied))
+                setting = [name for name in (whole, behind.get(whole, "")) if name in vary]
+                parts = sorted(name for name in vary if name != whole == scenario_key(name))
                 if setting or len(parts) > 1:
                     what = f"{setting[0]} varies" if setting else f"{joined(parts)} vary"
                     problem = f"value {show(value)}: {what}, which sets this key"
@@ -239,8 +230,7 @@ class SpecParser:
         for axis in axes:
             contents.read(_pairs(axis, base), self.source, self.folder, known)
         for _, values in points:
-            own = base.layer_of(values).values
-            contents.read(own.items(), self.source, self.folder, known)
+            contents.read(base.layer_of(values).values.items(), self.source, self.folder, known)
         return known
 
 
@@ -259,13 +249,10 @@ def _from_folder(axis: Axis, folder: Path) -> Axis:
     return replace(axis, columns=columns) if axis.source == LIST else axis
 
 
-def _without_top(over: tuple[Layer, ...]) -> tuple[Layer, ...]:
+def _without_top(over: Layers) -> Layers:
     """Return the layers of the -p options without `name`, `seed` and `trials`."""
-    rest = (
-        Layer(o.source, o.folder, {k: v for k, v in o.values.items() if k not in TOP_KEYS})
-        for o in over
-    )
-    return tuple(layer for layer in rest if layer.values)
+    rest = ((layer, {k: v for k, v in layer.values.items() if k not in TOP_KEYS}) for layer in over)
+    return tuple(Layer(layer.source, layer.folder, values) for layer, values in rest if values)
 
 
 def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
@@ -276,8 +263,7 @@ def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
             yield from base.layer_of(axis.values(j)).values.items()
         return
     for key, column in zip(axis.keys, axis.columns, strict=True):
-        for value in column:
-            yield key, value
+        yield from ((key, value) for value in column)
 
 
 def varying_key_error(key: str, value: object, source: str | None, spec: str | None) -> InputError:

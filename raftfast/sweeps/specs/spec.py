@@ -490,11 +490,7 @@ class Spec:
         seed: int = checked("seed", values["seed"], self.source) if "seed" in values else self.seed
         if self.common_random_numbers:
             return seed
-        others = {
-            key: self._comparable_value(key, value)
-            for key, value in values.items()
-            if key != "seed"
-        }
+        others = {key: self._comparable_value(key, values[key]) for key in values if key != "seed"}
         return int(digest([seed, others])[:16], 16)  # The first 64 bits.
 
     def _comparable_value(self, key: str, value: Any) -> Any:
@@ -514,11 +510,8 @@ class Spec:
         """Add the point to an error, and the option that gave the wrong value."""
         source = error.source
         for axis in self.parts.axes:
-            if (
-                error.key
-                and source == self.source
-                and error.key.startswith(tuple(map(scenario_key, axis.keys)))
-            ):
+            keys = tuple(map(scenario_key, axis.keys))
+            if error.key and source == self.source and error.key.startswith(keys):
                 source = axis.source
         name = "" if point.name is None else f" {show(point.name)}"
         of = f" of {self.source}" if self.source and self.source not in (source or "") else ""

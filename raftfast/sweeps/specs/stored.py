@@ -170,8 +170,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
     else."""
     version = tables.get("format") if isinstance(tables, Mapping) else None
     if version != FORMAT:
-        problem = f"must be a stored spec of format {FORMAT}, not {version}"
-        raise InputError(problem, key="spec")
+        raise InputError(f"must be a stored spec of format {FORMAT}, not {version}", key="spec")
     try:
         stored = msgspec.convert(tables, _StoredSpec)
     except msgspec.ValidationError as error:

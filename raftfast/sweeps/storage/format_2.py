@@ -19,6 +19,7 @@ from ..part import Part
 from .sql_schema import as_stored, header_of, part_checksum, row_checksum
 
 _FACTS = struct.Struct("<qqqqd")
+_Convert = Callable[[Sequence[Any]], Sequence[Any]]
 
 
 def migrate(db: sqlite3.Connection) -> None:
@@ -37,12 +38,7 @@ def migrate(db: sqlite3.Connection) -> None:
     _update(db, "sample", ("columns",), lambda row: (samples_to_format_3(row[3], row[2]),))
 
 
-def _update(
-    db: sqlite3.Connection,
-    table: str,
-    columns: Sequence[str],
-    convert: Callable[[Sequence[Any]], Sequence[Any]],
-) -> None:
+def _update(db: sqlite3.Connection, table: str, columns: Sequence[str], convert: _Convert) -> None:
     """Replace some columns of every row by what `convert` returns for the whole row."""
     change = ", ".join(f"{column} = ?" for column in columns)
     for (number,) in db.execute(f"SELECT rowid FROM {table}").fetchall():

@@ -77,12 +77,9 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
         raise InputError(f"{problem}; give another file with -o", source=store.path)
     if changed := begun.differences(spec):
         keys = ", ".join(dict.fromkeys(line.partition(": ")[0] for line in changed))
-        warnings.warn(
-            f"{store.path}: a preset has changed since the sweep began ({keys}); it goes on with "
-            "the old one. For today's, give another file with -o",
-            Notice,
-            stacklevel=2,
-        )
+        problem = f"a preset has changed since the sweep began ({keys})"
+        remedy = "it goes on with the old one. For today's, give another file with -o"
+        warnings.warn(f"{store.path}: {problem}; {remedy}", Notice, stacklevel=2)
     return begun_spec
 
 
@@ -123,8 +120,7 @@ class Lock:
             # NFS only locks files that are open for writing.
             file = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o666)
         except OSError as error:
-            problem = f"cannot be written: {error.strerror}"
-            raise InputError(problem, source=self._shown) from None
+            raise InputError(f"cannot be written: {error.strerror}", source=self._shown) from None
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             # The last owner may have deleted the file after we opened it.
@@ -183,9 +179,8 @@ def _copy(source: Store, store: Store) -> None:
     trials, digest = theirs.index("trials"), theirs.index("digest")
     # The keys of a [[point]] may be in another order.
     head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
-    existing = {
-        row[0]: row[1:] for row in zip(*store.columns(["point", "trials", "digest"]), strict=True)
-    }
+    columns = store.columns(["point", "trials", "digest"])
+    existing = {row[0]: row[1:] for row in zip(*columns, strict=True)}
     for block in source.blocks():
         wanted: list[Finished] = []
         for row, statistics in zip(block.heads, block.statistics, strict=True):

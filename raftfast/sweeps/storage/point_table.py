@@ -36,6 +36,11 @@ class PointTable:
 
     def __init__(self, store: Store) -> None:
         self._store = store
+        self.header = store.header()
+        """The names of the stored columns."""
+        self.head_size = self.header.index(COUNTS[-1]) + 1
+        """The number of stored columns before the statistics."""
+        self._places = {name: place for place, name in enumerate(self.header)}
         self._revision: object = None
         self._kept: dict[str, Sequence[Any]] = {}
         self._arrays: dict[str, Floats | None] = {}
@@ -45,16 +50,6 @@ class PointTable:
     def spec(self) -> Spec:
         """The resolved spec."""
         return self._store.spec()
-
-    @cached_property
-    def header(self) -> list[str]:
-        """The names of the stored columns."""
-        return self._store.header()
-
-    @cached_property
-    def head_size(self) -> int:
-        """The number of stored columns before the statistics."""
-        return self.header.index(COUNTS[-1]) + 1
 
     def columns(self, names: Sequence[str], also: Sequence[str] = ()) -> list[Sequence[Any]]:
         """Return the values of some columns; they are shared, and must not be changed.
@@ -69,9 +64,7 @@ class PointTable:
             needed = [name if name in self.header else "point" for name in names]
             if any(name not in self._kept for name in needed):
                 wanted = dict.fromkeys([*needed, *also, *_ALWAYS_READ])
-                missing = [
-                    name for name in wanted if name in self.header and name not in self._kept
-                ]
+                missing = [x for x in wanted if x in self.header and x not in self._kept]
                 for name, cells in zip(missing, self._store.columns(missing), strict=True):
                     self._kept[name] = self._values(name, cells)
         for name in names:
@@ -92,9 +85,8 @@ class PointTable:
         self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
     ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
         """Return which points meet all conditions, and their numbers followed by other columns."""
-        columns = self.columns(
-            ["point", *names, *(condition.column for condition in conditions)], also
-        )
+        compared = [condition.column for condition in conditions]
+        columns = self.columns(["point", *names, *compared], also)
         meets = np.ones(len(columns[0]), dtype=bool)
         for condition, values in zip(conditions, columns[1 + len(names) :], strict=True):
             meets &= np.array(condition.holds(values), dtype=bool)
@@ -109,9 +101,8 @@ class PointTable:
 
     def rows(self, block: RowBlock, names: Sequence[str]) -> list[Sequence[Any]]:
         """Return the values of some columns in each row of a block."""
-        rows: list[Sequence[Any]] = [
-            (*x, *y) for x, y in zip(block.heads, block.cells, strict=True)
-        ]
+        parts = zip(block.heads, block.cells, strict=True)
+        rows: list[Sequence[Any]] = [(*head, *cells) for head, cells in parts]
         if names == self.header:
             return rows
         points = [head[0] for head in block.heads]
@@ -122,10 +113,6 @@ class PointTable:
             for name in names
         )
         return [*zip(*columns, strict=True)]
-
-    @cached_property
-    def _places(self) -> dict[str, int]:
-        return {name: place for place, name in enumerate(self.header)}
 
     def _values(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
         """Return the values that were stored as cells."""

@@ -26,6 +26,7 @@ from ..specs.spec import Spec
 from ..specs.stored import TEXT_MAX, parse
 from . import database, sql_schema
 from .migration import OLDEST, migrate
+from .sql_schema import part_checksum, row_checksum, text_checksum
 
 _CHECKED_MAX = 1 << 28  # bytes: checking the pages of a larger file takes seconds
 _CHECKED_TO_READ_MAX = 1 << 25  # bytes: for a larger file, the check takes longer than a query
@@ -206,8 +207,7 @@ class Store:
         (version,) = self._db.execute("PRAGMA user_version").fetchone()
         (pages,) = self._db.execute("PRAGMA page_count").fetchone()
         if not pages:
-            problem = "is empty: no sweep has written to it yet"
-            raise InputError(problem, source=self.path)
+            raise InputError("is empty: no sweep has written to it yet", source=self.path)
         if application != sql_schema.APPLICATION:
             raise InputError("is an SQLite file, but not a raftfast results file", source=self.path)
         if not OLDEST <= version <= sql_schema.FORMAT:
@@ -271,7 +271,7 @@ class Store:
         query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
         rows = list(self._select(query, (str, str, _Count), *_META))
         for key, value, checksum in rows:
-            self._compare(f"the {key} of the sweep", checksum, sql_schema.text_checksum(key, value))
+            self._compare(f"the {key} of the sweep", checksum, text_checksum(key, value))
         if len(rows) < len(_META):
             raise self._damaged(f"it lacks one of {', '.join(_META)}")
         return {key: value for key, value, _ in rows}
@@ -333,7 +333,7 @@ class Store:
                 raise self._damaged(f"point {wrong[0]} has an impossible statistic")
             statistics = sql_schema.as_stored(cells)
             for row, head, numbers in zip(block, heads, statistics, strict=True):
-                self._compare(f"point {row[0]}", row[-1], sql_schema.row_checksum(head, numbers))
+                self._compare(f"point {row[0]}", row[-1], row_checksum(head, numbers))
             yield RowBlock(heads, cells, statistics)
 
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
@@ -392,11 +392,8 @@ class Store:
             yield self._part(row)
 
     def _part(self, row: Sequence[Any]) -> Part:
-        *facts, checksum = row
-        part = Part(*facts)
-        self._compare(
-            f"the distribution of point {part.point}", checksum, sql_schema.part_checksum(part)
-        )
+        part, checksum = Part(*row[:-1]), row[-1]
+        self._compare(f"the distribution of point {part.point}", checksum, part_checksum(part))
         return part
 
     def failures(self) -> dict[int, str]:
@@ -451,20 +448,14 @@ class Store:
         statistics = sql_schema.as_stored([point.statistics for point in points])
         insert, needed = sql_schema.insert_rows(self._head, statistics)
         cells = zip(points, statistics[:, needed].tolist(), statistics, strict=True)
-        self._db.executemany(
-            insert,
-            [
-                (*head, *bound, sql_schema.row_checksum(head, row))
-                for (head, _, _), bound, row in cells
-            ],
+        results = [(*head, *bound, row_checksum(head, row)) for (head, _, _), bound, row in cells]
+        self._db.executemany(insert, results)
+        wholes = (
+            (p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p))
+            for _, _, p in points
         )
-        self._db.executemany(
-            "INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)",
-            (
-                (p.point, p.record, p.blocks, p.elapsed_s, p.events, sql_schema.part_checksum(p))
-                for _, _, p in points
-            ),
-        )
+        insert = "INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)"
+        self._db.executemany(insert, wholes)
         for table in ("part", "failure"):
             if self._db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone():
                 numbers = ((point.whole.point,) for point in points)
@@ -475,7 +466,7 @@ class Store:
         for part in parts:
             within = (part.point, part.first, part.first + part.trials - 1)
             self._db.execute("DELETE FROM part WHERE point = ? AND first BETWEEN ? AND ?", within)
-            row = (*part, sql_schema.part_checksum(part))
+            row = (*part, part_checksum(part))
             self._db.execute("INSERT OR REPLACE INTO part VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def drop_parts(self, point: int) -> None:
@@ -501,7 +492,7 @@ class Store:
                 self._set_meta("spec", spec)
 
     def _set_meta(self, key: str, value: str) -> None:
-        row = (key, value, sql_schema.text_checksum(key, value))
+        row = (key, value, text_checksum(key, value))
         self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?, ?)", row)
 
     def record_session(

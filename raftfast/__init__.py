@@ -81,8 +81,8 @@ _NAMES = {
     "errors": "BaselineError InputError Interrupted Notice RaftfastError RunError",
     "runs.live.machine": "Raft Ready Role",
     "runs.live.messages": (
-        "AppendRequest AppendResponse Message PreVoteR"
-        "equest PreVoteResponse VoteRequest VoteResponse"
+        "AppendRequest AppendResponse Message PreVoteRequest PreVoteResponse "
+        "VoteRequest VoteResponse"
     ),
     "runs.result": "Result RunInterrupted run",
     "scenarios.given": "Layer",

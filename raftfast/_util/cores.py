@@ -6,7 +6,7 @@ import os
 import sys
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from numbers import Integral
 from typing import TYPE_CHECKING, TypeVar
 
@@ -76,8 +76,12 @@ def map_on_cores(
     outcomes: dict[int, Returned] = {}
 
     def take_tasks() -> None:
-        while taken := _take(waiting):
-            outcomes[taken[0]] = work(taken[1])
+        while True:
+            try:
+                number, task = waiting.popleft()
+            except IndexError:
+                return
+            outcomes[number] = work(task)
 
     in_threads([take_tasks] * count, stop=waiting.clear)
     return [outcomes[number] for number in range(len(tasks))]
@@ -130,9 +134,3 @@ def process_pool(
         raise
     finally:
         pool.shutdown(wait=True, cancel_futures=True)
-
-
-def _take(waiting: deque[Task]) -> Task | None:
-    with suppress(IndexError):
-        return waiting.popleft()
-    return None

@@ -7,11 +7,13 @@ import select
 import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from io import FileIO
 from pathlib import Path
 from typing import BinaryIO
 
 from ..errors import InputError
+from .aliases import FilePath
 
 _NONBLOCK = getattr(os, "O_NONBLOCK", 0)
 _PIPE_TIMEOUT_S = 15
@@ -19,12 +21,7 @@ _READ_BYTES = 2**20
 
 
 def read_text(
-    path: str | os.PathLike[str],
-    what: str,
-    *,
-    most_mib: int,
-    pipes: bool = True,
-    any_encoding: bool = False,
+    path: FilePath, what: str, *, most_mib: int, pipes: bool = True, any_encoding: bool = False
 ) -> str:
     """The text of a file in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it.
 
@@ -33,10 +30,7 @@ def read_text(
     alphabets suffer. Raises InputError, with the path as source, for a file that cannot be read or
     is not text, and for a pipe to which nothing is written for 15 s.
     """
-
-    def refused(problem: str) -> InputError:
-        return InputError(problem, source=os.fspath(path))
-
+    refused = partial(InputError, source=os.fspath(path))
     try:
         # Without O_NONBLOCK, opening a named pipe blocks until someone writes to it.
         with open(path, "rb", 0, opener=lambda name, mode: os.open(name, mode | _NONBLOCK)) as file:
@@ -82,7 +76,7 @@ def _read(file: FileIO, most: int) -> bytes:
     return bytes(content)
 
 
-def is_special(path: str | os.PathLike[str]) -> bool:
+def is_special(path: FilePath) -> bool:
     """Whether `path` is a device, pipe, directory or the like, which must not be replaced.
 
     Raises OSError if the path cannot be examined.
@@ -103,7 +97,7 @@ def check_name(path: str, suffixes: Sequence[str], key: str) -> None:
 
 
 @contextmanager
-def whole_file(path: str | os.PathLike[str], key: str | None = None) -> Iterator[BinaryIO]:
+def whole_file(path: FilePath, key: str | None = None) -> Iterator[BinaryIO]:
     """A file to write to, which replaces `path` when the block ends without an exception.
 
     If `path` is a symbolic link, its target is replaced; devices and pipes are written to directly.

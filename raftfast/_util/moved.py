@@ -69,9 +69,8 @@ def _attribute(old: str, name: str) -> Any:
     path = f"{old}.{name}"
     if path in MODULES:
         return importlib.import_module(f"raftfast.{path}")
-    return getattr(
-        importlib.import_module(f"raftfast.{MODULES[old]}"), _NAMES.get((old, name), name)
-    )
+    current = importlib.import_module(f"raftfast.{MODULES[old]}")
+    return getattr(current, _NAMES.get((old, name), name))
 
 
 def install() -> None:

@@ -63,9 +63,8 @@ def readings(number: str) -> tuple[str, str] | None:
 
     None for a number that can only mean one thing.
     """
-    if number[-4:-3] not in (".", ",") or not _PLAIN.fullmatch(number):
-        return None
-    if not _GROUPED.fullmatch(number):
+    ends_in_group = number[-4:-3] in (".", ",")
+    if not (ends_in_group and _PLAIN.fullmatch(number) and _GROUPED.fullmatch(number)):
         return None
     decimal = number.replace(",", ".").rstrip("0").rstrip(".")
     return decimal, number.replace(".", "").replace(",", "")

@@ -109,9 +109,8 @@ def check(
             raise InputError("needs measured times", key="thresholds")
         checklist = Checklist(checklist.source, checklist.entries, read_measured(thresholds, None))
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
-        raise InputError(
-            "all thresholds are relative to a baseline; give one, or save one", key="against"
-        )
+        problem = "all thresholds are relative to a baseline; give one, or save one"
+        raise InputError(problem, key="against")
     report = runner.check(
         checklist,
         None if against is None else Baseline.load(against),

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 import msgspec
 import numpy as np
 
+from .._util.aliases import FilePath
 from .._util.error_messages import show
 from .._util.files import read_text, whole_file
 from .._util.units import MS_MAX
@@ -51,8 +52,6 @@ _MIB_MAX = 16
 _TRIALS_MAX = 4_000_000
 """The most trials of a record, unless the scenario has as many: a comparison takes some 200 bytes
 of memory per trial, but a small file can claim any number."""
-
-_NUMBERS = ("seed", "trials")
 
 
 class StaleError(BaselineError):
@@ -175,10 +174,7 @@ class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def save(
-    path: str | os.PathLike[str],
-    records: dict[str, Record],
-    backend: str,
-    measured: Mapping[str, Elections],
+    path: FilePath, records: dict[str, Record], backend: str, measured: Mapping[str, Elections]
 ) -> None:
     """Write a baseline, completely or not at all. Raises InputError if that is impossible."""
     times = {
@@ -192,9 +188,8 @@ def save(
         if name or series.are_means or name != main
     }
     measured_ms = [] if main is None else times[main]
-    file = _BaselineFile(
-        FORMAT, _Origin(VERSION, backend), Machine.here(), records, measured_ms, benchmarks
-    )
+    origin = _Origin(VERSION, backend)
+    file = _BaselineFile(FORMAT, origin, Machine.here(), records, measured_ms, benchmarks)
     text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
     if len(text) >= _MIB_MAX * 2**20:
         raise InputError(f"would be over {_MIB_MAX} MiB; check fewer elections", key="--save")
@@ -211,7 +206,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     source: str
 
     @classmethod
-    def load(cls, path: str | os.PathLike[str]) -> Baseline:
+    def load(cls, path: FilePath) -> Baseline:
         """Read a baseline from a file, or from git if the path is REVISION:PATH.
 
         Raises BaselineError if there is no such file, and InputError if it is damaged, no baseline,
@@ -319,7 +314,7 @@ def identity(scenario: Scenario) -> Identity:
     return {
         key: contents.comparable_value(key, value, None, Path("/"), {})
         for key, value in values.items()
-        if key not in ("name", *_NUMBERS)
+        if key not in ("name", "seed", "trials")
     }
 
 
@@ -345,9 +340,8 @@ def _differences(scenario: Scenario, record: Record) -> list[str]:
     if then["stop.on"] == now["stop.on"] == "duration":
         # It has no effect, and earlier releases had another default.
         then["stop.limit_ms"] = now["stop.limit_ms"]
-    before, after = (
-        {name: getattr(side, name) for name in _NUMBERS} for side in (record, scenario)
-    )
+    before = {"seed": record.seed, "trials": record.trials}
+    after = {"seed": scenario.seed, "trials": scenario.trials}
     places = "in the baseline", "now"
     return sorted(differences(then, now, places)) + differences(before, after, places)
 
@@ -356,10 +350,8 @@ def _read(data: str, source: str, whole: bool) -> _BaselineFile:
     try:
         version = msgspec.json.decode(data, type=_Format).format
         if version > FORMAT:
-            problem = (
-                f"was saved by a newer raftfast (format {version}); upgrade raftfast to read it"
-            )
-            raise InputError(problem, source=source)
+            problem = f"was saved by a newer raftfast (format {version})"
+            raise InputError(f"{problem}; upgrade raftfast to read it", source=source)
         document = msgspec.json.decode(data, type=_BaselineFile)
         if version not in (1, FORMAT):
             raise ValueError(f"format {version}")

@@ -75,9 +75,8 @@ class Checklist:
     def needs_baseline(self, *, is_measured: bool) -> bool:
         """Return whether all thresholds are relative, so that no check fails without a baseline."""
         every = [threshold for entry in self.entries for threshold in entry.thresholds]
-        return all(
-            threshold.is_relative for threshold in (*every, *(self.measured if is_measured else ()))
-        )
+        every += self.measured if is_measured else ()
+        return all(threshold.is_relative for threshold in every)
 
     def with_strategy(self, strategy: object) -> Checklist:
         """Return the checklist with one strategy in all scenarios. Raises InputError."""
@@ -137,9 +136,7 @@ class _ChecklistReader:
                 raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
         # A threshold of a metric that the scenario does not have must not replace the defaults.
         common = {key: threshold for key, threshold in self.common.items() if _has(scenario, key)}
-        off = frozenset(
-            metric for metric, thresholds in {**common, **own}.items() if not thresholds
-        )
+        off = frozenset(metric for metric, limits in (common | own).items() if not limits)
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:

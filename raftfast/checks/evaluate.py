@@ -19,11 +19,11 @@ import numpy as np
 
 from .._util.wording import number_text, signed
 from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
-from ..comparisons.metric_rows import compare
+from ..comparisons.metric_rows import Comparison, compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
 from ..comparisons.sides import SideColumn, Trials, TwoSides
 from ..statistics.columns import TIMES
-from ..statistics.differences import UNKNOWN, Ends
+from ..statistics.differences import UNKNOWN, Difference, Ends
 from ..statistics.intervals import PERCENTILES, trials_for
 from ..statistics.means import restricted_mean_difference
 from ..statistics.quantiles import Sample
@@ -47,10 +47,9 @@ from .thresholds import (
 from .throughput import Throughput
 
 if TYPE_CHECKING:
-    from ..comparisons.metric_rows import Comparison
     from ..runs.result import Result
-    from ..statistics.differences import Difference
 
+_Change = Difference | Comparison
 
 CHANGED = "changed"
 """The status of a metric that differs from the baseline's and has no threshold."""
@@ -133,9 +132,8 @@ class CheckResult:
         if self.reference is not None:
             return f"{number_text(self.reference)} -> {number_text(self.value)}{unit}"
         low, high = self.ends
-        if low == high:
-            return f"{number_text(self.value)}{unit}"
-        return f"{number_text(self.value)}{unit} ({number_text(low)} to {number_text(high)})"
+        interval = "" if low == high else f" ({number_text(low)} to {number_text(high)})"
+        return f"{number_text(self.value)}{unit}{interval}"
 
     def __str__(self) -> str:
         """One line: the metric, its values and the status of its threshold."""
@@ -215,9 +213,7 @@ class _Evaluation(ABC):
         """The metrics without a threshold of their own."""
         yield from ()
 
-    def _values(
-        self, metric: str, difference: Difference | Comparison
-    ) -> tuple[float | None, float | None]:
+    def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
         """Both values, as exactly as they are known."""
         return difference.reference, difference.value
 
@@ -254,14 +250,10 @@ class _Evaluation(ABC):
 
     def _value(self, threshold: Threshold) -> CheckResult:
         """A threshold of a value, which needs no baseline."""
-        estimated = self._estimate(threshold.metric)
-        evidence = ThresholdEvidence(
-            estimated.value, estimated.ends, threshold.low, threshold.high, estimated.exact
-        )
-        reason = _why_undecided(threshold, estimated, self.trials, self.counted)
-        return self._pending(
-            threshold, evidence, value=estimated.value, ends=estimated.ends, words=reason
-        )
+        value, ends, exact = self._estimate(threshold.metric)
+        evidence = ThresholdEvidence(value, ends, threshold.low, threshold.high, exact)
+        reason = _why_undecided(threshold, evidence, self.trials, self.counted)
+        return self._pending(threshold, evidence, value=value, ends=ends, words=reason)
 
     def _unchanged(self, threshold: Threshold) -> CheckResult:
         """A relative threshold where nothing changed: it holds unless it demands a change."""
@@ -271,22 +263,16 @@ class _Evaluation(ABC):
         evidence = ThresholdEvidence(at, (at, at), threshold.low, threshold.high, exact=True)
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
 
-    def _change(
-        self, threshold: Threshold, metric: str, difference: Difference | Comparison
-    ) -> CheckResult:
+    def _change(self, threshold: Threshold, metric: str, difference: _Change) -> CheckResult:
         """A relative threshold, given the difference from the baseline."""
         low, high = threshold.bounds(difference.reference)
         if threshold.of == "value":  # The difference of a metric in AGAINST is from its reference.
             offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = difference.p == 1 and difference.difference == 0
-        evidence = ThresholdEvidence(
-            difference.difference, difference.ci95, low, high, exact=unmoved
-        )
-        allows_no_change = threshold.of != "value" and (
-            (threshold.low is None or threshold.low <= 0)
-            and (threshold.high is None or threshold.high >= 0)
-        )
+        evidence = ThresholdEvidence(difference.difference, difference.ci95, low, high, unmoved)
+        includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
+        allows_no_change = threshold.of != "value" and includes_zero
         reference, value = self._values(metric, difference)
         return self._pending(
             threshold, evidence, metric=metric, status=OK if unmoved and allows_no_change else "",
@@ -341,9 +327,7 @@ class Evaluation(_Evaluation):
                     ends=row.ci95, words=row.words,
                 )  # fmt: skip
 
-    def _values(
-        self, metric: str, difference: Difference | Comparison
-    ) -> tuple[float | None, float | None]:
+    def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
         # The summaries are more exact than a histogram.
         assert self.reference is not None
         return (
@@ -394,15 +378,15 @@ class MeasuredEvaluation(_Evaluation):
 
 
 def _why_undecided(
-    threshold: Threshold, estimated: MetricEstimate, trials: int, counted: str
+    threshold: Threshold, evidence: ThresholdEvidence, trials: int, counted: str
 ) -> str:
     """Why a threshold of a value may stay undecided, if not for want of precision; else ""."""
     column, _, statistic = threshold.metric.partition(".")
-    if estimated.value is None and estimated.ends == UNKNOWN:
+    if evidence.estimate is None and evidence.ends == UNKNOWN:
         return "there is no value"
-    if statistic == "mean" and estimated.value == threshold.high == 0:
+    if statistic == "mean" and evidence.estimate == threshold.high == 0:
         return f"no number of trials shows that a mean is 0; use {column}.max"
-    if statistic in PERCENTILES and None in estimated.ends:
+    if statistic in PERCENTILES and None in evidence.ends:
         needed = trials_for(PERCENTILES[statistic])
         return f"{statistic} needs at least {needed:,} {counted}" if trials < needed else ""
     return ""
@@ -447,9 +431,8 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
     if column in TIMES:
         time = TwoSides(trials, trials, paired=False).column(0, column)
     else:
-        time = SideColumn(
-            trials.samples[column], limited=bool(np.isnan(trials.samples[column]).any())
-        )
+        values = trials.samples[column]
+        time = SideColumn(values, limited=bool(np.isnan(values).any()))
     horizon_ms = trials.stop.horizon_ms
     if statistic in PERCENTILES:
         limit = horizon_ms if time.limited and time.watched else math.inf

@@ -17,6 +17,7 @@ from .._util.wording import counted
 from ..comparisons.measured import CENSORED, Elections, election_difference, election_estimate
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
+from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.intervals import Z
@@ -90,8 +91,7 @@ class Trend:
     @property
     def has_changed(self) -> bool:
         """Whether the interval of the total change leaves out 0."""
-        low, high = UNKNOWN if self.total is None else self.total.ci95
-        return (low is not None and low > 0) or (high is not None and high < 0)
+        return self.total is not None and excludes_zero(self.total.ci95)
 
 
 @dataclass(frozen=True)
@@ -113,17 +113,17 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
     versions, notes, problems = [], [], []
     latest = b""
 
-    def load(commit: git.Commit, content: bytes | None, whole: bool) -> Baseline:
-        data = next(git.contents(path, [commit])) if content is None or whole else content
-        return Baseline.parse(data, f"{commit.id[:7]}:{commit.path}", whole=whole)
+    def load(commit: git.Commit, content: bytes | None = None) -> Baseline:
+        data = next(git.contents(path, [commit])) if content is None else content
+        return Baseline.parse(data, f"{commit.id[:7]}:{commit.path}", whole=content is None)
 
     for commit, latest in zip(commits, git.contents(path, commits), strict=True):
         try:
-            baseline = load(commit, latest, False)
+            baseline = load(commit, latest)
         except InputError as error:
             problems.append(error)
             continue
-        whole = cache(partial(load, commit, None, True))
+        whole = cache(partial(load, commit))
         about = commit.id[:7], commit.subject, commit.date
         versions.append(Version(*about, baseline.scenarios, baseline.elections(), whole))
     if not versions:
@@ -267,11 +267,7 @@ def _of_measured(
         if (is_rate and not has_failures) or (are_means and ".p" in metric):
             continue
         estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
-        points = [
-            HistoryPoint(i, value, ends)
-            for i, (value, ends) in estimates.items()
-            if value is not None
-        ]
+        points = [HistoryPoint(i, x, ends) for i, (x, ends) in estimates.items() if x is not None]
         if not points:
             continue
         own = places
@@ -283,11 +279,9 @@ def _of_measured(
             variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
             own = find_steps(values, variances, _ALPHA_OTHERS, degrees)
         first, last = (runs[points[i].version].sample for i in (0, -1))
-        total = (
-            unchanged(points[0].value)
-            if len(versions) == 1
-            else election_difference(metric, first, last)
-        )
+        total: Difference | None = unchanged(points[0].value)
+        if len(versions) > 1:
+            total = election_difference(metric, first, last)
         steps = _steps(points, [versions[i] for i in own])
         yield Trend(name, metric, points, total, steps, _is_line(points, steps))
 

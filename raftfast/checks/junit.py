@@ -46,9 +46,7 @@ def _add_run(suite: Element, checked: CheckedScenario) -> None:
 
 
 def _add_result(suite: Element, result: CheckResult) -> None:
-    name = result.metric
-    if result.threshold is not None:
-        name = f"{result.metric} {result.threshold.text}"
+    name = f"{result.metric} {result.threshold.text}" if result.threshold else result.metric
     case = _case(suite, result.scenario, name)
     message = _text(str(result))
     if result.status == BREACHED:
@@ -68,8 +66,9 @@ def _add_outcome(case: Element, kind: str, message: str) -> Element:
 
 
 def _case(suite: Element, scenario: str, name: str) -> Element:
+    classname = f"raftfast.{_text(scenario)}"
     return ElementTree.SubElement(
-        suite, "testcase", name=_text(name), classname=f"raftfast.{_text(scenario)}", time="0"
+        suite, "testcase", name=_text(name), classname=classname, time="0"
     )
 
 

@@ -174,9 +174,9 @@ def check(
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
         for entry in checklist.entries
     ]
-    before = (
-        baseline.measured([*elections], changed=allow_changed) if baseline and elections else {}
-    )
+    before = {}
+    if baseline and elections:
+        before = baseline.measured([*elections], changed=allow_changed)
     main = default_name([*elections])
     measured = []
     for benchmark, now in elections.items():

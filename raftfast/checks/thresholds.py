@@ -11,6 +11,7 @@ import math
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import chain
 from statistics import NormalDist
 
 from .._util.error_messages import Origin, hint
@@ -86,11 +87,8 @@ class Threshold:
             return self.low, self.high
         if reference is None:
             return None, None
-        scale = abs(reference)
-        return (
-            None if self.low is None else self.low * scale,
-            None if self.high is None else self.high * scale,
-        )
+        low, high = (None if end is None else end * abs(reference) for end in (self.low, self.high))
+        return low, high
 
 
 DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
@@ -114,10 +112,7 @@ def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
         if metric not in MEASURED_METRICS:
             problem = f"is not measured; use {', '.join(MEASURED_METRICS)}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
-    own = (
-        tuple(threshold for several in by_metric.values() for threshold in several)
-        or DEFAULTS_MEASURED[1:]
-    )
+    own = tuple(chain.from_iterable(by_metric.values())) or DEFAULTS_MEASURED[1:]
     return own if CENSORED in by_metric else (_NO_MORE_FAILURES, *own)
 
 
@@ -229,12 +224,9 @@ def chosen(
     such as "<= 800" alone would let everything below it become worse.
     """
     both = {**common, **own}
-    thresholds = tuple(threshold for several in both.values() for threshold in several)
-    if ALL in both or any(
-        threshold.is_relative and threshold.metric != THROUGHPUT for threshold in thresholds
-    ):
-        return thresholds
-    return (*thresholds, *DEFAULTS)
+    thresholds = tuple(chain.from_iterable(both.values()))
+    has_relative = any(x.is_relative and x.metric != THROUGHPUT for x in thresholds)
+    return thresholds if has_relative or ALL in both else (*thresholds, *DEFAULTS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,9 +254,9 @@ def status_of(evidence: ThresholdEvidence, factor: float) -> str:
     (low, high), (least, most) = evidence.ends, (evidence.low, evidence.high)
     if least is most is None:
         return UNDECIDED
-    if (most is None or (high is not None and high <= most)) and (
-        least is None or (low is not None and low >= least)
-    ):
+    is_below_most = most is None or (high is not None and high <= most)
+    is_above_least = least is None or (low is not None and low >= least)
+    if is_below_most and is_above_least:
         return OK
     if evidence.estimate is not None and not evidence.exact:
         low, high = (

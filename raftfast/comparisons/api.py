@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.aliases import Progress
+from .._util.aliases import FilePath, Progress
 from .._util.error_messages import hint
 from .._util.interrupts import interruptible
 from ..errors import InputError, Interrupted, Notice
@@ -20,18 +20,9 @@ from ..runs.result import Result, check_memory, run
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from . import metrics as known
-from .measured import compare_samples, sample_of
-from .metric_rows import BAND, Trials
-from .result import (
-    DECIDED,
-    Compared,
-    Side,
-    Unjudged,
-    check_options,
-    check_stops,
-    compare_with_first,
-    judged,
-)
+from .measured import Elections, compare_benchmarks, sample_of
+from .metric_rows import BAND, Trials, find
+from .result import DECIDED, Compared, Side, Unjudged, check_options, check_stops, judged
 
 if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
@@ -45,13 +36,7 @@ _TRIAL_BYTES = 190
 
 
 def compare(
-    *sides: Scenario
-    | str
-    | os.PathLike[str]
-    | dict[str, Any]
-    | Result
-    | SweepResult
-    | MeasuredTimes,
+    *sides: Scenario | FilePath | dict[str, Any] | Result | SweepResult | MeasuredTimes,
     names: Sequence[str] = (),
     reference: str | None = None,
     trials: int | None = None,
@@ -114,10 +99,10 @@ def compare(
         labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
         reference = labels[_reference_index(labels, reference)]
         samples = {
-            name: sample_of(sample, name, "compare")
+            name: Elections(sample_of(sample, name, "compare"))
             for name, sample in zip(labels, times, strict=True)
         }
-        return compare_samples(samples, reference, band)
+        return compare_benchmarks([samples], [reference], band)[0]
     loaded: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
     ]
@@ -128,10 +113,8 @@ def compare(
         if len(loaded) != 1 or by is None or isinstance(loaded[0], Scenario | Result):
             raise InputError("needs the results of exactly one sweep", key="by")
         if names or (trials, seed, jobs, until, max_trials, stalls) != (None,) * 6:
-            problem = (
-                "cannot be combined with trials, seed, jobs, until, max_trials, stalls or names"
-            )
-            raise InputError(problem, key="by")
+            options = "trials, seed, jobs, until, max_trials, stalls or names"
+            raise InputError(f"cannot be combined with {options}", key="by")
         return compare_points(
             loaded[0], by, reference=reference, band=band, correction=correction,
             metrics=metrics, progress=progress,
@@ -192,19 +175,16 @@ def _run_looks(
     """
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
+    first, *others = runs.names
+    compare_pair = partial(find, chosen=chosen, alpha=ALPHA / planned)
     compared: Compared | None = None
     results: list[Result] = []
     try:
         for look, size in enumerate(sizes, 1):
             more = runs.extend_to(size)
-            trials = [Trials.of(result) for result in more]
-            comparisons = interruptible(
-                partial(compare_with_first, trials, chosen, ALPHA / planned)
-            )
-            first, *others = runs.names
-            named: list[Unjudged] = [
-                (name, {}, x) for name, x in zip(others, comparisons, strict=True)
-            ]
+            base, *rest = map(Trials.of, more)
+            comparisons = [interruptible(partial(compare_pair, base, side)) for side in rest]
+            named: list[Unjudged] = [(n, {}, x) for n, x in zip(others, comparisons, strict=True)]
             pairs = judged(named, band, correction, planned)
             if not any(pair.rows for pair in pairs):
                 raise known.no_metrics_error(metrics)
@@ -235,8 +215,8 @@ def looks(trials: int, most: int) -> list[int]:
     They must be fixed in advance, as the correction of p depends on how many there are.
     """
     if most < trials:
-        raise InputError(f"{most}: must be at least {trials:,}, the trials of the first look",
-                         key="max_trials")  # fmt: skip
+        problem = f"{most}: must be at least {trials:,}, the trials of the first look"
+        raise InputError(problem, key="max_trials")
     sizes = [trials]
     while 2 * sizes[-1] < most:
         sizes.append(2 * sizes[-1])

@@ -148,9 +148,8 @@ class EffectGrid:
         axis = self.axes[i]
         if axis.keys in self.scattered or (levels := self.levels[i]) is None:
             return None
-        values, errors = (
-            x.take(levels.spread()[:2], axis=i).swapaxes(0, i) for x in (self.values, self.errors)
-        )
+        ends = levels.spread()[:2]
+        values, errors = (x.take(ends, axis=i).swapaxes(0, i) for x in (self.values, self.errors))
         changes, noise = np.ravel(values[1] - values[0]), np.ravel(np.hypot(*errors))
         is_above = changes - z_of(ALPHA / changes.size) * noise > (effect.difference or 0.0)
         return float(changes[is_above].max()) if is_above.any() else None
@@ -177,11 +176,7 @@ class EffectGrid:
         }
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = [*combinations(order, 2)]
-        interactions = [
-            interaction
-            for sample in self.scattered.values()
-            for interaction in sample.interactions()
-        ]
+        interactions = [x for sample in self.scattered.values() for x in sample.interactions()]
         for i, k in pairs:
             best, worst, *_ = spreads[i]
             values, errors = (
@@ -252,14 +247,13 @@ class _Scattered:
     def interactions(self) -> Iterator[Interaction]:
         """Return the interaction of each pair of keys, assuming that one key's effect changes
         linearly with the other key."""
-        spreads = {i: levels.spread() for i, levels in enumerate(self.levels) if levels is not None}
+        known = {i: levels for i, levels in enumerate(self.levels) if levels is not None}
+        spreads = {i: levels.spread() for i, levels in known.items()}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = [*combinations(order, 2)]
         z = z_of(ALPHA / max(1, len(pairs)))
         mean = float(self.means.mean())
-        at_knots = {
-            i: levels.means - mean for i, levels in enumerate(self.levels) if levels is not None
-        }
+        at_knots = {i: levels.means - mean for i, levels in known.items()}
         parts = {i: np.interp(*self.settings[i], at_knots[i]) for i in order}
         for i, k in pairs:
             factor, error = product_of_scattered(self.means, self.settings, (parts[i], parts[k]))

@@ -102,11 +102,7 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
     effects = [*grid.effects()]
     largest = max((effect.difference or 0.0 for effect in effects), default=0.0)
     end_max = limit if share is None else share * largest
-    involved = {
-        key
-        for interaction in grid.interactions
-        for key in (*interaction.best, *interaction.at_most)
-    }
+    involved = {key for x in grid.interactions for key in (*x.best, *x.at_most)}
 
     def is_negligible(effect: Effect) -> bool:
         is_small = effect.ci95[1] is not None and effect.ci95[1] <= end_max

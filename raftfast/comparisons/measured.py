@@ -22,9 +22,9 @@ from ..statistics.intervals import PERCENTILES
 from ..statistics.means import mean_difference
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import summarise, wilson
-from .metric_rows import BAND, Comparison, Differences, judge
+from .metric_rows import Comparison, Differences, judge
 from .result import Compared, PairwiseResult, Side
-from .verdicts import SIGNIFICANT
+from .verdicts import SIGNIFICANT, excludes_zero
 
 QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""
@@ -157,12 +157,6 @@ def sample_of(raw: object, name: str, key: str) -> Sample:
     return elections(times_ms)
 
 
-def compare_samples(samples: Mapping[str, Sample], reference: str, band: float) -> Compared:
-    """Compare measured elections with those of the reference."""
-    sides = {name: Elections(sample) for name, sample in samples.items()}
-    return compare_benchmarks([sides], [reference], band)[0]
-
-
 def compare_benchmarks(
     benchmarks: Sequence[Mapping[str, Elections]], references: Sequence[str], band: float
 ) -> list[Compared]:
@@ -186,14 +180,9 @@ def compare_benchmarks(
     compared = []
     for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
         samples = {name: sides[name].sample for name in (reference, *sides)}
-        listed = tuple(
-            Side(n, x.size, None, x.size - x.seen, 0, times=x) for n, x in samples.items()
-        )
-        compared.append(
-            Compared(
-                reference, listed, tuple(own_pairs), band, correction, len(pairs), asked=_ASKED
-            )
-        )
+        listed = [Side(n, x.size, None, x.size - x.seen, 0, times=x) for n, x in samples.items()]
+        settings = band, correction, len(pairs)
+        compared.append(Compared(reference, (*listed,), (*own_pairs,), *settings, asked=_ASKED))
     return compared
 
 
@@ -201,16 +190,6 @@ def _weight(row: Comparison) -> int:
     if row.metric == CENSORED:
         return 0 if row.verdict in ("lower", "higher") else 3
     return 1 if row.metric == "election_ms.p50" else 2
-
-
-def compare_elections(before: Sample, after: Sample, *, band: float = BAND) -> list[Comparison]:
-    """Compare the times of measured elections: a row for each of QUANTILES that one side has, one
-    for the mean, and one for the share without a leader if there is any.
-
-    Elections without a time count as longer than all others. p is not corrected for the number of
-    rows, which say where the difference is. band: as in `comparison.judge`.
-    """
-    return _compare_pairs([(Elections(before), Elections(after))], band, "none")[0]
 
 
 def _compare_pairs(
@@ -259,9 +238,7 @@ def _failures_difference(before: Sample, after: Sample) -> Difference:
 
     Newcombe's interval alone is too sure of a single failure in the smaller sample.
     """
-    difference = rate_difference(
-        *(np.isinf(sample.by_trial) for sample in (before, after)), paired=False
-    )
+    difference = rate_difference(np.isinf(before.by_trial), np.isinf(after.by_trial), paired=False)
     if difference.p >= SIGNIFICANT:
         return difference
     from scipy import stats
@@ -304,11 +281,9 @@ def compare_measured(
         raise ValueError("nothing to compare")
     test = stats.ks_2samp(measured.ascending, simulated.ascending)
     quantiles = tuple(_side_by_side(name, measured, simulated) for name in QUANTILES)
-    p = float(test.pvalue)
+    statistic, p = float(test.statistic), float(test.pvalue)
     sentences = tuple(_words(measured, simulated, quantiles, p))
-    return MeasuredComparison(
-        measured.size, simulated.size, float(test.statistic), p, quantiles, sentences
-    )
+    return MeasuredComparison(measured.size, simulated.size, statistic, p, quantiles, sentences)
 
 
 def _upto(values_ms: Floats, limit_ms: float) -> Floats:
@@ -356,8 +331,7 @@ def _words(
 ) -> list[str]:
     median = rows[1]
     low, high = median.difference_ci95
-    hidden = _hidden(measured, simulated, rows[1:2] if p >= SIGNIFICANT else rows[:3])
-    if hidden:
+    if hidden := _hidden(measured, simulated, rows[1:2] if p >= SIGNIFICANT else rows[:3]):
         return [hidden]
     if p >= SIGNIFICANT:
         alike = f"no difference shows in {measured.size} measured values"
@@ -395,7 +369,7 @@ def _shape(
     rng = np.random.default_rng(_SEED)
     here, there = (_drawn(sample, rng) for sample in (measured, simulated))
     wide, narrow = body[2] - body[0]
-    moved = [_moved(median)] if _is_apart(median) else []
+    moved = [_moved(median)] if excludes_zero(median.difference_ci95) else []
     if not narrow or not body[0].all():
         return moved
     spread = _Ratio.of(wide / narrow, (here[2] - here[0]) / (there[2] - there[0]))
@@ -430,11 +404,6 @@ def _drawn(sample: Sample, rng: np.random.Generator) -> Floats:
     seen = np.arange(1.0, sample.seen + 1)
     drawn: Floats = np.interp(ranks, seen, sample.ascending[: sample.seen])
     return drawn
-
-
-def _is_apart(row: MeasuredQuantile) -> bool:
-    low, high = row.difference_ci95
-    return (low is not None and low > 0) or (high is not None and high < 0)
 
 
 def _moved(row: MeasuredQuantile) -> str:

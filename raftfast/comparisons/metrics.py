@@ -32,17 +32,12 @@ ALL = "all"
 """Selects every metric."""
 
 _MEANS = ("mean", "restricted_mean")
-_FIRST = (
-    *(f"election_ms.{x}" for x in (*_MEANS, "p99", "p99.9", "hazard_ratio")),
-    *(f"unavailable_ms.{x}" for x in (*_MEANS, "p99", "p99.9")),
-    "rate.availability",
-    "rate.split_first_term",
-    *(f"messages.{x}" for x in _MEANS),
-    *(f"leader_changes.{x}" for x in _MEANS),
-    *(f"needless_campaigns.{x}" for x in _MEANS),
-    *(f"lost_leases.{x}" for x in _MEANS),
-    "rate.censored",
-)
+_HEADLINE = {
+    *(f"election_ms.{x}" for x in ("mean", "p99", "p99.9", "hazard_ratio")),
+    *(f"unavailable_ms.{x}" for x in ("mean", "p99", "p99.9")),
+    *(f"{x}.mean" for x in ("messages", "leader_changes", "needless_campaigns", "lost_leases")),
+    *(f"rate.{x}" for x in ("availability", "split_first_term", "censored")),
+}
 
 
 @cache
@@ -68,7 +63,7 @@ def plain(metric: str) -> str:
 
 def is_headline(metric: str) -> bool:
     """Whether a metric is shown if the user does not ask for any."""
-    return metric in _FIRST
+    return plain(metric) in _HEADLINE
 
 
 def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:

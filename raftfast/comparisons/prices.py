@@ -57,16 +57,13 @@ def prices_of(
             progress(done, len(sides))
 
     for name, scenario in sides.items():
-        rates = (
-            of_scenario(scenario)
-            if stalls is None
-            else [of_distribution("pause", stalls[0], Distribution("uniform", stalls[1]))]
-        )
+        if stalls is None:
+            rates = of_scenario(scenario)
+        else:
+            rates = [of_distribution("pause", stalls[0], Distribution("uniform", stalls[1]))]
         stalling = Stalling(scenario, rates, jobs=jobs, progress=report)
         expected[name] = expect(scenario, stalling, CRASHES_PER_MONTH)
-    return tuple(
-        Price(name, expectation, _winner(name, expected)) for name, expectation in expected.items()
-    )
+    return tuple(Price(name, expected[name], _winner(name, expected)) for name in sides)
 
 
 def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
@@ -85,6 +82,5 @@ def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
 def beats(first: Sequence[float], other: Sequence[float]) -> bool:
     """Whether one is clearly better in failover or needless elections, and not worse in both."""
     pairs = [*zip(first, other, _SAME, strict=True)]
-    return all(a <= b * (1 + same) for a, b, same in pairs) and any(
-        a < b * (1 - same) for a, b, same in pairs
-    )
+    is_no_worse = all(a <= b * (1 + same) for a, b, same in pairs)
+    return is_no_worse and any(a < b * (1 - same) for a, b, same in pairs)

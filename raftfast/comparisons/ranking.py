@@ -90,11 +90,8 @@ class Ranking:
     @property
     def settings(self) -> list[str]:
         """The keys that tell a reader what to configure: not `per`, and ranges for their parts."""
-        keys = (
-            PART_KEYS[key][0] if key in PART_KEYS else key
-            for key in self.keys
-            if key not in self.per
-        )
+        swept = (key for key in self.keys if key not in self.per)
+        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in swept)
         return [key for key in dict.fromkeys(keys) if key not in (self.by, *self.per)]
 
     @property
@@ -138,11 +135,8 @@ def rank(
     names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
     swept = [*dict.fromkeys([*per, *result.keys_swept])]
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
-    others = [
-        x
-        for x in dict.fromkeys(map(result.column, names))
-        if x not in ("point", by, frontier, *swept, *ranges)
-    ]
+    shown = ("point", by, frontier, *swept, *ranges)
+    others = [x for x in dict.fromkeys(map(result.column, names)) if x not in shown]
     derived = [name for name in (by, frontier, *per, *ranges, *others) if name in DERIVED]
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
     with result.unchanging():

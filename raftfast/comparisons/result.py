@@ -11,10 +11,9 @@ from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from ..errors import InputError
 from ..statistics.corrections import CORRECTIONS
-from ..statistics.differences import ALPHA
 from ..version import VERSION
 from . import metrics as known
-from .metric_rows import Comparison, Differences, Trials, find, judge
+from .metric_rows import Comparison, Differences, judge
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -69,10 +68,8 @@ class PairwiseResult:
 
     def to_dicts(self) -> list[dict[str, Any]]:
         """One dict per metric, which strict JSON can hold."""
-        head: dict[str, Any] = {"name": self.name}
-        if self.group:
-            head["group"] = dict(self.group)
-        return [{**head, **row.to_dict()} for row in self.rows]
+        group = {"group": dict(self.group)} if self.group else {}
+        return [{"name": self.name, **group, **row.to_dict()} for row in self.rows]
 
 
 @dataclass(frozen=True, repr=False)
@@ -150,9 +147,8 @@ class Compared(Displayed):
     @property
     def is_settled(self) -> bool:
         """Whether more trials would settle none of the shown rows."""
-        return not any(
-            _needs_more_trials(row) for pair in self.pairs for row in self.shown_rows(pair)
-        )
+        rows = (row for pair in self.pairs for row in self.shown_rows(pair))
+        return not any(map(_needs_more_trials, rows))
 
     def rows(self) -> list[dict[str, Any]]:
         """A flat dict for each metric of each side but the reference, as for a data frame.
@@ -209,13 +205,6 @@ def check_options(band: float, correction: str, until: str | None) -> None:
         raise InputError(f"{until}: must be {DECIDED}", key="until")
 
 
-def compare_with_first(
-    sides: Sequence[Trials], chosen: known.Chosen | None, alpha: float = ALPHA
-) -> list[Differences]:
-    """The differences of each side from the first."""
-    return [find(sides[0], side, chosen=chosen, alpha=alpha) for side in sides[1:]]
-
-
 Unjudged = tuple[str, Mapping[str, Any], Differences]
 """The name of a side, its group, and its differences from the reference."""
 
@@ -224,19 +213,11 @@ def judged(
     pairs: Sequence[Unjudged], band: float, correction: str, looks: int = 1
 ) -> tuple[PairwiseResult, ...]:
     """The results of sides that are read together; `judge` describes the arguments."""
-    rows_of_each = judge(
-        [differences for *_, differences in pairs], band=band, correction=correction, looks=looks
-    )
+    unjudged = [differences for *_, differences in pairs]
+    rows_of_each = judge(unjudged, band=band, correction=correction, looks=looks)
     return tuple(
-        PairwiseResult(
-            name,
-            group,
-            differences.trials,
-            differences.paired,
-            tuple(rows),
-            differences.have_leaders,
-        )
-        for (name, group, differences), rows in zip(pairs, rows_of_each, strict=True)
+        PairwiseResult(name, group, x.trials, x.paired, tuple(rows), x.have_leaders)
+        for (name, group, x), rows in zip(pairs, rows_of_each, strict=True)
     )
 
 

@@ -30,15 +30,7 @@ from ..statistics.intervals import Z
 from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find
-from .result import (
-    Compared,
-    PairwiseResult,
-    Side,
-    Unjudged,
-    check_options,
-    check_stops,
-    judged,
-)
+from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
 
 if TYPE_CHECKING:
     from ..scenarios.schema import Stop
@@ -187,9 +179,8 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
     same = {canonical(parse_value(name, by, "reference")): name for name in values}
     wanted = parse_value(reference, by, "reference") if isinstance(reference, str) else reference
     if canonical(wanted) not in same:
-        raise Origin("reference").wrong(
-            reference, f"not a value of {by}; it has {', '.join(values)}"
-        )
+        problem = f"not a value of {by}; it has {', '.join(values)}"
+        raise Origin("reference").wrong(reference, problem)
     return same[canonical(wanted)]
 
 
@@ -208,9 +199,8 @@ def _blocks(
     block: list[_Pair] = []
     trials = 0
     for group in groups:
-        reference, *others = _read(
-            result, {first: group.points[first], **group.points}, has_samples
-        )
+        reference_first = {first: group.points[first], **group.points}
+        reference, *others = _read(result, reference_first, has_samples)
         for other in others:
             block.append((reference, other))
             trials += other.whole.trials
@@ -298,12 +288,8 @@ def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:
 
 
 def _mean(rows: Sequence[Comparison]) -> Difference:
-    reference, value, difference, low, high = (
-        None if None in numbers else fmean(numbers)
-        for numbers in zip(
-            *((row.reference, row.value, row.difference, *row.ci95) for row in rows), strict=True
-        )
-    )
+    columns = zip(*((x.reference, x.value, x.difference, *x.ci95) for x in rows), strict=True)
+    reference, value, difference, low, high = (None if None in x else fmean(x) for x in columns)
     # The p at which the interval, widened evenly, would begin to contain zero.
     p = 1.0
     if difference:

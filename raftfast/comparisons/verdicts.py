@@ -8,7 +8,7 @@ from statistics import NormalDist
 
 from .._util.wording import number
 from ..statistics.columns import TIMES
-from ..statistics.differences import ALPHA, Difference, z_of
+from ..statistics.differences import ALPHA, Difference, Ends, z_of
 from ..statistics.intervals import PERCENTILES
 from .metrics import is_rate
 
@@ -45,6 +45,12 @@ def verdict(difference: Difference, p_corrected: float, band: float) -> str:
     return "higher" if low is not None and low > 0 else "lower"
 
 
+def excludes_zero(interval: Ends) -> bool:
+    """Return whether an interval lies entirely above or entirely below 0."""
+    low, high = interval
+    return (low is not None and low > 0) or (high is not None and high < 0)
+
+
 def level(ps_corrected: Sequence[float], correction: str) -> float:
     """The p below which one more test would be significant, if all others stay the same."""
     tests, hits = len(ps_corrected), sum(p < SIGNIFICANT for p in ps_corrected)
@@ -65,9 +71,7 @@ def more_trials(
     # An interval narrows with the square root of the number of trials.
     factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]
     known = [factor for factor in factors if factor is not None]
-    if not known:
-        return None
-    return max(1, math.ceil(trials * min(known) ** 2) - trials)
+    return max(1, math.ceil(trials * min(known) ** 2) - trials) if known else None
 
 
 def _to_differ(difference: Difference, p_needed: float) -> float | None:
@@ -86,9 +90,8 @@ def _to_fit(difference: Difference, band: float, z: float) -> float | None:
     reach = band * abs(difference.reference)
     if abs(middle) >= reach:
         return None
-    return (
-        (z + POWER) / z * max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
-    )
+    overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
+    return (z + POWER) / z * overshoot
 
 
 def words(
@@ -96,11 +99,8 @@ def words(
 ) -> str:
     """The verdict as a phrase, such as "7.3 % faster"."""
     if verdict_name == "same":
-        return (
-            "no difference"
-            if difference.ci95 == (0, 0)
-            else f"no difference beyond {_percent(band)}"
-        )
+        beyond = "" if difference.ci95 == (0, 0) else f" beyond {_percent(band)}"
+        return f"no difference{beyond}"
     if verdict_name == "undecided":
         return _undecided(metric, difference, more)
     column, _, statistic = metric.partition(".")

@@ -12,13 +12,7 @@ import scipy.stats
 
 import raftfast
 from raftfast import InputError
-from raftfast.comparisons.measured import (
-    QUANTILES,
-    compare_elections,
-    compare_measured,
-    elections,
-    read_measured,
-)
+from raftfast.comparisons.measured import QUANTILES, compare_measured, elections, read_measured
 from raftfast.statistics.quantiles import quantile_difference
 from raftfast.statistics.summary import PERCENTILES, summarise
 
@@ -259,6 +253,11 @@ def test_a_missing_file_is_named(tmp_path):
 
 # One file against another.
 
+
+def compared_rows(before, after):
+    return {row.metric: row for row in raftfast.compare(before, after).pairs[0].rows}
+
+
 ELECTIONS = {
     "uniform timeouts": lambda rng, size: 1000 * (1 + rng.random((size, 2)).min(axis=1)),
     "lognormal": lambda rng, size: np.exp(7 + 0.3 * rng.standard_normal(size)),
@@ -280,24 +279,23 @@ def test_the_interval_of_the_ratio_of_medians_covers_the_truth(kind, sizes):
     assert 0.935 <= covered / pairs <= 0.985
 
 
-@pytest.mark.parametrize("values", [[0.0] * 9, [5.0] * 9, [1.0], [1.0, np.nan, np.nan]])
+@pytest.mark.parametrize("values", [[0.0] * 9, [5.0] * 9, [1.0], [1.0, np.inf, np.inf]])
 def test_medians_without_an_interval_break_nothing(values):
     for pair in ((values, [3.0, 4.0, 5.0] * 9), ([3.0, 4.0, 5.0] * 9, values), (values, values)):
-        rows = compare_elections(*(elections(np.array(side)) for side in pair))
+        rows = compared_rows(*pair).values()
         assert json.dumps([row.to_dict() for row in rows], allow_nan=False)
 
 
 @pytest.mark.parametrize(("size", "known"), [(300, False), (400, True)])
 def test_p99_has_limits_only_where_the_data_give_them(size, known):
-    before, after = (elections(lognormal(seed, size)) for seed in (1, 2))
-    (p99,) = (x for x in compare_elections(before, after) if x.metric == "election_ms.p99")
+    p99 = compared_rows(lognormal(1, size), lognormal(2, size))["election_ms.p99"]
     assert [end is not None for end in p99.ratio_ci95] == [known, known]
 
 
 def test_eight_per_cent_are_found_in_300_elections_nearly_always():
     rng, draw = np.random.default_rng(2), ELECTIONS["lognormal"]
     found = [
-        compare_elections(elections(draw(rng, 300)), elections(1.08 * draw(rng, 300)))[1].verdict
+        compared_rows(draw(rng, 300), 1.08 * draw(rng, 300))["election_ms.p50"].verdict
         for _ in range(300)
     ]
     assert found.count("higher") > 200

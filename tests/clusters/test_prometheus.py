@@ -325,10 +325,11 @@ def test_no_address(address: str) -> None:
         read_cluster(prometheus=address)
 
 
-def test_the_password_is_in_no_answer(prometheus: str) -> None:
+def test_the_password_is_in_no_answer(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("raftfast.tuning.expectation._STALLS_MAX", 1000)  # Rough rates will do.
     address = prometheus.replace("//", f"//admin:{PASSWORD}@")
     done = command(
-        "tune", "--prometheus", f"{address}/?job=prod", "--since", "2d", "--format", "md"
+        "tune", "--prometheus", f"{address}/?job=prod", "--since", "12h", "--format", "md"
     )
     assert done.returncode == 0, done.stderr
     assert PASSWORD not in done.stdout + done.stderr

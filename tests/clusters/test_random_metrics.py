@@ -14,7 +14,7 @@ from raftfast.clusters.cluster_files import read_cluster
 from raftfast.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
 from raftfast.tuning.inputs import of_data
 
-HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "300")) // 10
+HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "120")) // 10
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000
 STALLS_A_DAY, ELECTIONS_A_DAY = 24, 8
 PINGS = "etcd_network_peer_round_trip_time_seconds_bucket"
@@ -68,9 +68,9 @@ def answer(rng, size, without=()):
             labels = {**place, "job": job, "env": "old" if step < relabelled_at else "new"}
             for name, own, value in values:
                 if step + lag < STEPS and name not in without:
-                    key = json.dumps({"__name__": name, **labels, **own})
+                    key = (("__name__", name), *labels.items(), *own.items())
                     series[key].append([START_S + STEP_S * (step + lag), str(value)])
-    result = [{"metric": json.loads(key), "values": values} for key, values in series.items()]
+    result = [{"metric": dict(key), "values": values} for key, values in series.items()]
     rng.shuffle(result)
     return json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
 

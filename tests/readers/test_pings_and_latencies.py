@@ -269,8 +269,7 @@ def test_ping_sequence_numbers_wrap(tmp_path: Path) -> None:
     lines = ["PING a (10.0.0.1) 56(84) bytes of data."]
     lines += [
         f"64 bytes from 10.0.0.1: icmp_seq={i % 65536} ttl=64 time=1 ms"
-        for i in range(1, last + 1)
-        if i % 10
+        for i in (*range(1, 65_500, 100), *range(65_530, 65_540), last)
     ]
     read = parsed({"ping": put(tmp_path, "\n".join(lines))}, tmp_path)
     assert len(read.values_ms) == len(lines) - 1

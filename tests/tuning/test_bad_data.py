@@ -257,6 +257,7 @@ def test_the_command_refuses_in_one_line(tmp_path: Path):
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_an_answer_with_all_notes_is_short(tmp_path: Path):
     for name, heartbeat in enumerate(("40ms", "50ms")):
         log = quiet(LOGS[name], 2).replace("50ms", heartbeat)

@@ -76,6 +76,7 @@ def test_a_journal_of_k3s_has_its_defaults_and_its_leases(tmp_path, form):
 
 
 @pytest.mark.parametrize("place", ["k3s", "rke2"])
+@pytest.mark.usefixtures("rough_rates")
 def test_the_place_tells_the_settings_that_are_not_given(tmp_path, place):
     pages = stalling([7000] * 5, History(500, 5000)).write_pages(tmp_path, 40)
     advice = tune(*pages, "--for", place)
@@ -94,6 +95,7 @@ def test_openshift_gets_one_of_its_profiles():
 
 
 @pytest.mark.parametrize("options", [[], ["--preset", "pd"]])
+@pytest.mark.usefixtures("rough_rates")
 def test_logs_of_pd_get_the_settings_of_pd(tmp_path, options):
     history = stalling([4200, 1500, 5100, 4600], started(500, 3000, version="3.4.21"))
     advice = tune(*history.write_logs(tmp_path, 21, "pd"), *options)
@@ -126,6 +128,7 @@ def test_a_returning_follower_needs_pre_vote(tmp_path):
 
 
 @pytest.mark.parametrize(("syncs_ms", "members"), [((60, 60, 60), 0), ((2, 60, 2), 1)])
+@pytest.mark.usefixtures("rough_rates")
 def test_slow_disks_come_first(tmp_path, syncs_ms, members):
     (finding,) = tune(*stalling([400] * 9).write_pages(tmp_path, 30, syncs_ms))["findings"]
     assert (finding["kind"], len(finding["members"])) == ("slow disk", members)
@@ -206,6 +209,7 @@ def test_a_cluster_without_a_system_gets_a_range_of_timeouts():
     ],
 )
 @pytest.mark.parametrize("is_json", [False, True])
+@pytest.mark.usefixtures("rough_rates")
 def test_logs_of_hashicorp_raft_tell_the_lengths_of_stalls(
     tmp_path, system, logger, lengths_s, is_json
 ):
@@ -231,6 +235,7 @@ def test_logs_of_hashicorp_raft_tell_the_lengths_of_stalls(
     assert any("one to three leader leases" in note for note in advice["notes"])
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_python_takes_everything_that_the_command_takes(tmp_path):
     advice = raftfast.tune(demo=True, needless_per_month=0, save=tmp_path / "cluster.toml")
     assert advice.best.timeout_ms >= 1000

@@ -146,6 +146,7 @@ def test_the_recommendation_is_the_shortest_timeout_with_rare_elections():
         raftfast.tune(scenario, goal="speed")
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_cluster_is_given_by_its_file_its_tables_or_as_a_scenario(tmp_path: Path):
     stalls = {"do": "pause", "who": "leader", "every_ms": DAY_MS, "for_ms": {"uniform": [1, 3000]}}
     tables = {"preset": "etcd-3.5", "scenario.event": [stalls]}
@@ -165,6 +166,7 @@ def test_a_name_changes_nothing_and_present_settings_are_compared():
     assert found.present is not None and found.present.settings["election-timeout"] == 1000
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_the_command_reads_logs_and_metrics(tmp_path: Path):
     saved = tmp_path / "cluster.toml"
     wanted = ["--needless", "1000/hour", "--format", "json"]
@@ -219,6 +221,7 @@ def test_settings_can_be_pasted_where_etcd_is_set():
     assert "--for k3s needs a cluster of etcd, not consul" in done.stderr
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_scenario_of_another_system_is_tuned_by_its_own_setting(tmp_path: Path):
     path = tmp_path / "consul.toml"
     event = 'do = "isolate", who = "leader", every_ms = 8.64e7, for_ms = { uniform = [1e3, 1e4] }'

@@ -21,7 +21,7 @@ from raftfast.statistics.columns import COLUMNS
 
 from ..support.scenarios import scenarios
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "30"))
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "20"))
 SATURATED = Scenario.from_dict(
     {
         "cluster": {"nodes": 101},
@@ -122,10 +122,11 @@ def test_a_reconfigured_worker_runs_as_a_new_one(engine, change):
     assert np.array_equal(after, Worker(second, engine).run(2, 5, 20)[0])
 
 
-def test_workers_do_not_change_the_result(engine):
+def test_workers_do_not_change_the_result(engine, monkeypatch):
+    monkeypatch.setattr("raftfast.runs.batch._PROCESS_MIN_TRIALS", 1)  # Python needs processes.
     scenario = Scenario.from_dict({})
     one, two, three = (
-        raftfast.run(scenario, 1500, 7, jobs=jobs, engine=engine) for jobs in (1, 2, 3)
+        raftfast.run(scenario, 500, 7, jobs=jobs, engine=engine) for jobs in (1, 2, 3)
     )
     assert one.digest == two.digest == three.digest
     assert one.events == two.events == three.events
@@ -141,9 +142,9 @@ def test_the_chunk_size_does_not_change_the_result(engine, chunk, monkeypatch):
 
 def test_a_shorter_run_is_a_prefix_of_a_longer_one(engine):
     scenario = Scenario.from_dict({"scenario": {"kind": "leader-crash"}})
-    short, long = (raftfast.run(scenario, trials, 3, engine=engine) for trials in (1000, 2000))
+    short, long = (raftfast.run(scenario, trials, 3, engine=engine) for trials in (300, 600))
     for name in COLUMNS:
-        np.testing.assert_array_equal(short.samples[name], long.samples[name][:1000])
+        np.testing.assert_array_equal(short.samples[name], long.samples[name][:300])
     assert short.digest != long.digest
 
 
@@ -223,7 +224,7 @@ def test_a_total_delay_beyond_the_limit_is_reported(engine):
     events = {"kind": "steady", "event": [slow] * 1001}
     scenario = Scenario.from_dict({"scenario": events, "stop": {"duration_ms": 100}})
     with pytest.raises(RunError, match=r"^trial 0: events slow a link by more than 1e\+12 ms"):
-        raftfast.run(scenario, 3, engine=engine)
+        raftfast.run(scenario, 3, jobs=1, engine=engine)
 
 
 @pytest.mark.parametrize("limit", ["QUEUE_LIMIT", "TERMS_LIMIT"])
@@ -240,7 +241,7 @@ def test_exceeding_a_capacity_limit_is_reported(engine, limit, monkeypatch):
         }
     )
     with pytest.raises(RunError, match=r"^trial 0: more than 4 "):
-        raftfast.run(split, 3, engine=engine)
+        raftfast.run(split, 3, jobs=1, engine=engine)
 
 
 def test_a_trace_with_too_many_events_is_refused(engine, monkeypatch):

@@ -14,14 +14,6 @@ from raftfast.runs.live.cluster import live
 
 from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when
 
-
-@pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    clock = Clock()
-    monkeypatch.setattr(live_cluster, "time", clock)
-    return clock
-
-
 # The real clock.
 
 

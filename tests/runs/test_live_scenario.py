@@ -15,13 +15,6 @@ from raftfast.scenarios.scenario import Scenario
 from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when
 
 
-@pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    clock = Clock()
-    monkeypatch.setattr(live_cluster, "time", clock)
-    return clock
-
-
 def test_pre_vote_is_asked_first(engine: str, clock: Clock) -> None:
     result, lines = run(quick("protocol.pre_vote=on"), engine, 5, 1)
     assert said(lines, "timed out, asks for pre-votes for term") >= result["elections"] >= 4
@@ -158,8 +151,14 @@ def test_the_seed_and_the_clock_determine_the_run(
     assert runs[0] == runs[1] != runs[2]
 
 
-def test_the_main_program_of_the_gist(engine, clock):
-    result, lines = run(Scenario.preset("gist-2015"), engine, 36_000)
+def test_the_loop_of_the_gist_is_the_same_on_both_engines(both, clock):
+    gist = Scenario.preset("gist-2015")
+    python, compiled = (run(gist, engine, 1000)[0]["leaders"] for engine in both)
+    assert python == compiled and len(python) > 5
+
+
+def test_the_main_program_of_the_gist(clock):
+    result, lines = run(Scenario.preset("gist-2015"), None, 36_000)
     assert result["leaders"][0][0] == 1 and said(lines[:6], "elected with 2 of 3 votes") == 1
     assert result["elections"] == pytest.approx(470, rel=0.15)
     assert result["violations"] == 0

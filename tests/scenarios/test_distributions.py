@@ -7,7 +7,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import example, given, settings, strategies as st
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
@@ -188,7 +188,7 @@ def test_invalid_distributions(spec: object, key: str, says: str) -> None:
 
 
 JUNK = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=3),
+    st.none() | st.booleans() | st.integers() | st.floats() | st.text('a1.\n"é', max_size=3),
     lambda part: (
         st.lists(part, max_size=3)
         | st.dictionaries(
@@ -205,6 +205,8 @@ JUNK = st.recursive(
 
 @settings(max_examples=50)
 @given(JUNK)
+@example(7)
+@example({"mixture": [[1, {"uniform": [1, 2]}]], "plus": 3})
 def test_random_values_are_valid_or_give_one_line(spec: object) -> None:
     try:
         read = parsed(spec, Path("/nonexistent"))

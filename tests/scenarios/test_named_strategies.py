@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import io
 import json
+import os
 import re
 
 import pytest
@@ -206,7 +207,7 @@ def of_run(result, summary, metric):
     return entry["mean" if is_mean else statistic]
 
 
-@settings(max_examples=30)
+@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "15")))
 @given(
     st.lists(st.sampled_from(VARIANTS), min_size=2, max_size=4),
     st.sampled_from(

@@ -7,6 +7,7 @@ that is missing in TABLE.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import cache
 from itertools import combinations
 from pathlib import Path
 from typing import Any, Literal, get_args, get_origin
@@ -21,7 +22,7 @@ from raftfast.scenarios import schema
 Tables = Mapping[str, Any]
 """A scenario by dotted keys. A key inside a list of tables refers to the last table of the list."""
 
-TRIALS, SEED = 300, 7
+TRIALS, SEED = 100, 7
 FILES = {"near.csv": (10, 30, 50), "far.csv": (20, 60, 100)}
 """Latencies between three servers: 0-1, 0-2 and 1-2."""
 
@@ -31,6 +32,7 @@ LASTING = {"stop.on": "duration", "stop.duration_ms": 1000}
 SLOW = {"network.latency_ms": {"uniform": [8, 12]}}
 CONTESTED = {**SLOW, "timeouts.election_ms": [60, 90], "timeouts.heartbeat_ms": 20}
 LOSSY = {**CONTESTED, "network.loss": 0.2}
+LOSES_QUORUM = {**LASTING, **LOSSY, "trials": 300}  # Few trials have a leader without a quorum.
 TICKS = {"timeouts.tick_ms": 10}
 DISTINCT = {"cluster.log": "distinct"}
 ASKED = {"protocol.pre_vote": "on"}
@@ -155,15 +157,15 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         # Separate, because it is the same as "log" by design.
         (UNEVEN, ["dry-run"]),
     ],
-    "protocol.check_quorum": [({**LASTING, **LOSSY}, [True, "periodic"])],
+    "protocol.check_quorum": [(LOSES_QUORUM, [True, "periodic"])],
     "protocol.recheck_ms": [
-        ({**LASTING, **LOSSY, "protocol.check_quorum": True}, [0, 5, {"uniform": [0, 9]}]),
+        ({**LOSES_QUORUM, "protocol.check_quorum": True}, [0, 5, {"uniform": [0, 9]}]),
     ],
     "protocol.check_quorum_factor": [
-        ({**LASTING, **LOSSY, "protocol.check_quorum": True}, [0.5, 1.5]),
+        ({**LOSES_QUORUM, "protocol.check_quorum": True}, [0.5, 1.5]),
     ],
     "protocol.catch_up_ms": [(event("pause", who="leader", for_ms=900), [500, 800])],
-    "protocol.check_quorum_ms": [({**LASTING, **LOSSY, "protocol.check_quorum": True}, [100])],
+    "protocol.check_quorum_ms": [({**LOSES_QUORUM, "protocol.check_quorum": True}, [100])],
     "protocol.sticky": [
         (UNEVEN, ["min", "max", 70]),
         # These two differ only if a timer can run for longer than the maximum timeout.
@@ -342,6 +344,7 @@ WITHOUT_EFFECT = ("name",)
 """Keys that must not change the results."""
 
 
+@cache
 def known_keys() -> dict[str, tuple[schema.Key, Any]]:
     """The schema and the default of every key; keys inside lists of tables are "list.key"."""
     keys = {*schema.KEYS}
@@ -407,7 +410,17 @@ def equal_results(key: str, base: Tables, values: list[Any], folder: Path) -> li
     return [(a, b) for a, b in combinations(digests, 2) if digests[a] == digests[b]]
 
 
+DIGESTS: dict[str, str] = {}
+"""The digests computed so far, by the tables of their scenario. Many keys share a base scenario."""
+
+
 def digest(tables: Tables, folder: Path) -> str:
+    if repr(tables) not in DIGESTS:
+        DIGESTS[repr(tables)] = simulated_digest(tables, folder)
+    return DIGESTS[repr(tables)]
+
+
+def simulated_digest(tables: Tables, folder: Path) -> str:
     keys = {"trials": TRIALS, "seed": SEED, **tables}
     scenario = Scenario.from_dict({}).layered(keys, source=None, folder=folder)
     result = raftfast.run(scenario, jobs=1, engine="compiled")

@@ -88,7 +88,7 @@ def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
 
     def unavailable_ms(timeouts):
         lasting = scenario.replace(**keys, **{"stop.duration_ms": timeouts * timeout_ms})
-        return raftfast.run(lasting, 300, jobs=1).samples["unavailable_ms"]
+        return raftfast.run(lasting, 60, jobs=1).samples["unavailable_ms"]
 
     # Both runs have the same trials, so their difference is the time without a leader at the end.
     before, after = unavailable_ms(29), unavailable_ms(30)

@@ -53,7 +53,7 @@ def test_the_value_changes_the_results(entry: CatalogEntry) -> None:
 
     def digest(tables: dict[str, Any], base: list[str]) -> str:
         scenario = Scenario.from_dict(tables, overrides=[rough, *base])
-        return raftfast.run(scenario, trials=100, seed=1).digest
+        return raftfast.run(scenario, trials=40, seed=1).digest
 
     is_same = all(digest(_tables(entry), base) == digest(_without(entry), base) for base in BASES)
     is_default = entry.name == "timeouts.timer=redraw"

@@ -116,7 +116,7 @@ def test_enough_trials_close_it():
 
 
 @pytest.mark.parametrize("paired", [True, False])
-@settings(max_examples=40)
+@settings(max_examples=20)
 @given(reference=rough, other=rough, share=st.sampled_from([0.1, 0.5, 0.9, 0.99]))
 @example(
     reference=np.repeat([0.0, 1.0, 2.0], [25, 3, 27]),

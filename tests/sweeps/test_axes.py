@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, strategies as st
+from hypothesis import given, settings, strategies as st
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
@@ -64,6 +64,7 @@ def test_whole_numbers_stay_whole() -> None:
     assert seeds == [2**60 + 1, 2**60 + 2, 2**60 + 3]
 
 
+@settings(max_examples=40)
 @given(
     start=st.integers(-1000, 1000),
     count=st.integers(1, 60),

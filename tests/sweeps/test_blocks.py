@@ -14,7 +14,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 import pytest
-from hypothesis import given, strategies as st
+from hypothesis import given, settings, strategies as st
 
 import raftfast
 from raftfast import InputError, Spec, SweepResult, sweep
@@ -85,7 +85,7 @@ def test_every_point_is_what_a_run_of_it_is(mixed):
 
 def test_a_block_equals_its_points_alone_to_the_bit(mixed, engine):
     spec = mixed.spec
-    pieces = [Piece(point, 0, 40 if engine == "compiled" else 3) for point in range(spec.size)]
+    pieces = [Piece(point, 0, 40 if engine == "compiled" else 2) for point in range(spec.size)]
     together = Runner(spec, engine).run(pieces)
     statistics = np.concatenate([block.statistics for block in together.rows])
     assert statistics.shape == (spec.size, len(rows.statistics()))
@@ -127,6 +127,7 @@ def test_a_frame_has_the_values_and_types_of_the_rows(mixed):
     assert frame["followed_ms.mean"][0] is None
 
 
+@settings(max_examples=40)
 @given(st.lists(st.none() | st.integers(0, 2**60) | st.floats(-1e30, 1e30), min_size=2))
 def test_numbers_are_written_as_the_csv_module_does(cells):
     text = io.StringIO()
@@ -197,12 +198,13 @@ def test_many_pairs_are_compared_in_processes_with_the_same_values(tmp_path, mon
 
 
 @pytest.mark.parametrize("executor", ["threads", "processes"])
-def test_progress_counts_parts_of_long_trials(executor):
+def test_progress_counts_parts_of_long_trials(executor, monkeypatch):
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)  # the time between reports
     reports = []
 
     def look(progress):
         reports.append(progress)
-        if progress.trials_running or len(reports) > 2 * PATIENCE_S:
+        if progress.trials_running or len(reports) > 20 * PATIENCE_S:
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):

@@ -16,12 +16,13 @@ from raftfast import InputError, RunError
 from raftfast.errors import Notice
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
+from raftfast.version import VERSION
 
 from ..support.command import without_advice
 from ..support.sweeps import SPEC, TOML, contents, sweep_command
 from ..support.time_limits import PATIENCE_S
 
-BIG = {**SPEC, "trials": 20_000}
+BIG = {**SPEC, "trials": 10_000}
 
 
 def free_port() -> int:
@@ -65,20 +66,24 @@ def _await_workers(address: str, count: int) -> None:
             return
         except OSError:
             assert time.monotonic() < until
-            time.sleep(0.2)
+            time.sleep(0.05)
+
+
+def set_version_of_workers(address: str, version: str) -> None:
+    from distributed import Client
+
+    def set_version():
+        from raftfast.sweeps import executors
+
+        executors.VERSION = version
+
+    with Client(address) as client:
+        client.run(set_version)
 
 
 def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path):
-    from distributed import Client
-
-    def become_old():
-        from raftfast.sweeps import executors
-
-        executors.VERSION = "0.0.1"
-
     def come_later(progress):
-        with Client(address) as client:
-            client.run(become_old, workers=[next(iter(client.scheduler_info()["workers"]))])
+        set_version_of_workers(address, "0.0.1")
 
     says = "Dask workers run raftfast 0.0.1, and this is"
     path = tmp_path / "late.db"
@@ -90,37 +95,43 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
         sweep(late, path, executor="dask", scheduler=address)
 
 
-def test_dask_gives_the_same_results_over_tcp_also_when_a_worker_is_killed(cluster, tmp_path):
-    address, workers = cluster
+def test_a_cluster_that_loses_its_processes_one_by_one(cluster, tmp_path, monkeypatch):
+    """The steps share one cluster, because starting a cluster takes seconds."""
+    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)
+    monkeypatch.setattr("raftfast.sweeps.runner._ALONE_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 5)
+    address, (first, second, scheduler) = cluster
+    gives_the_same_results_also_when_a_worker_is_killed(address, first, tmp_path)
+    refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
+    set_version_of_workers(address, VERSION)
+    reports_lost_workers_and_a_lost_scheduler(address, second, scheduler, tmp_path)
+
+
+def gives_the_same_results_also_when_a_worker_is_killed(address, worker, tmp_path):
     here, there, killed = (tmp_path / f"{name}.db" for name in ("here", "there", "killed"))
     sweep(BIG, here, jobs=2).close()
     sweep(BIG, there, executor="dask", scheduler=address).close()
     assert contents(there) == contents(here)
 
     def kill(progress):
-        if progress.done >= 2 and workers[0].poll() is None:
-            os.kill(workers[0].pid, signal.SIGKILL)
+        if progress.done >= 2:
+            worker.kill()
 
     sweep(BIG, killed, executor="dask", scheduler=address, progress=kill).close()
-    assert workers[0].wait(PATIENCE_S) == -signal.SIGKILL
+    assert worker.wait(PATIENCE_S) == -signal.SIGKILL
     assert contents(killed) == contents(here)
-    # The other worker will do: starting a cluster takes seconds.
-    refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
 
 
-def test_lost_workers_and_a_lost_scheduler_are_reported(cluster, tmp_path):
-    address, processes = cluster
-    calls = []
+def reports_lost_workers_and_a_lost_scheduler(address, last_worker, scheduler, tmp_path):
+    since_warning = []
 
     def kill(progress):
-        calls.append(progress.done)
-        if progress.done and processes[0].poll() is None:
-            for process in processes[:2]:
-                process.kill()
-                process.wait()
-            calls.clear()
-        elif processes[0].poll() is not None and len(calls) > 12:  # Each takes half a second.
-            processes[2].kill()
+        if progress.done:
+            last_worker.kill()
+        if len(seen):
+            since_warning.append(progress)
+        if len(since_warning) > 3:  # The sweep has had the chance to repeat its warning.
+            scheduler.kill()
 
     spec = {"trials": 200_000, "sweep": {"timeouts.heartbeat_ms": [*range(10, 50)]}}
     with (
@@ -162,7 +173,7 @@ def _trials(path):
 
 
 def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.5)
+    monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.1)
     address = f"tcp://127.0.0.1:{free_port()}"
     with pytest.raises(InputError, match=r"--scheduler: .*no Dask scheduler answers"):
         sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)

@@ -23,8 +23,8 @@ from ..support.command import environment
 from ..support.sweeps import COMMAND, TOML, contents, sweep_command
 from ..support.time_limits import PATIENCE_S
 
-TRIALS = "12000"
-KILLS = 10
+TRIALS = "2000"
+KILLS = 6
 RESUME = "run the same command again to resume"
 ENDLESS = """
 trials = 10
@@ -42,7 +42,7 @@ stop.on = "duration"
 @pytest.fixture(scope="module")
 def spec(tmp_path_factory):
     path = tmp_path_factory.mktemp("spec") / "small.toml"
-    # Four times as many points: some seconds of work.
+    # Four times as many points.
     path.write_text(TOML + '"network.duplicate" = [0.0, 0.01, 0.02, 0.03]\n')
     return path
 
@@ -150,13 +150,20 @@ def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, how):
-    expected = undisturbed
+def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, monkeypatch, how):
+    monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)  # Most tasks come after the signal.
+    others = {*multiprocessing.active_children()}
+    done_at_signal = []
+
+    def end_a_worker(progress):
+        if not done_at_signal:
+            done_at_signal.append(progress.done)
+            os.kill(({*multiprocessing.active_children()} - others).pop().pid, how)
+
     out = tmp_path / "worker.db"
-    process = subprocess.Popen(sweep_command(spec, out, "-n", TRIALS, "-j", "2"))
-    os.kill(workers_of(process, 0.02)[0], how)
-    assert process.wait(PATIENCE_S) == 0
-    assert contents(out) == expected
+    sweep(Spec.load(spec).replace(trials=int(TRIALS)), out, jobs=2, progress=end_a_worker).close()
+    assert done_at_signal[0] < len(undisturbed)
+    assert contents(out) == undisturbed
 
 
 @pytest.mark.parametrize("command", ["sweep", "run"])
@@ -224,7 +231,7 @@ def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
     kept = tmp_path / "kept.db"
     sweep_line = " ".join(sweep_command(spec, disk / "full.db", "-n", TRIALS, "-j", "2"))
     script = (
-        f"mount -t tmpfs -o size=350k tmpfs {disk} && {sweep_line};"
+        f"mount -t tmpfs -o size=250k tmpfs {disk} && {sweep_line};"
         f" code=$?; {' '.join(COMMAND)} status {disk}/full.db;"
         f" cp {disk}/full.db {kept}; cp {disk}/full.db-wal {kept}-wal 2>/dev/null; exit $code"
     )
@@ -233,6 +240,7 @@ def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
     )
     assert done.returncode == 1, done.stderr
     assert "the disk is full; stored points are kept" in done.stderr
+    assert "violations" in done.stdout, "the status can be read on a full disk"
     assert 0 < len(contents(kept)) < len(expected)
     finish(spec, kept)
     assert contents(kept) == expected

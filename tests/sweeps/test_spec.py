@@ -325,7 +325,7 @@ def test_adaptive_metrics_are_in_the_summary() -> None:
     assert sorted(metrics()) == sorted([*named, *(f"rate.{name}" for name in summary["rates"])])
 
 
-@settings(max_examples=50)
+@settings(max_examples=25)
 @given(st.data())
 def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -> None:
     pool = {

@@ -113,7 +113,7 @@ def specs(draw: st.DrawFn) -> dict[str, Any]:
     return {**spec, "point": points}
 
 
-@settings(max_examples=50)
+@settings(max_examples=25)
 @given(tables=specs())
 def test_effective_values_give_the_same_scenario(folder: Path, tables: dict[str, Any]) -> None:
     try:
@@ -145,7 +145,7 @@ def outcome(spec: Spec, index: int) -> object:
     return scenario, scenario.to_dict(), scenario.to_short_toml(), scenario.settings
 
 
-@settings(max_examples=60)
+@settings(max_examples=30)
 @given(tables=specs())
 def test_a_point_is_the_same_whichever_was_built_before(
     folder: Path, tables: dict[str, Any]

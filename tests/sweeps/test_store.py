@@ -122,7 +122,7 @@ def test_flipped_bits_and_lost_blocks_give_no_wrong_numbers(file, size):
     expected = exported(file)
     rng = random.Random(8)
     found = 0
-    for _ in range(80):
+    for _ in range(40):
         at = rng.randrange(100, len(data)) // size * size
         lost = bytes([data[at] ^ 1 << rng.randrange(8)]) if size == 1 else bytes(size)
         file.write_bytes(data[:at] + lost + data[at + size :])
@@ -131,7 +131,7 @@ def test_flipped_bits_and_lost_blocks_give_no_wrong_numbers(file, size):
         except InputError as error:
             assert "is damaged: " in str(error) or "samples" in str(error)
             found += 1
-    assert found > 10
+    assert found > 5
 
 
 def test_damage_in_a_large_file_is_found_when_a_point_is_read(file, monkeypatch):

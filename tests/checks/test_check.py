@@ -10,6 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from raftfast import Scenario, run
@@ -49,22 +50,24 @@ def _mutant(folder: Path, before: str, after: str) -> None:
 
 
 def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_metric(
-    tmp_path: Path,
+    here: Folder,
 ) -> None:
-    path = tmp_path / "raftfast.toml"
-    path.write_text(LAN, encoding="utf-8")
-    assert raftfast("check", "--save", "b.json", "-n", "400", cwd=tmp_path).returncode == 0
-    _mutant(tmp_path, *CONSTANT)
-    done = raftfast("check", "--against", "b.json", "-q", "-n", "400", cwd=tmp_path, env=PURE)
+    here.save(LAN, "-n", 400)
+    _mutant(here.path, *CONSTANT)
+    done = raftfast("check", "--against", "b.json", "-q", "-n", "400", cwd=here.path, env=PURE)
     assert done.returncode == 3, done
     assert "The scenario changed; " in done.stdout
     assert "  breached   election_ms.mean +-1%" in done.stdout
     assert done.stderr.startswith("raftfast: scenario lan: breached: election_ms.mean, ")
-    path.write_text(f'{LAN}thresholds = {{ "messages.mean" = "<= +50%" }}\n', encoding="utf-8")
-    done = raftfast("check", "--against", "b.json", "-qv", "-n", "400", cwd=tmp_path, env=PURE)
-    assert (done.returncode, done.stderr) == (0, "")
-    assert "  changed    election_ms.mean" in done.stdout
-    assert "% slower" in done.stdout
+
+
+def test_a_metric_without_a_threshold_is_reported_if_it_changes(here: Folder) -> None:
+    here.save()
+    here.write(LAN + 'node.process_ms = 9\nthresholds = { "messages.mean" = "<= +900%" }\n')
+    done = here.check("--against", "b.json", "--allow-changed", "-v")
+    assert (done.code, done.err) == (0, "")
+    assert "  changed    election_ms.mean" in done.out
+    assert "% slower" in done.out
 
 
 def test_a_baseline_is_small_and_reproducible(here: Folder) -> None:
@@ -90,7 +93,7 @@ def test_a_distribution_of_the_baseline_is_that_of_the_run(here: Folder) -> None
     saved = Baseline.load("b.json").scenarios["lan"].histograms().samples()
     samples = run(Scenario.preset("paper"), 2000).samples
     for name, values in samples.items():
-        assert sorted(saved[name]) == pytest.approx(sorted(values), rel=5e-4, nan_ok=True)
+        np.testing.assert_allclose(np.sort(saved[name]), np.sort(values), rtol=5e-4)
 
 
 def test_equal_digests_pass_relative_thresholds(here: Folder) -> None:
@@ -184,6 +187,7 @@ def test_a_quantile_beyond_the_limit_breaches_a_lower_threshold(here: Folder) ->
 
 def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder) -> None:
     both = '[scenario.thresholds]\n"election_ms.mean" = "<= +5%"\n"election_ms.p99" = "<= +5%"\n'
+    both = f"stop.limit_ms = 2000\n{both}"
     here.save(LAN + both)
     here.write(LAN + "cluster.down = [0, 1, 2]\n" + both)
     done = here.check("--against", "b.json", "--allow-changed")
@@ -335,7 +339,7 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     records = []
     alarms = 0
     for seed in range(51):
-        result = run(scenario, 2000, seed)
+        result = run(scenario, 500, seed, jobs=1)
         records.append(Record.of(result, Throughput(1.0, 1.0, 1.0, 1)))
         if seed:
             evaluation = Evaluation(

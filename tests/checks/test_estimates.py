@@ -25,8 +25,8 @@ SCENARIOS = {
 }
 
 
-def estimated(metric: str, result: Result) -> MetricEstimate:
-    return estimate(metric, Trials.of(result), result.summary())
+def estimated(metric: str, result: Result, summary: dict | None = None) -> MetricEstimate:
+    return estimate(metric, Trials.of(result), summary or result.summary())
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -35,7 +35,7 @@ def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
     summary = result.summary()
     assert (result.censored > 0) is (name in ("cut", "followed"))
     for rate, entry in summary["rates"].items():
-        found = estimated(f"rate.{rate}", result)
+        found = estimated(f"rate.{rate}", result, summary)
         assert (found.value, list(found.ends)) == (entry["value"], entry["ci95"])
     # What is not known before the end of the trial, as other times may be, is cut with it.
     columns = ["followed_ms"] if name == "followed" else ["election_ms", "unavailable_ms"]
@@ -43,16 +43,16 @@ def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
     for column in columns:
         entry = summary["metrics"][column]
         for statistic in ("count", "sd", "min", "max"):
-            assert estimated(f"{column}.{statistic}", result).value == entry[statistic]
+            assert estimated(f"{column}.{statistic}", result, summary).value == entry[statistic]
         if name == "lasting" and column in TIMES[:3]:
             continue  # a steady leader is elected at 0, and nobody detects anything
         for statistic in PERCENTILES:
-            found = estimated(f"{column}.{statistic}", result)
+            found = estimated(f"{column}.{statistic}", result, summary)
             assert found.value == entry[statistic]
             known = entry["ci95"].get(statistic)
             if known is not None and None not in known:
                 assert list(found.ends) == known
-        found = estimated(f"{column}.mean", result)
+        found = estimated(f"{column}.mean", result, summary)
         assert found.value == pytest.approx(entry["restricted_mean" if result.censored else "mean"])
         if not result.censored:
             assert list(found.ends) == (entry["ci95"]["mean"] or [None, None])
@@ -99,7 +99,8 @@ def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:
     assert (sides.find("followed_ms.p50") is None) is (name != "followed")
 
 
-def test_throughput_is_measured_in_turns() -> None:
+def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("raftfast.checks.throughput.TURN_S", 1e-3)
     meter = Meter(Scenario.preset("paper"), 64)
     first = meter.measure()
     assert 0 < first.low <= first.value <= first.high

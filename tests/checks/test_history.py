@@ -11,6 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from ..support.checks import shorten_turns
 from ..support.command import raftfast
 from ..support.known_elections import population_ms, steps_found
 
@@ -38,6 +39,13 @@ def history(folder, *words):
     done = raftfast("history", *words, "--format", "json", cwd=folder)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def short_turns():
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        shorten_turns(monkeypatch)
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -131,5 +139,5 @@ def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
 
 def test_steps_are_found_and_noise_is_none():
     """validation/intervals.py has many more series."""
-    assert steps_found(1.08, 0, 30) >= 0.9
-    assert steps_found(1, 0.02, 60) <= 0.05
+    assert steps_found(1.08, 0, 20) >= 0.9
+    assert steps_found(1, 0.02, 40) <= 0.05

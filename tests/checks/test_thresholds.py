@@ -109,6 +109,7 @@ def test_an_invalid_threshold_is_refused_with_its_metric(case: str) -> None:
 @given(st.from_regex(r"(<=|>=|\+-) ?[+-]?[0-9.e_]{1,3}%?", fullmatch=True) | st.text(max_size=12))
 @example("<= +5%")
 @example("+-1%")
+@example("off")
 def test_any_text_is_a_threshold_or_refused(text: str) -> None:
     try:
         found = one(text)
@@ -201,15 +202,14 @@ def test_unknown_ends(evidence: ThresholdEvidence, status: str) -> None:
     assert status_of(evidence, interval_factor(1)) == status
 
 
-@given(st.floats(0.01, 10), st.floats(0.1, 10), st.integers(10, 10**6), st.booleans())
+@given(st.floats(0.001, 0.99), st.floats(0.1, 10), st.integers(10, 10**6), st.booleans())
 def test_as_many_more_trials_as_it_says_would_settle_it(
-    away: float, half: float, trials: int, inside: bool
+    share: float, half: float, trials: int, inside: bool
 ) -> None:
-    middle = -away if inside else away
+    middle = share * (-half if inside else half)
     evidence = ThresholdEvidence(middle, (middle - half, middle + half), None, 0.0)
     factor = interval_factor(10)
-    if status_of(evidence, factor) != UNDECIDED:
-        return
+    assert status_of(evidence, factor) == UNDECIDED
     more = more_trials(evidence, trials, factor)
     assert more is not None and more > 0
     narrow = half * (trials / (trials + more)) ** 0.5
@@ -218,14 +218,15 @@ def test_as_many_more_trials_as_it_says_would_settle_it(
     assert more_trials(ThresholdEvidence(0.0, (-1.0, 1.0), None, 0.0), trials, factor) is None
 
 
-@given(st.integers(1, 10**6), st.floats(1e-6, 10))
-def test_what_never_occurred_is_settled_by_the_fewest_trials(trials: int, bound: float) -> None:
+@given(st.integers(1, 10**6), st.floats(0.001, 0.99))
+def test_what_never_occurred_is_settled_by_the_fewest_trials(trials: int, share: float) -> None:
+    bound = share * 3.84 / trials
+
     def after(count: int) -> ThresholdEvidence:
         return ThresholdEvidence(0.0, (0.0, 3.84 / count), None, bound)
 
     factor = interval_factor(10)
-    if status_of(after(trials), factor) != UNDECIDED:
-        return
+    assert status_of(after(trials), factor) == UNDECIDED
     enough = trials + (more_trials(after(trials), trials, factor) or 0)
     assert status_of(after(enough + 1), factor) == OK
     assert enough - 1 <= trials or status_of(after(enough - 2), factor) == UNDECIDED

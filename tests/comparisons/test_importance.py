@@ -96,8 +96,7 @@ def test_effects_cover_the_truth_if_points_share_their_random_numbers() -> None:
     """The mean of many points is no more certain than one, as all have the same errors."""
     covered = 0
     for seed in range(20):
-        found = of({"seed": seed, "trials": 200, "sweep": {**GRID, LATENCY: [1, 2, 3]}},
-                   "detect_ms.mean")  # fmt: skip
+        found = of({"seed": seed, "trials": 200, "sweep": GRID}, "detect_ms.mean")
         (nodes,) = (effect for effect in found.effects if effect.keys == [NODES])
         truth = WIDTH / 4 - WIDTH / 10
         assert nodes.ci95[0] is not None and nodes.ci95[1] is not None

@@ -292,13 +292,11 @@ def test_p99_has_limits_only_where_the_data_give_them(size, known):
     assert [end is not None for end in p99.ratio_ci95] == [known, known]
 
 
-def test_eight_per_cent_are_found_in_300_elections_nearly_always():
+def test_the_median_of_300_elections_mostly_shows_a_slowdown_of_eight_per_cent():
     rng, draw = np.random.default_rng(2), ELECTIONS["lognormal"]
-    found = [
-        compared_rows(draw(rng, 300), 1.08 * draw(rng, 300))["election_ms.p50"].verdict
-        for _ in range(300)
-    ]
-    assert found.count("higher") > 200
+    pairs = ((elections(draw(rng, 300)), elections(1.08 * draw(rng, 300))) for _ in range(300))
+    found = [quantile_difference(*pair, 0.5, paired=False) for pair in pairs]
+    assert sum(one.p < 0.05 and one.difference > 0 for one in found) > 200
 
 
 def test_arrays_of_times_are_compared_in_python():

@@ -223,6 +223,7 @@ def test_a_key_that_matters_only_among_the_best_points_is_not_negligible():
 @pytest.mark.parametrize(("values", "is_at_edge"), [("400,600,800", True), ("15,150,900", False)])
 def test_a_best_point_at_the_edge_of_a_sweep_is_pointed_out(values, is_at_edge):
     axis = f"timeouts.election_ms.low={values}"
-    done = raftfast("sweep", "-p", "network.latency_ms=20", "-L", axis, "-n", "100")
+    keys = ("-p", "network.latency_ms=20", "-p", "stop.limit_ms=3000")
+    done = raftfast("sweep", *keys, "-L", axis, "-n", "100")
     note = "has the smallest timeouts.election_ms.low of the sweep"
     assert (note in " ".join(done.stdout.split())) == is_at_edge

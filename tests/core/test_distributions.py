@@ -82,7 +82,7 @@ DISTRIBUTIONS = {
 def test_samples_follow_the_distribution(name):
     distribution, cdf = DISTRIBUTIONS[name]
     # Each test has a false alarm rate of one in 10,000.
-    assert stats.kstest(sampled("python", distribution), cdf).pvalue > 1e-4
+    assert stats.kstest(sampled(engines.name(), distribution), cdf).pvalue > 1e-4
 
 
 @pytest.mark.parametrize("distribution", DISTRIBUTIONS)

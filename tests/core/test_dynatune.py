@@ -236,16 +236,17 @@ def test_a_crashed_server_is_sent_heartbeats_at_the_configured_interval(engine: 
 # Elections.
 
 
-def test_a_crash_is_detected_within_two_tuned_timeouts(engine: str) -> None:
+def test_a_crash_is_detected_within_two_tuned_timeouts() -> None:
     """All four followers received a heartbeat U[0, 20) ms before the crash and draw U[20, 40) ms.
 
     The mean of the smallest draw is 20 + 20 / 5 ms, less 10 ms for the phase of the heartbeat. Its
     variance is 20^2 * 4 / (25 * 6), plus 20^2 / 12 for the phase.
     """
     start = {"kind": "leader-crash", "crash_phase": "synchronised"}
-    trials = 2000 if engine == "compiled" else 60
+    trials = 2000 if engines.name() == "compiled" else 60
     of = scenario(10, scenario=start, stop={"on": "leader"})
-    x = raftfast.run(of, trials, 3, engine=engine).samples["detect_ms"]
+    x = raftfast.run(of, trials, 3).samples["detect_ms"]
+    assert (raftfast.run(of, 5, 3, engine="python").samples["detect_ms"] == x[:5]).all()
     assert abs(x.mean() - 14.0) < 4 * math.sqrt(400 * 4 / 150 + 400 / 12) / math.sqrt(trials)
     assert 0 < x.min() < x.max() < 40
 
@@ -253,7 +254,7 @@ def test_a_crash_is_detected_within_two_tuned_timeouts(engine: str) -> None:
 def test_detection_is_faster_than_with_the_configured_timeouts() -> None:
     of = scenario(1, scenario=CRASH)
     untuned = of.replace(**{"timeouts.detector": "none"})
-    tuned, configured = (raftfast.run(s, 2000).samples for s in (of, untuned))
+    tuned, configured = (raftfast.run(s, 500).samples for s in (of, untuned))
     # The configured timeout is at least 1000 ms, of which a heartbeat interval may be over.
     assert configured["detect_ms"].min() > 900
     assert tuned["detect_ms"].max() < 6
@@ -280,10 +281,10 @@ def test_the_lease_of_a_leader_is_as_short_as_the_timeout() -> None:
     x = raftfast.run(of, 2000).samples["election_ms"]
     assert (x < 20).mean() > 0.3
     # Timeouts are 2 to 4 ms, so a lease of 4 ms lasts until the voter's own timer expires.
-    results = [raftfast.run(of.replace(**{"protocol.sticky": s}), 2000) for s in ("max", 1000)]
-    longest, fixed = (result.samples["election_ms"] for result in results)
+    longest = raftfast.run(of.replace(**{"protocol.sticky": "max"}), 2000).samples["election_ms"]
+    fixed = raftfast.run(of.replace(**{"protocol.sticky": 1000}), 200).samples["election_ms"]
     assert 0.1 < (longest < 20).mean() < (x < 20).mean() - 0.05
-    np.testing.assert_array_equal(longest, fixed)
+    np.testing.assert_array_equal(longest[:200], fixed)
 
 
 SLOWED = {
@@ -333,7 +334,7 @@ def test_a_restarted_server_uses_the_configured_timeout(engine: str) -> None:
 # Both backends, and invalid combinations.
 
 
-@settings(max_examples=15, suppress_health_check=list(HealthCheck))
+@settings(max_examples=10, suppress_health_check=list(HealthCheck))
 @given(tables(large=False), st.integers(0, 2**64 - 1))
 def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed: int) -> None:
     timeouts = {

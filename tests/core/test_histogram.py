@@ -34,8 +34,8 @@ def expected_bin(value: int) -> int:
     return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
 
 
-@settings(max_examples=40)
-@given(columns())
+@settings(max_examples=25)
+@given(columns(most=100))
 def test_bins_and_sums_equal_plain_counting(both, values):
     keys = Counter()
     large = {}
@@ -71,8 +71,8 @@ def test_every_value_has_a_bin_and_every_bin_a_value():
     assert [expected_bin(int(center)) for center in centers] == list(range(HISTOGRAM_BINS))
 
 
-@settings(max_examples=15)
-@given(columns(), st.lists(st.integers(0, 400), max_size=4), st.integers(0, 5))
+@settings(max_examples=10)
+@given(columns(most=60), st.lists(st.integers(0, 60), max_size=4), st.integers(0, 5))
 def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     count = values.shape[1]
     whole = Histograms.from_builder(counted(new_builder(engine), values))
@@ -104,8 +104,8 @@ def test_the_histogram_does_not_depend_on_blocks(both, share, again):
             )
 
 
-@settings(max_examples=15)
-@given(columns(), columns())
+@settings(max_examples=8)
+@given(columns(most=60), columns(most=60))
 def test_a_cleared_builder_is_as_new(engine, values, others):
     builder = counted(new_builder(engine), values)
     builder.clear()

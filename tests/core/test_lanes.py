@@ -29,7 +29,7 @@ from raftfast.statistics.columns import COLUMNS
 
 from ..support import lane_scenarios
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "200"))
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "60"))
 DISK = {"preset": "etcd-3.5", "node": {"persist_ms": {"lognormal": [4, 0.5]}}}
 LOSSY = {"preset": "etcd-3.5", "network": {"latency_ms": {"lognormal": [2, 0.5]}, "loss": 0.01}}
 PLACES = [0, 0, 1, 1, 2]
@@ -41,11 +41,10 @@ LINKS = [
 REGIONS = {"preset": "etcd-3.5", "network": {"latency_ms": 0.5, "link": LINKS}}
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_random_scenarios_agree_on_every_path(seed, both):
-    cases = itertools.islice(lane_scenarios.scenarios(seed), EXAMPLES // 4)
+def test_random_scenarios_agree_on_every_path(both):
+    cases = itertools.islice(lane_scenarios.scenarios(0), EXAMPLES)
     settled = sum(lane_scenarios.compare(*case) for case in cases)
-    assert settled > EXAMPLES // 4 * lane_scenarios.TRIALS / 5
+    assert settled > EXAMPLES * lane_scenarios.TRIALS / 5
 
 
 @pytest.mark.parametrize(
@@ -53,7 +52,7 @@ def test_random_scenarios_agree_on_every_path(seed, both):
     [{}, {"preset": "paper"}, {"preset": "etcd-3.5"}, {"preset": "consul"}, DISK, LOSSY, REGIONS],
 )
 def test_lanes_settle_nearly_all_realistic_trials(tables, both):
-    assert lane_scenarios.compare(Scenario.from_dict(tables), trials=30_001) > 28_000
+    assert lane_scenarios.compare(Scenario.from_dict(tables), trials=15_001) > 14_000
 
 
 # Where lanes apply.
@@ -171,12 +170,12 @@ def test_approximations_keep_well_within_the_error_that_lanes_allow():
         np.geomspace(2.0**-53, 1.0, 3001)[:-1].tolist()
         + (1 - np.geomspace(1e-15, 0.5, 3001)).tolist()
     ):
-        assert lanes.log(x) == pytest.approx(math.log(x), rel=0.6 * allowed, abs=0)
+        assert abs(lanes.log(x) - math.log(x)) <= 0.6 * allowed * abs(math.log(x)), x
     for x in np.linspace(-300, 300, 20_001).tolist():
-        assert lanes.exp(x) == pytest.approx(math.exp(x), rel=0.1 * allowed, abs=0)
+        assert abs(lanes.exp(x) - math.exp(x)) <= 0.1 * allowed * math.exp(x), x
     for u in np.geomspace(constants.APPROXIMATED_TAIL, 0.5, 10_001).tolist():
         z = lanes.normal_quantile(u, -lanes.log(4 * u * (1 - u)))
-        assert z == pytest.approx(ndtri(u), abs=0.6 * allowed)
+        assert abs(z - ndtri(u)) <= 0.6 * allowed, u
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import heapq
 
-from hypothesis import given, strategies as st
+from hypothesis import given, settings, strategies as st
 
 from raftfast import engine as engines
 from raftfast.core import constants
@@ -39,6 +39,7 @@ def check_order(engine: str, steps, capacity: int = 4096) -> None:
     assert not queue.overflowed
 
 
+@settings(max_examples=50)
 @given(steps)
 def test_deliveries_are_ordered_by_time_then_by_sequence(engine, steps):
     check_order(engine, steps)

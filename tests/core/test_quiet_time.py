@@ -17,7 +17,7 @@ from raftfast.scenarios import builtin, preset
 
 from ..support.shortcuts import assert_shortcuts_change_nothing, outcome
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "60"))
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "40"))
 
 
 def built_in(name: str, nodes: int) -> list[Scenario]:

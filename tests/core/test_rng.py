@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 import numpy as np
 import pytest
 from scipy import stats
@@ -36,10 +38,15 @@ WALKS = {
 }
 
 
+@cache
+def draws_along(walk: str) -> np.ndarray:
+    return draws("python", WALKS[walk])
+
+
 @pytest.mark.parametrize("walk", WALKS)
 def test_draws_are_uniform_along_every_walk(walk):
     # Each test has a false alarm rate of one in 10,000.
-    u = draws("python", WALKS[walk])
+    u = draws_along(walk)
     assert stats.kstest(u, "uniform").pvalue > 1e-4
     cells = np.bincount((u * 256).astype(int), minlength=256)
     assert stats.chisquare(cells).pvalue > 1e-4
@@ -48,7 +55,7 @@ def test_draws_are_uniform_along_every_walk(walk):
 @pytest.mark.parametrize("walk", WALKS)
 @pytest.mark.parametrize("lag", [1, 2, 16])
 def test_neighbouring_draws_are_independent(walk, lag):
-    u = draws("python", WALKS[walk])
+    u = draws_along(walk)
     pairs = (u[:-lag] * 16).astype(int) * 16 + (u[lag:] * 16).astype(int)
     assert stats.chisquare(np.bincount(pairs, minlength=256)).pvalue > 1e-4
     correlation = np.corrcoef(u[:-lag], u[lag:])[0, 1]

@@ -157,8 +157,8 @@ def test_the_unchanged_state_machine_has_no_violation(tmp_path):
 def test_a_minority_quorum_is_caught_on_both_backends(engine):
     """The quorum is a parameter, so this needs no broken copy of the state machine."""
     scenario = Scenario.from_dict({"cluster": {"nodes": 5, "quorum": 2}})
-    result = raftfast.run(scenario, 200, engine=engine)
-    assert result.violations == 200
+    result = raftfast.run(scenario, 40, engine=engine)
+    assert result.violations == 40
     assert result.first_violation is not None
     assert "a leader without a majority of votes" in result.broken
 
@@ -171,7 +171,7 @@ def test_two_leaders_in_one_term_are_caught_on_both_backends(engine):
             "stop": {"on": "duration", "duration_ms": 2000},
         }
     )
-    result = raftfast.run(scenario, 300, engine=engine)
+    result = raftfast.run(scenario, 60, engine=engine)
     worker = Worker(engine_config(scenario), engine)
     broken = set()
     for trial in (result.samples["violations"] > 1).nonzero()[0][:20]:

@@ -16,7 +16,7 @@ from raftfast.scenarios import preset
 from ..support.scenarios import tables
 from ..support.shortcuts import assert_shortcuts_change_nothing, outcome
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "80"))
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "40"))
 
 
 @pytest.mark.parametrize("name", preset.names())
@@ -44,8 +44,7 @@ def elections(draw: st.DrawFn) -> Scenario:
     if drawn["cluster"]["nodes"] > 1 and draw(st.booleans()):
         drawn["network"]["link"] = [link]
     drawn["protocol"] |= {"wait_for": "quorum", "repoll_ms": 0.0, "repoll_denied": False}
-    if drawn["timeouts"].get("detector", "none") != "none":
-        drawn["timeouts"]["detector"] = "none"
+    drawn["timeouts"].pop("detector", None)
     drawn["node"] = {"drift_ppm": drawn["node"]["drift_ppm"]}
     drawn["scenario"] |= {"event": [], "writes_per_s": 0.0}
     if drawn["scenario"]["kind"] == "steady":

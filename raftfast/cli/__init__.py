@@ -1,4 +1,4 @@
-"""The command `raftfast`: imports its commands on demand and turns errors into exit codes."""
+"""The `raftfast` command. It imports its subcommands on demand and turns errors into exit codes."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _COMMANDS = (
     "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "history",
     "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
-"""The commands, in the order of the help text. Most are in a module of the same name; the others
-are in results.py."""
+"""The subcommands, in the order of the help text. Most of them have a module of the same name, and
+the rest are in results.py."""
 
 _FAILED, _INTERRUPTED, _PIPE_CLOSED = 1, 130, 141
 
 
 class _Group(click.Group):
-    """A group that imports commands on demand, handles interrupts and pipes, and has `help`."""
+    """The group of subcommands. It also handles Ctrl-C, closed pipes and the word `help`."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(_COMMANDS)
@@ -101,10 +101,11 @@ def raftfast() -> None:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return its exit code.
 
-    arguments: the words after `raftfast`; those of sys.argv if None.
+    Invalid input and failed runs are reported in one line on stderr. If the reader of stdout has
+    closed the pipe, nothing is reported and the exit code is 141.
 
-    Invalid input or a failed run is one line on stderr. A reader of stdout that has gone away is
-    not an error: nothing is written, and the code is 141.
+    Args:
+        arguments: The words after `raftfast`. By default, they are taken from sys.argv.
     """
     _configure_streams()
     try:
@@ -126,10 +127,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _configure_streams() -> None:
-    """Make writes to stdout complete or fail, and text that the encoding lacks appear escaped.
+    """Make writes to stdout either complete or fail, and escape characters that cannot be encoded.
 
-    Under PYTHONUNBUFFERED stdout has no buffer: if the disk is full, the part of a write that did
-    not fit is lost without an error. A buffer writes the rest or raises.
+    With PYTHONUNBUFFERED, stdout has no buffer. If the disk is then full, the part of a write that
+    does not fit is lost without an error. A buffered stream writes the rest or raises an error.
     """
     if isinstance(getattr(sys.stdout, "buffer", None), io.RawIOBase):
         sys.stdout.flush()
@@ -164,7 +165,8 @@ def _shown_notices() -> Iterator[None]:
 
 @contextmanager
 def _exit_codes() -> Iterator[None]:
-    """Turn an exception that ends a command into a line on stderr and click's Exit."""
+    """Report an exception in one line on stderr, and end the command with the matching exit
+    code."""
     try:
         yield
         return

@@ -55,7 +55,7 @@ _SHOWN = 3
 @click.option("--save", metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
-    help="Compare with this baseline, or with one in git: v1.0:baseline.json.",
+    help="Compare with this baseline. To read it from git, write REVISION:FILE.",
 )  # fmt: skip
 @click.option(
     "--measured", type=FILE, metavar="FILE.csv", multiple=True,
@@ -68,7 +68,7 @@ _SHOWN = 3
 )  # fmt: skip
 @strategy_option("It applies to all scenarios.")
 @click.option(
-    "--github", is_flag=True, help="Write a GitHub step summary, and an annotation for each cause.",
+    "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
 )  # fmt: skip
 @click.option("--junit", metavar="FILE", help="Write JUnit XML with a test case per threshold.")
 @click.option(
@@ -89,30 +89,33 @@ def command(
     verbose: bool,
     settings: RunOptions,
 ) -> None:
-    """Run the scenarios of a file and check their thresholds, most of them against a baseline.
+    """Run the scenarios of a check file, and test their metrics against thresholds.
 
-    Equal digests mean that nothing changed. Otherwise a threshold is breached if the 95 % interval
-    of the change, widened for the number of metrics, lies entirely beyond it. "undecided" is not a
-    breach: it needs more trials.
+    If a scenario has the same digest as in the baseline, its results have not changed at all.
+    Otherwise, a threshold is breached if the whole 95 % interval of the change lies beyond it. The
+    interval is widened to allow for the number of metrics. The status "undecided" means that more
+    trials are needed, and does not fail the check.
 
     \b
     "election_ms.p99" = "<= +5%"    at most 5 % above the baseline
     "rate.multi_term" = "<= +0.01"  at most 0.01 above the baseline
-    "election_ms.p99.9" = "<= 800"  at most 800 ms, without a baseline
-    throughput = ">= -25%"          speed of the engine; without it, only shown
+    "election_ms.p99.9" = "<= 800"  at most 800 ms; needs no baseline
+    throughput = ">= -25%"          the engine is at most 25 % slower
     digest = "equal"                no change at all
-    "*" = "+-1%"                    all other metrics; "off" for none
+    "*" = "+-1%"                    all other metrics; "off" ignores them
 
-    With --measured, the elections of your own Raft are compared with those of the baseline, too:
-    they must not be slower or fail more often, unless [measured.thresholds] in the file says
-    otherwise. Every benchmark is compared by its name. Without a file, nothing else is checked.
+    Only thresholds can fail the check. If a scenario has no threshold relative to the baseline, it
+    gets "*" = "+-1%". Throughput is measured relative to a fixed zlib workload, so that results
+    from different machines can be compared.
 
-    Only the thresholds in the file can fail the check. A scenario without a threshold relative to
-    the baseline also gets "*" = "+-1%".
-    Throughput is in trials per run of a fixed zlib workload, so that machines can be compared.
+    With --measured, the elections of your own Raft implementation are also compared with the
+    baseline. By default, they must not be slower or fail more often; [measured.thresholds] in the
+    check file sets other limits. Benchmarks are matched by name. If there is no check file, only
+    the measured elections are checked.
 
-    The csv format has a row for each threshold and each changed metric. The json format is the one
-    that github-action-benchmark reads as customSmallerIsBetter.
+    The csv format has a row for each threshold and each changed metric; with a baseline, its
+    interval belongs to the difference. The json format can be read by
+    github-action-benchmark, as the tool customSmallerIsBetter.
 
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline, 130 interrupted.
@@ -127,9 +130,9 @@ def command(
             raise InputError("needs --against", key="--allow-changed")
         if not measured:
             refuse_column_options("needs --measured")
-        _check_output("--save", save, {checklist: "the file of scenarios"})
-        others = {checklist: "the file of scenarios", against: "the baseline"}
-        _check_output("--junit", junit, {**others, save: "the file of --save"})
+        _check_output("--save", save, {checklist: "the check file"})
+        others = {checklist: "the check file", against: "the baseline"}
+        _check_output("--junit", junit, {**others, save: "the file given to --save"})
         elections = _elections(measured) if measured else {}
         wanted = _checklist(checklist, settings, is_measured=bool(measured))
         if strategy is not None:
@@ -169,7 +172,7 @@ def command(
 
 
 def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checklist:
-    """The file of scenarios, which measured elections do not need. Raises InputError."""
+    """Load the check file, which may be missing if only measured elections are checked."""
     from ..checks.checklist import Checklist
 
     try:
@@ -185,7 +188,7 @@ def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checkli
 
 @contextmanager
 def _annotating(wanted: bool, checklist: str) -> Iterator[None]:
-    """On GitHub, show an error where it is in a file, too."""
+    """If `wanted`, also report errors as GitHub annotations that point to the line in the file."""
     try:
         yield
     except RaftfastError as error:
@@ -197,13 +200,13 @@ def _annotating(wanted: bool, checklist: str) -> Iterator[None]:
 
 
 def _annotate(commands: Iterable[str]) -> None:
-    """Write workflow commands: on stderr, which GitHub reads, too, if stdout is for a program."""
+    """Write GitHub workflow commands. If stdout holds JSON or CSV, they go to stderr instead."""
     for line in commands:
         click.echo(line, err=asked("form") in ("json", "csv"))
 
 
 def _elections(paths: Sequence[str]) -> dict[str, Elections]:
-    """The elections of all files together, by benchmark. Raises InputError."""
+    """Read the measured elections of all files, and pool them by benchmark."""
     from ..comparisons.measured import joined_elections
     from .measured import read_series
 
@@ -211,9 +214,10 @@ def _elections(paths: Sequence[str]) -> dict[str, Elections]:
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
-    """Raise InputError before the run for a file that could not be written after it.
+    """Raise InputError before the run if an output file could not be written after the run.
 
-    others: the files that the command reads or writes, which must not be overwritten.
+    `others` describes the other files that the command reads or writes, which must not be
+    overwritten.
     """
     if path is None:
         return
@@ -227,14 +231,14 @@ def _check_output(option: str, path: str | None, others: dict[str | None, str]) 
 
 
 def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
-    """Mention a baseline beside the file of scenarios that this check does not use.
+    """Tell the user if there is an unused baseline in the folder of the check file.
 
-    Raises InputError if all thresholds need a baseline, as the check could not fail.
+    Raises InputError if all thresholds need a baseline, because the check could then never fail.
     """
     path = os.path.join(os.path.dirname(wanted.source), _BASELINE)
     beside, against = os.path.isfile(path), f"--against {shlex.quote(path)}"
     if wanted.needs_baseline(is_measured=is_measured):
-        options = against if beside else f"--save {_BASELINE}, later --against it"
+        options = against if beside else f"--save {_BASELINE}, and later --against {_BASELINE}"
         problem = f"all thresholds are relative to a baseline; use {options}"
         raise InputError(problem, source=wanted.source)
     if beside:
@@ -252,14 +256,14 @@ def _write_summary(shown: CheckReport) -> None:
             with open(path, "a", encoding="utf-8") as file:
                 file.write(f"{md.text(shown)}\n")
         except OSError as error:
-            # Without its summary, a breach must still have exit code 3.
+            # Do not raise the error, because a breach must still end with exit code 3.
             problem = f": {path}: cannot be written ({error.strerror})"
     if problem:
         tell(f"{_SUMMARY}{problem}, so there is no step summary")
 
 
 def _report_exit_code(report: CheckRun, against: str | None) -> None:
-    """Write on stderr the reason for the exit code, and which scenarios were not checked."""
+    """Explain the exit code on stderr, and list the scenarios that were not checked."""
     from ..checks.thresholds import MEASURED
 
     for checked in report.checked:
@@ -279,7 +283,7 @@ def _report_exit_code(report: CheckRun, against: str | None) -> None:
         names = {checked.name for checked in report.checked}
         left = [name for name in report.baseline.scenarios if name not in names]
         if report.baseline.elections() and not report.measured:
-            advise(f"{against} has {MEASURED}; to check some, add --measured")
+            advise(f"{against} contains {MEASURED}; to check yours against them, add --measured")
         if left:
             listed = ", ".join(left[:_SHOWN]) + (", ..." if left[_SHOWN:] else "")
-            advise(f"in {against}, but not in the file of scenarios: {listed}")
+            advise(f"in {against}, but not in the check file: {listed}")

@@ -1,4 +1,4 @@
-"""`raftfast compare`: scenarios, points of a sweep or a measured cluster against a reference."""
+"""`raftfast compare`: compare scenarios, the points of a sweep, or measured elections."""
 
 from __future__ import annotations
 
@@ -47,30 +47,32 @@ _ALLOWED = {
     "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
     "files of measured times": {"measured", "column", "unit", "per", "band", "plot", "report"},
 }
-"""The parameters that can be combined with --by, with --measured and a scenario, and with files of
-measured times alone."""
+"""The parameters that are allowed in each special mode: with --by, with --measured and a scenario,
+and with files of measured times only."""
 
 
 def _percent(text: str) -> float:
-    """The type of --band: per cent of the reference."""
+    """Parse the value of --band, which is a percentage of the reference."""
     try:
         percent = float(text.strip().removesuffix("%"))
     except ValueError:
         percent = -1.0
     if not 0 <= percent <= 1000:
-        raise click.BadParameter(f"{text!r} must be per cent of the reference, such as 1 or 0.5")
+        raise click.BadParameter(
+            f"{text!r} must be a percentage of the reference, such as 1 or 0.5"
+        )
     return percent
 
 
 def _stalls(text: str) -> float | str:
-    """The type of --stalls: how many a day, or "own"."""
+    """Parse the value of --stalls into a number of stalls a day, or the word "own"."""
     return "own" if text == "own" else rate(text)
 
 
 def _complete_side(
     ctx: click.Context, param: click.Parameter, incomplete: str
 ) -> list[CompletionItem]:
-    """Presets, or files if no preset begins like this."""
+    """Complete the name of a preset or, if no preset matches, the name of a file."""
     names = complete_preset(ctx, param, incomplete)
     return [CompletionItem(name) for name in names] or [CompletionItem(incomplete, type="file")]
 
@@ -97,11 +99,12 @@ def _complete_side(
 )  # fmt: skip
 @click.option(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
-    help="Compare the values of a range that includes STOP, as -L does.",
+    help="Like -L, but for a range of values. The range includes STOP.",
 )  # fmt: skip
-@strategy_option("Repeatable; all ranks the named ones.", multiple=True)
+@strategy_option('Repeatable. The value "all" ranks every named strategy.', multiple=True)
 @click.option(
-    "--reference", metavar="NAME", help="Compare the others with this one.  [default: the first]",
+    "--reference", metavar="NAME",
+    help="The scenario to compare the others with.  [default: the first]",
 )  # fmt: skip
 @click.option(
     "--file", type=FILE, metavar="FILE.toml", help="Apply a scenario file on top of every preset.",
@@ -129,12 +132,12 @@ def _complete_side(
 )  # fmt: skip
 @click.option(
     "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
-    help="How to correct p for the number of metrics: Holm, Benjamini-Hochberg, or not at all.",
+    help="How to correct p-values for the number of metrics; bh is Benjamini-Hochberg.",
 )  # fmt: skip
 @click.option(
     "--stalls", type=_stalls, metavar="RATE",
     help="Also estimate needless elections and downtime at this rate of leader stalls, such as "
-    "1/day. The value own uses each scenario's stalls.",
+    "1/day. Give own to use the stalls that each scenario defines.",
 )  # fmt: skip
 @stall_ms_option
 @click.option(
@@ -142,7 +145,7 @@ def _complete_side(
 )  # fmt: skip
 @click.option(
     "--max-trials", "most", type=whole(1, INT64_MAX), metavar="N",
-    help="The most trials that --until may run for each scenario.  [default: 1e6]",
+    help="Maximum number of trials for each scenario with --until.  [default: 1e6]",
 )  # fmt: skip
 @picture_options
 @run_options
@@ -167,14 +170,16 @@ def command(
     settings: RunOptions,
     **options: Any,
 ) -> None:
-    """Compare presets and scenario files with the first one, using the same random numbers.
+    """Compare presets or scenario files with the first one given. All use the same random numbers.
 
-    Each metric gets the difference with its 95 % interval, the ratio, a corrected p, and a verdict.
-    The table shows the most important metrics; json and csv have all of them.
+    For each metric, the output shows the difference with its 95 % interval, the ratio, a corrected
+    p-value and a verdict. The table shows the most important metrics, and the formats json and csv
+    include all metrics.
 
-    Or compare files of elections that you measured, before and after a change of your own Raft: a
-    column of times, JSON, or the output of a benchmark tool. Every benchmark is compared by its
-    name. Elections without a leader ("timeout") count as longer than all others.
+    You can also compare elections that you measured before and after a change to your own Raft
+    implementation. Each file can hold a column of times, JSON, or the output of a benchmark tool.
+    Benchmarks are matched by name. An election that found no leader (written as "timeout") counts
+    as longer than all other elections.
     """
     common = ScenarioSource(file, preset, overrides, builtin)
     if by is not None:
@@ -200,7 +205,7 @@ def command(
         else:
             refuse_column_options("needs files of measured times")
     if isinstance(stalls, float) != (stall_ms is not None):
-        raise click.UsageError("--stalls RATE and --stall-ms need each other")
+        raise click.UsageError("--stalls RATE and --stall-ms must be given together")
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
     options |= {"metrics": _names(metrics), "band": band / 100}
@@ -231,7 +236,7 @@ def _names(metrics: str | None) -> list[str]:
 
 
 def _refuse_others(what: str) -> None:
-    """Raise InputError for an option that cannot be combined with `what`, a key of _ALLOWED."""
+    """Raise InputError if an option was given that the mode `what` does not allow."""
     for param in click.get_current_context().command.params:
         other = param.name or ""
         if other not in _ALWAYS | _ALLOWED[what] and is_given(other):
@@ -241,10 +246,10 @@ def _refuse_others(what: str) -> None:
 def _compare_scenarios(
     sides: Sequence[Variant], options: dict[str, Any], settings: RunOptions
 ) -> None:
-    """Compare scenarios and write the result; violated safety ends with exit code 1.
+    """Compare scenarios and write the result. A safety violation ends the command with exit code 1.
 
-    options: those of `raftfast.compare`. After an interrupt, the result is that of the rounds of
-    trials that were complete, and KeyboardInterrupt is raised.
+    `options` holds keyword arguments for `raftfast.compare`. After Ctrl-C, this function writes the
+    result of the completed rounds of trials, and then raises KeyboardInterrupt.
     """
     from ..comparisons.api import ComparisonInterrupted, compare, with_prices
     from ..output.reports.comparison import ComparisonReport
@@ -258,7 +263,7 @@ def _compare_scenarios(
     begin = settings.trials or scenarios[first].trials
     most = options["max_trials"]
     if most is not None and most < begin:
-        problem = f"{most}: must be at least the number of trials to begin with, {begin:,}"
+        problem = f"{most}: must be at least the initial number of trials, {begin:,}"
         raise InputError(problem, key="--max-trials")
     interrupted = False
     with reporting(len(sides) * begin) as progress:
@@ -277,8 +282,8 @@ def _compare_scenarios(
     show(report, begin, compared.sides[0].seed)
     if sides[0].source.builtin and _have_other_faults(scenarios):
         advise(
-            f"the faults of {sides[0].source.builtin} last longer where the election timeout is "
-            "longer; to compare timeouts, give all the same [[scenario.event]]"
+            f"the faults of {sides[0].source.builtin} last longer if the election timeout is "
+            "longer; to compare timeouts, give every scenario the same [[scenario.event]]"
         )
     sources = {side.name: side.source for side in sides}
     for compared_side in compared.sides:
@@ -291,13 +296,14 @@ def _compare_scenarios(
 
 
 def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
-    """Whether both the timeouts and the events differ."""
+    """Return whether the scenarios differ both in their timeouts and in their events."""
     timeouts = {scenario.timeouts.election_ms[1] for scenario in scenarios}
     return len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1
 
 
 def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
-    """Compare points of a sweep and write the result; violated safety ends with exit code 1."""
+    """Compare the points of a sweep and write the result. Raises RunError if safety was
+    violated."""
     from ..comparisons.sweep_points import compare_points
     from ..output.reports.comparison import ComparisonReport
     from ..sweeps.results import SweepResult

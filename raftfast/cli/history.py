@@ -29,7 +29,7 @@ _CHECKS = "raftfast.toml"
 @click.argument("paths", nargs=-1, metavar="[FILE]...")
 @click.option(
     "--checks", metavar="FILE",
-    help=f"Show the metrics that this file gates.  [default: {_CHECKS}]",
+    help=f"Show the metrics that have a threshold in this check file.  [default: {_CHECKS}]",
 )  # fmt: skip
 @click.option(
     "--metrics", metavar="A,B,...", help="Show these metrics instead, such as election_ms.p99.",
@@ -38,13 +38,13 @@ _CHECKS = "raftfast.toml"
 @picture_options
 @format_option(*formats.FORMATS)
 def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
-    """Show the first and the last value of each gated metric, and where the value stepped.
+    """Show how each metric with a threshold changed over time, and where it stepped.
 
-    Given one baseline, by default baseline.json, this reads all its versions from git. Given
-    several baselines or files of measured elections, it takes them in the given order.
+    If you give one baseline (by default baseline.json), all its versions are read from git. If you
+    give several baselines or files of measured elections, they are taken in that order.
 
-    A step is a change of level that neither the number of trials nor the noise between measured
-    runs explains.
+    A step is a lasting change in a metric that is too large to be sampling error or noise between
+    runs.
     """
     from ..checks import history, thresholds
     from ..output.reports.history import HistoryReport
@@ -58,7 +58,9 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     if len(paths) > 1:
         versions = [*map(_version, paths, _short_names(paths))]
     elif os.path.isfile(paths[0]) and not _is_baseline(paths[0]):
-        problem = "is no baseline; give one that git tracks, or several files of measured times"
+        problem = (
+            "is not a baseline; give a baseline that git tracks, or several files of measured times"
+        )
         raise InputError(problem, source=paths[0])
     else:
         versions, notes = history.versions_in_git(paths[0])
@@ -67,13 +69,13 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     checklist = _checklist(checks, paths[0]) if checks or versions[-1].whole else None
     trends = history.trends(versions, checklist, names)
     if not trends:
-        raise InputError("no version has a value of the metrics; choose others with --metrics")
+        raise InputError("no version has values for these metrics; choose others with --metrics")
     source = paths[0] if len(paths) == 1 else "Files"
     show(HistoryReport(history.History(source, versions, trends, notes)))
 
 
 def _short_names(paths: tuple[str, ...]) -> list[str]:
-    """The names of the files, with their folders if these tell them apart."""
+    """Return the base names of the files, or their whole paths if two base names are equal."""
     names = [*map(os.path.basename, paths)]
     return names if len({*names}) == len(names) else [*paths]
 
@@ -94,7 +96,8 @@ def _version(path: str, name: str) -> Version:
 
 
 def _checklist(path: str | None, baseline: str) -> Checklist | None:
-    """The file of --checks, or else the usual one beside the baseline or in this folder."""
+    """Load the file given to --checks, or else raftfast.toml from the folder of the baseline or
+    from the current folder."""
     from ..checks.checklist import Checklist
 
     usual = (os.path.join(folder, _CHECKS) for folder in (os.path.dirname(baseline), ""))

@@ -25,10 +25,10 @@ _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
 @click.command("info", short_help="Show the version, the backend and the system.")
 @format_option(*formats.FORMATS)
 def command() -> None:
-    """Show the version, the backend and why it is in use, the compilers, and the system.
+    """Show the version, the backend in use and the reason for it, the compilers, and the system.
 
-    vector_path names the instructions with which several trials run at once: avx512, avx2, or
-    portable for none. All paths give the same results.
+    vector_path is the set of vector instructions that the engine uses to run several trials at
+    once: avx512, avx2, or portable if it uses none. All paths give the same results.
     """
     facts = _facts()
     rows = [[name, "unknown" if value is None else str(value)] for name, value in facts.items()]
@@ -61,7 +61,7 @@ def _facts() -> dict[str, Any]:
 
 
 def _built_with() -> str | None:
-    """The compilers of the extensions, as named in the binary; None if it names none."""
+    """Return the compilers that built the extension, or None if the binary does not name them."""
     from .. import engine
 
     binary = Path(str(engine.load(engine.COMPILED).__file__)).read_bytes()

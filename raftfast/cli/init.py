@@ -1,4 +1,4 @@
-"""`raftfast init`: write an example of a sweep, of a check, or of a workflow that checks."""
+"""`raftfast init`: write an example sweep file, check file or GitHub workflow."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/ra
 
 @click.command("init", short_help="Write an example file for `sweep` or `check`.")
 @click.argument("path", required=False, metavar="[FILE]")
-@click.option("--check", is_flag=True, help=f"Write scenarios for `raftfast check`, {_CHECK}.")
+@click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
-    "--workflow", is_flag=True, help=f"Write a GitHub workflow that checks, {_WORKFLOW}.",
+    "--workflow", is_flag=True,
+    help=f"Write {_WORKFLOW} instead, which runs the check on every pull request.",
 )  # fmt: skip
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
 def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
-    """Write sweep.toml, a commented sweep file for `raftfast sweep`, or with --check an example for
-    `raftfast check`. Both run unchanged in a few seconds.
+    """Write a commented example file that you can edit.
+
+    By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
+    the example check both run in a few seconds.
     """
     from ..checks import checklist
     from ..sweeps.specs import spec
@@ -43,7 +46,8 @@ def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
         text = checklist.workflow()
         lines = [
             f"{path} written: it runs `raftfast check`",
-            "on every pull request. Set RAFTFAST in it to what pip shall install. Then run:",
+            "on every pull request. Set RAFTFAST in it to the source that pip should install.",
+            "Then run:",
             "  raftfast init --check",
             "  raftfast check --save baseline.json",
         ]

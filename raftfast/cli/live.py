@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 
 
 PRESETS = ("availsim", "default", "gist-2015", "paper")
-"""The presets that run on the real clock. Finding them out would make --help slow."""
+"""The presets that can run in real time. They are listed here because loading all presets would
+slow down --help."""
 
 
 @click.command(
@@ -39,8 +40,8 @@ PRESETS = ("availsim", "default", "gist-2015", "paper")
     ScenarioSource,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option(f"Start from a preset: {joined(PRESETS, 'or')}."),
-    builtin_option("leader-crash starts with the crash of a leader."),
-    # No strategy runs on the real clock, but whoever gives one is told so.
+    builtin_option("Give leader-crash to start with the crash of a leader."),
+    # Strategies cannot run in real time. The option exists only to give a clear error.
     strategy_option(hidden=True),
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
     point_option,
@@ -62,11 +63,11 @@ def command(
 ) -> None:
     """Run the servers of a scenario in real time and log their elections.
 
-    Default: three servers, election timeouts of 150 to 300 ms, and a heartbeat interval of a third
-    of the lowest timeout. -p changes them.
+    By default, there are three servers with election timeouts of 150 to 300 ms, and the heartbeat
+    interval is a third of the shortest timeout. Use -p to change these values.
 
-    The real clock supports the rules of the Raft paper, pre-votes, and networks with latency and
-    loss. Ticks, disks, faults and the rules of most real systems can only be simulated.
+    Real-time runs support the rules of the Raft paper, pre-vote, and networks with latency and
+    loss. Ticks, disks, faults and the rules of most real systems are available only in simulations.
     """
     is_default = source == ScenarioSource(overrides=source.overrides)
     scenario = _default(source) if is_default else source.load()

@@ -1,4 +1,5 @@
-"""`raftfast compare` with elections that were measured: in files, or against simulated ones."""
+"""`raftfast compare` for measured elections, which are compared with each other or with simulated
+elections."""
 
 from __future__ import annotations
 
@@ -39,8 +40,8 @@ _TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
 
 
 def is_measured(word: str) -> bool:
-    """Whether a word is a file of measured times, not a preset, a scenario or the results of a
-    sweep."""
+    """Return whether an argument is a file of measured times, rather than a preset, a scenario file
+    or a results file."""
     if word in names() or word.endswith(".toml"):
         return False
     try:
@@ -58,22 +59,23 @@ def is_measured(word: str) -> bool:
 
 
 def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, ElectionTimes]]:
-    """The times in each file by benchmark, with --column, --unit and --per. Raises InputError."""
+    """Read the times in each file by benchmark, using --column, --unit and --per. Raises
+    InputError."""
     return read_files(paths, key, asked("column"), asked("unit"), asked("per"))
 
 
 def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
-    """The same as elections."""
+    """Read the files as `read_series` does, but return the times as `Elections`."""
     return {
         path: joined_elections([elections]) for path, elections in read_series(paths, key).items()
     }
 
 
 def compare_files(paths: Sequence[str], band: float) -> None:
-    """Write how the elections in the other files differ from those in the first one.
+    """Compare the elections in the first file with those in each other file, and write the result.
 
-    Benchmarks are matched by name. Raises InputError for a file that cannot be read, and if the
-    first file has none in common with another.
+    Benchmarks are matched by name. Raises InputError if a file cannot be read, or if the first file
+    shares no benchmark with any other file.
     """
     every = read_series(paths, "compare")
     files = {
@@ -88,7 +90,7 @@ def compare_files(paths: Sequence[str], band: float) -> None:
         mains = {path: default_name([*series]) for path, series in every.items()}
         if several := [path for path, name in mains.items() if name is None]:
             names = ", ".join(files[several[0]])[:200]
-            problem = f"no other file has one of its benchmarks; choose one with --column: {names}"
+            problem = f"no benchmark is in another file too; choose one with --column: {names}"
             raise InputError(f"{several[0]}: {problem}", key="compare")
         sides = {
             path: joined_elections([{name: every[path][name]}])[name]
@@ -126,11 +128,11 @@ def compare_with_measured(
     paths: Sequence[str],
     settings: RunOptions,
 ) -> None:
-    """Simulate scenarios, write which of them fits the times in each file best and how it differs,
-    and end with exit code 1 if safety was violated.
+    """Simulate scenarios, and report which scenario fits each file of measured times best.
 
-    words, common, axes: as for `variants.variants`, but one scenario is enough. Raises InputError
-    for a scenario without a failover, and for a file that cannot be read.
+    `words`, `common` and `axes` are as in `variants.variants`, except that one scenario is enough.
+    A safety violation ends the command with exit code 1. Raises InputError if a scenario has no
+    failover or a file cannot be read.
     """
     sides = variants(words, common, axes) if axes else sides_of(words, common)
     measured = {path: _with_time(path) for path in paths}
@@ -154,12 +156,13 @@ def compare_with_measured(
 
 
 def _with_time(path: str) -> Floats:
-    """The times in a file without those whose cells are empty, and how many there are on stderr."""
+    """Return the times in a file. Empty cells are left out, and their number is reported on
+    stderr."""
     times = single_times(path, "--measured", read_series([path], "--measured")[path])
     empty = np.isnan(times)
     if empty.any():
         count = f"{empty.sum():,} of {times.size:,} elections"
-        words = 'have no time and are left out; write "timeout" where nobody was elected'
+        words = 'have no time and are left out; write "timeout" if no leader was elected'
         advise(f"{path}: {count} {words}")
     return times[~empty]
 

@@ -1,4 +1,4 @@
-"""The types of options for values with units."""
+"""Parsers for option values that have units."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
 
 
 def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
-    """As `units.parse`, for the value of an option."""
+    """Call `units.parse` on the value of an option, and report an error as a usage error."""
     try:
         return parse(text, units, bare)
     except InputError as error:
@@ -22,14 +22,14 @@ def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) ->
 
 
 def rate(text: str) -> float:
-    """The type of an option for a rate such as 1/month: how many a day."""
+    """Parse a positive rate such as 1/month, and return the number of events a day."""
     if per_day := rate_or_zero(text):
         return per_day
     raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
 
 
 def rate_or_zero(text: str) -> float:
-    """The same as `rate`, but 0/day is valid, too."""
+    """Parse a rate as `rate` does, but also accept 0/day."""
     count, period_ms = split_rate(text) or ("", 0.0)
     if problem := ambiguous(count):
         raise click.BadParameter(f"{text!r} {problem}")
@@ -41,7 +41,8 @@ def rate_or_zero(text: str) -> float:
 
 
 def lengths_ms(text: str) -> tuple[float, float]:
-    """The type of an option for a range of times such as 200..2000 or 0.2s..2s, in milliseconds."""
+    """Parse a range of times such as 200..2000 or 0.2s..2s, and return both ends in
+    milliseconds."""
     match = _RANGE.fullmatch(text.strip())
     ends = [*(match.groups() if match else (text, text))]
     first, last = (split(end) or ("", "") for end in ends)
@@ -59,7 +60,7 @@ def lengths_ms(text: str) -> tuple[float, float]:
 
 
 def unit_ms(text: str) -> float:
-    """The type of an option for a unit of time: the milliseconds in it."""
+    """Parse a unit of time, and return its length in milliseconds."""
     if text.lower() not in TIMES_MS:
         raise click.BadParameter(f"{text!r} must be a unit of time, such as ns, us, ms or s")
     return TIMES_MS[text.lower()]

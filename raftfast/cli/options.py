@@ -1,4 +1,4 @@
-"""Options that several commands share, their types, and the scenario that they describe."""
+"""The options that several commands share, and the scenario that these options describe."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ _QUIET = "Write only errors on stderr, without progress or advice."
 _WITHOUT_EFFECT = (
     "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "quiet", "mode",
 )  # fmt: skip
-"""Parameters that do not change a result, or that `repeat` always adds."""
+"""The parameters that `repeat` skips, because they do not affect the result or are always added."""
 
 _READINGS_TOLD = "raftfast.readings_told"
 TYPED = "raftfast.typed"
-"""The key under which the context of a command keeps the arguments as they were typed."""
+"""The key in click's context that holds the arguments exactly as the user typed them."""
 
 _JOBS_MAX = 1024
 _DURATION_S_MAX = 1e9
@@ -46,7 +46,8 @@ Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 
 def whole(low: int, high: int) -> Callable[[str], int]:
-    """The type of an option for an integer from `low` to `high`; also written 1e6 or 10k."""
+    """Return a parser for an integer from `low` to `high`, which may also be written as 1e6 or
+    10k."""
 
     def convert(text: str) -> int:
         from decimal import Decimal, InvalidOperation
@@ -69,7 +70,7 @@ def whole(low: int, high: int) -> Callable[[str], int]:
 
 
 def seconds(text: str) -> float:
-    """The type of an option for a duration in s: 500ms, 30s, 2m, 1h; a bare number is seconds."""
+    """Parse a duration such as 500ms, 30s, 2m or 1h into seconds. A bare number means seconds."""
     value = (quantity(text, units.TIMES_MS, bare=1000.0) or 0.0) / 1000
     if not 0 < value <= _DURATION_S_MAX:
         wanted = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
@@ -79,7 +80,8 @@ def seconds(text: str) -> float:
 
 @dataclass(frozen=True)
 class ScenarioSource:
-    """The arguments that describe a scenario, as typed. With `point`, `path` is a results file."""
+    """The command-line arguments that describe a scenario. If `point` is set, `path` is a results
+    file."""
 
     path: str | None = None
     preset: str | None = None
@@ -89,10 +91,11 @@ class ScenarioSource:
     strategy: str | None = None
 
     def load(self, defaults: Mapping[str, Any] | None = None, *, warns: bool = True) -> Scenario:
-        """The scenario. Raises InputError.
+        """Load the scenario. Raises InputError if it is invalid.
 
-        defaults: the tables of the scenario if no file or preset was given. warns: whether to name
-        the keys that have no effect on stderr.
+        Args:
+            defaults: The tables of the scenario, used if neither a file nor a preset was given.
+            warns: Whether to warn on stderr about keys that have no effect.
         """
         from .strategy_options import Loader
 
@@ -100,8 +103,8 @@ class ScenarioSource:
         with loader.blaming_option():
             source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
             scenario = source._scenario(defaults).with_code(loader.codes)
-        # A built-in scenario may end trials in another way than the file. Keys without an effect
-        # are no error: scripts may pass the same ones for every system.
+        # A key without an effect is only a warning, as scripts may pass the same keys for every
+        # system. Built-in scenarios get no warning, as they may override how the file ends trials.
         if warns and self.builtin is None and not asked("quiet"):
             for error in scenario.without_effect():
                 tell(str(error))
@@ -123,11 +126,12 @@ class ScenarioSource:
             scenario = Scenario.preset(self.preset, self.overrides)
         else:
             scenario = Scenario.from_dict(defaults or {}, overrides=self.overrides)
-        # A built-in scenario depends on the cluster; -p overrides both.
+        # A built-in scenario is adapted to the cluster, and -p takes precedence over both.
         return scenario if self.builtin is None else scenario.under(self.builtin, self.overrides)
 
     def _point_of_sweep(self, point: int) -> Scenario:
-        """The scenario of a point in a results file, with the trials that the point has there."""
+        """Return the scenario of a point in a results file, with the number of trials that the
+        point has."""
         from ..sweeps.results import SweepResult
 
         if self.path is None:
@@ -140,7 +144,8 @@ class ScenarioSource:
         return scenario.overridden([*trials, *self.overrides])
 
     def words(self) -> list[str]:
-        """The arguments that describe the same scenario, if run in the same directory."""
+        """Return the command-line arguments that select this scenario from the current
+        directory."""
         words = [] if self.path is None else [as_argument(self.path)]
         words += [] if self.point is None else ["--point", str(self.point)]
         words += [] if self.preset is None else ["--preset", self.preset]
@@ -170,14 +175,15 @@ def is_preset_name(argument: str | None) -> bool:
 
 
 def as_argument(path: str) -> str:
-    """A path that the command line does not take for an option."""
+    """Return a path in a form that cannot be mistaken for an option."""
     return f"./{path}" if path.startswith("-") else path
 
 
 def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
-    """The command that runs, so that it gives the same result again.
+    """Return a command line that reproduces the result of the current command.
 
-    trials, seed: those that were used; None adds no option.
+    `trials` and `seed` are the values that were used. They are added as options unless they are
+    None.
     """
     ctx = click.get_current_context()
     words = ctx.command_path.split()
@@ -199,7 +205,7 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
 
 
 def _check_path(path: str) -> None:
-    """Raise InputError for a results file, or the name of a preset, in place of a scenario file."""
+    """Raise InputError if the path is a results file, or looks like a misspelt preset."""
     from ..scenarios import preset
     from ..sweeps.storage.database import is_database
 
@@ -213,24 +219,23 @@ def _check_path(path: str) -> None:
 
 
 def keep(ctx: click.Context, param: click.Parameter, value: Any) -> None:
-    """The callback of an option whose value `asked` returns."""
+    """Store the value of an option, so that `asked` can return it."""
     ctx.meta[f"raftfast.{param.name}"] = value
 
 
 def kept_option(*names: str, **settings: Any) -> Decorator:
-    """Declare an option that is not passed to the command, but that `asked` returns."""
+    """Declare an option whose value is read with `asked` instead of being passed to the command."""
     return click.option(*names, expose_value=False, **{"callback": keep, **settings})
 
 
 def asked(name: str) -> Any:
-    """The value of an option that the command that runs does not take as a parameter; None if it
-    has no such option."""
+    """Return the value of a `kept_option`, or None if the current command has no such option."""
     context = click.get_current_context(silent=True)
     return None if context is None else context.meta.get(f"raftfast.{name}")
 
 
 def is_given(name: str) -> bool:
-    """Whether the user gave this parameter to the command that runs."""
+    """Return whether the user gave this parameter on the command line."""
     source = click.get_current_context().get_parameter_source(name)
     return source is not click.core.ParameterSource.DEFAULT
 
@@ -248,9 +253,9 @@ def advise(text: str) -> None:
 
 
 def advise_readings() -> None:
-    """Say what has been read from each file, unless that was said before.
+    """Report on stderr what was read from each file, unless this was already reported.
 
-    This waits for the work or its result, so that a file that is refused gets a single line.
+    The report is delayed until the work starts, so that a refused file produces only its error.
     """
     if context := click.get_current_context(silent=True):
         read = readings()
@@ -259,13 +264,13 @@ def advise_readings() -> None:
 
 
 def advise_once(texts: Iterable[str | None]) -> None:
-    """Write each of the different texts as advice."""
+    """Write the texts as advice, skipping repeated and empty texts."""
     for text in dict.fromkeys(filter(None, texts)):
         advise(text)
 
 
 def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
-    """Refuse `-p KEY VALUE` before VALUE is taken for the scenario file."""
+    """Refuse `-p KEY VALUE` early, before VALUE is mistaken for the scenario file."""
     if texts:
         from ..scenarios.layers import split_override
 
@@ -298,19 +303,19 @@ def complete_key(ctx: click.Context, param: click.Parameter, incomplete: str) ->
 
 
 def preset_option(help_text: str) -> Decorator:
-    """--preset NAME, passed to the command as `preset`."""
+    """Declare --preset NAME, which is passed to the command as `preset`."""
     return click.option("--preset", metavar="NAME", shell_complete=complete_preset, help=help_text)
 
 
 def builtin_option(help_text: str) -> Decorator:
-    """--scenario NAME, passed to the command as `builtin`."""
+    """Declare --scenario NAME, which is passed to the command as `builtin`."""
     return click.option(
         "--scenario", "builtin", metavar="NAME", shell_complete=complete_builtin, help=help_text,
     )  # fmt: skip
 
 
 def strategy_option(help_text: str = "", **how: Any) -> Decorator:
-    """--strategy NAME, passed to the command as `strategy`."""
+    """Declare --strategy NAME, which is passed to the command as `strategy`."""
     kinds = (
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
         "-p timeouts.parameters.k=5, or FILE.py:Class."
@@ -322,7 +327,7 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
 
 
 def keys_option(help_text: str) -> Decorator:
-    """-p KEY=VALUE, which may be repeated, passed to the command as `overrides`."""
+    """Declare the repeatable option -p KEY=VALUE, which is passed to the command as `overrides`."""
     return click.option(
         "-p", "overrides", metavar="KEY=VALUE", multiple=True, shell_complete=complete_key,
         callback=_with_values, help=help_text,
@@ -330,7 +335,7 @@ def keys_option(help_text: str) -> Decorator:
 
 
 def together(*options: Decorator) -> Decorator:
-    """Several options as one decorator; --help has them in this order."""
+    """Combine several options into one decorator. The help lists them in the given order."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
         for option in reversed(options):
@@ -343,7 +348,7 @@ def together(*options: Decorator) -> Decorator:
 def combined(
     name: str, kind: type[ScenarioSource] | type[RunOptions], *options: Decorator
 ) -> Callable[[Command], Command]:
-    """Options that are passed to a command as one argument; its fields have their names."""
+    """Declare options whose values reach the command in one dataclass, as the argument `name`."""
 
     def add(command: Command) -> Command:
         @functools.wraps(command)
@@ -370,11 +375,11 @@ scenario_options = combined(
     keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
     point_option,
 )
-"""[SCENARIO.toml] --preset --scenario --strategy -p --point, passed on as `source`, a Source."""
+"""The argument and options that select a scenario. The command receives them as `source`."""
 
 
 def format_option(*formats: str) -> Decorator:
-    """--format, one of these, by default the first, for `output.show`."""
+    """Declare --format with these choices. The first choice is the default."""
     return kept_option(
         "--format", "form", type=click.Choice(formats), default=formats[0], show_default=True,
         help="Output format. --json is short for --format json.",
@@ -404,18 +409,19 @@ seed_option = click.option(
 
 
 def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command:
-    """-n -s -j, passed to the command as `settings`, a Settings; --format, -q and --progress."""
+    """Add -n, -s, -j, --format, -q and --progress. The command receives the first three as
+    `settings`."""
     trials = click.option(
         "-n", "--trials", type=whole(1, INT64_MAX), metavar="N",
         help="Number of trials, such as 1e6.  [default: from the scenario]",
     )  # fmt: skip
     jobs = click.option(
         "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
-        help="Number of workers, which does not change the result.  [default: all cores]",
+        help="Number of workers. It does not affect the result.  [default: all cores]",
     )  # fmt: skip
     progress = kept_option(
         "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
-        help="How to show progress on stderr; auto picks a bar on a terminal, and otherwise lines.",
+        help="How to show progress on stderr. auto shows a bar on a terminal, and lines elsewhere.",
     )  # fmt: skip
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
     return combined("settings", RunOptions, *options)(command)
@@ -429,7 +435,7 @@ def accept_quiet(command: click.Command) -> click.Command:
 
 
 def examples(*commands: str) -> str:
-    """The end of a help text: commands to copy."""
+    """Return the section of a help text that lists example commands."""
     return "\n  ".join(["\b\nExamples:", *commands])
 
 
@@ -446,8 +452,8 @@ clients_option = click.option(
 column_options = together(
     kept_option(
         "--column", metavar="NAME",
-        help="The column with the measured times, by its heading or its number from 1. It can "
-        "also name a sheet, a benchmark or a metric.",
+        help="The heading or number (from 1) of the column with the measured times. You can "
+        "also give the name of a sheet, a benchmark or a metric.",
     ),
     kept_option(
         "--unit", type=unit_ms, metavar="UNIT",
@@ -456,11 +462,10 @@ column_options = together(
     ),
     kept_option(
         "--per", metavar="COLUMN",
-        help="Group the measured times by the setting in this column. The value none pools all "
-        "rows.",
+        help="Group the measured times by the values in this column. Give none to pool all rows.",
     ),
 )  # fmt: skip
-"""--column, --unit and --per, for files of measured times."""
+"""The options --column, --unit and --per, which control how measured times are read."""
 
 
 def refuse_column_options(problem: str) -> None:

@@ -24,10 +24,13 @@ _POINTS_SHOWN = 5
 def show(
     report: Report, trials: int | None = None, seed: int | None = None, page: Report | None = None
 ) -> None:
-    """Write a report in the format that the user has asked for, and the files, even if one of them
-    cannot be written, for which this raises InputError.
+    """Write a report on stdout in the requested format, and write the requested files.
 
-    trials, seed: those of `repeat`. page: what the files show, by default the report.
+    If a file cannot be written, the report is still printed before InputError is raised.
+
+    Args:
+        trials, seed: The values to add to the command line that repeats the result.
+        page: The report to use for the files, if it differs from `report`.
     """
     advise_readings()
     page = page or report
@@ -55,21 +58,22 @@ def draw(report: Report) -> None:
 
 
 def check_safety(violations: Iterable[tuple[int | None, int]]) -> None:
-    """Raise RunError if safety was violated; `violations` has points, each with their number."""
+    """Raise RunError if safety was violated. `violations` holds pairs of a point and its
+    violations."""
     if broken := {point: count for point, count in violations if count}:
         some = ", ".join(map(str, [*broken][:_POINTS_SHOWN]))
         raise RunError(f"safety violated; violations: {sum(broken.values()):,}, in points {some}")
 
 
 def layout(spec: Spec) -> Layout | None:
-    """The places that the user has chosen for some keys in a picture; None without a picture.
+    """Return the keys that the user chose for the axes and panels, or None if there is no plot.
 
-    Raises InputError if they do not fit the sweep, or if no picture is asked for.
+    Raises InputError if these keys do not fit the sweep, or if they were given without a plot.
     """
     if asked("plot") is asked("report") is None:
         for name in ("x", "y", "facet"):
             if asked(name) is not None:
-                problem = "needs a picture: add --plot FILE or --report FILE"
+                problem = "needs a plot; add --plot FILE or --report FILE"
                 raise InputError(problem, key=f"--{name}")
         return None
     from ..output.plots.heat_map import Layout
@@ -80,7 +84,7 @@ def layout(spec: Spec) -> Layout | None:
 
 
 def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> None:
-    """Refuse a file that could not be written after the work."""
+    """Refuse an output file before the work starts if the file could not be written afterwards."""
     if path is not None:
         from ..output.plots.style import SUFFIXES
 
@@ -100,11 +104,11 @@ picture_options = together(
         help="Also save a self-contained HTML report.",
     ),
 )  # fmt: skip
-"""--plot and --report, for `draw`."""
+"""The options --plot and --report, which `draw` reads."""
 
 axes_options = together(
     kept_option("--x", metavar="KEY", help="Draw this key along the horizontal axis."),
     kept_option("--y", metavar="KEY", help="Draw this key along the vertical axis."),
     kept_option("--facet", metavar="KEY", help="Draw a panel for each value of this key."),
 )
-"""--x, --y and --facet, for `layout`."""
+"""The options --x, --y and --facet, which `layout` reads."""

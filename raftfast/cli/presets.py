@@ -20,7 +20,7 @@ _HEADINGS = {
     "systems": "Systems",
     "libraries": "Libraries",
     "papers": "Papers and examples",
-    None: "To start from",
+    None: "Template",
 }
 
 
@@ -28,11 +28,11 @@ _HEADINGS = {
 @click.argument("name", required=False, shell_complete=complete_preset)
 @click.option(
     "--all", "lists_all", is_flag=True,
-    help="Also list the presets of older versions. JSON and CSV always do.",
+    help="Also list the presets of older versions. JSON and CSV always include them.",
 )  # fmt: skip
 @format_option(*formats.FORMATS)
 def command(name: str | None, lists_all: bool) -> None:
-    """List the presets, or show NAME: its source, what it leaves out, and its TOML."""
+    """List the presets, or show the preset NAME with its sources, its limits and its TOML."""
     from ..scenarios import preset
 
     if name is None:
@@ -51,7 +51,7 @@ def command(name: str | None, lists_all: bool) -> None:
     texts: list[list[Item]] = [
         [Heading(title, 3), text] for title, text in titles.items() if text is not None
     ]
-    # A scenario file; its first comment has the other fields.
+    # A terminal gets a valid scenario file, whose first comment contains the other fields.
     lines = Lines(toml.splitlines(), "toml", indent=0)
     page: list[Item] = [Heading(name), about.description, *chain(*texts), lines]
     csv = [*fields], [[*fields.values()]]
@@ -71,9 +71,11 @@ def _list(presets: Mapping[str, About], lists_all: bool) -> None:
         terminal += [Heading(heading), Table([], rows, (0, 1), 1, is_prose=True)]
         cells += [[CodeText(name), text] for name, text in texts.items()]
     if older := len(presets) - len(shown):
-        terminal.append(Aside(f"For {older} presets of older versions: raftfast presets --all"))
+        terminal.append(Aside(f"To list {older} more presets for older versions, add --all."))
     page: list[Item] = [Table(["preset", "description"], cells, (0, 1))]
-    terminal.append(Aside("Details: raftfast presets NAME. To use one: raftfast run --preset NAME"))
+    terminal.append(
+        Aside("For details, run: raftfast presets NAME. To simulate: raftfast run NAME")
+    )
     entries = [
         {"name": name, "description": about.summary, "group": about.group, "newer": about.newer}
         for name, about in presets.items()

@@ -1,4 +1,4 @@
-"""Progress on stderr: a bar on a terminal, else a line every few seconds."""
+"""Shows progress on stderr, as a bar on a terminal and otherwise as a line every few seconds."""
 
 from __future__ import annotations
 
@@ -24,10 +24,13 @@ BAR_AFTER_S = 0.5
 
 @dataclass
 class Reporter:
-    """Called with the number of things done and their total, which may grow.
+    """A progress callback. It is called with the amount of work done and the total, which may grow.
 
-    unit: what is counted. is_bar: show a bar instead of lines. short: also report short runs, with
-    a bar from the start or a last line. context: text to put before the counts.
+    Attributes:
+        unit: The name of what is counted, such as "trials".
+        is_bar: Whether to show a bar instead of lines.
+        short: Whether to report even a short run, with a bar from the start or a final line.
+        context: Text to show before the counts.
     """
 
     total: int
@@ -62,7 +65,7 @@ class Reporter:
             click.echo(f"raftfast: {self.describe(done)}", err=True)
 
     def describe(self, done: int) -> str:
-        """One line: how much is done, and the rate and the time left since the first call."""
+        """Return a line with the work done, the rate since the first call, and the time left."""
         exact = getattr(done, "exact", done)
         text = f"{done:,} of {self.total:,} {self.unit} ({100 * exact / max(self.total, 1):.0f} %)"
         # A continued sweep begins with points that are done already.
@@ -102,11 +105,10 @@ def _rich_bar() -> Progress:
 def reporting(
     total: int, unit: str = "trials", mode: str | None = None
 ) -> Iterator[Reporter | None]:
-    """The `progress` callback for a run, for one of `options.MODES`, by default that of --progress;
-    None for "none", and always with -q or --progress none.
+    """Yield the progress callback for a run, or None if no progress should be shown.
 
-    Without a terminal that can move its cursor, lines replace the bar. With "auto", short runs show
-    nothing.
+    `mode` is one of `options.MODES`, and defaults to the value of --progress. The mode "auto" shows
+    nothing for short runs. If the terminal cannot move its cursor, lines replace the bar.
     """
     mode = mode or asked("mode") or "auto"
     if asked("quiet") or "none" in (mode, asked("mode")):

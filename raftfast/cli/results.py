@@ -1,4 +1,4 @@
-"""`raftfast status`, `top`, `export` and `merge`: what to do with the results file of a sweep."""
+"""`raftfast status`, `top`, `export` and `merge`: the commands that work on results files."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ _results = click.argument("results", metavar="RESULTS.db")
 @_results
 @format_option(*formats.FORMATS)
 def status(results: str) -> None:
-    """Show how many points are done, left and failed, and the speed of the last session.
+    """Show how many points are done, left and failed, and how fast the sweep last ran.
 
-    This also works while the sweep is running.
+    You can also use this command while the sweep is running.
     """
     from ..sweeps.results import SweepResult
 
@@ -83,8 +83,8 @@ def status(results: str) -> None:
 )  # fmt: skip
 @click.option(
     "-n", "count", type=whole(1, 10000), metavar="N",
-    help="Number of points to show; with --per, for each combination.  [default: 10; 1 with "
-    "--per; all with --frontier]",
+    help="Number of points to show. With --per, this applies to each combination.  [default: 10; "
+    "1 with --per; all with --frontier]",
 )  # fmt: skip
 @click.option(
     "--largest/--smallest", "largest", default=None,
@@ -94,11 +94,11 @@ def status(results: str) -> None:
 @where_option
 @click.option(
     "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
-    help="Other columns to show; `raftfast export` lists all.  [default: what fits the terminal]",
+    help="More columns to show, from those of `raftfast export`.  [default: as many as fit]",
 )  # fmt: skip
 @click.option(
     "--importance", is_flag=True,
-    help="Show how much each key matters for the column, instead of the best points.",
+    help="Instead of the best points, show how much each swept key affects the --by column.",
 )  # fmt: skip
 @picture_options
 @axes_options
@@ -114,10 +114,11 @@ def top(
     columns: str | None,
     importance: bool,
 ) -> None:
-    """Show the best points by a column, with its 95 % interval.
+    """Rank the points of a sweep by a column, and show the best points with their 95 % intervals.
 
-    "~" marks a point whose interval overlaps that of the best one: the difference may be chance.
-    `raftfast compare RESULTS.db --by KEY` tests it.
+    The mark "~" means that a point's interval overlaps the interval of the best point, so the
+    difference may be due to chance. To test such a difference, use `raftfast compare RESULTS.db
+    --by KEY`.
     """
     from ..comparisons.ranking import rank
     from ..output.reports.importance import ImportanceReport
@@ -171,12 +172,15 @@ def export(
     point: int | None,
     samples: str | None,
 ) -> None:
-    """Write one row per finished point, in the order of the sweep.
+    """Write one row for each finished point, in the order of the sweep.
 
-    Columns: the number of the point, its swept keys, trials, censored, violations, digest, the
-    statistics of every metric (election_ms.mean, election_ms.p99, ...; .low and .high are the ends
-    of 95 % intervals) and every rate. Swept values that are lists are written as JSON. Option -c
-    can also name the parts of a range, such as timeouts.election_ms.low, if they are not swept.
+    Each row has the number of the point, its swept keys, and the columns trials, censored,
+    violations and digest. The statistics of every metric follow, such as election_ms.mean and
+    election_ms.p99, and then every rate. Columns that end in .low and .high hold 95 % intervals.
+    Swept values that are lists are written as JSON.
+
+    With -c, you can also select a part of a range, such as timeouts.election_ms.low, even if it was
+    not swept.
     """
     from ..sweeps.results import SweepResult
 
@@ -204,7 +208,8 @@ def export(
 
 
 def _format_of(out: str | None) -> str:
-    """The format for a file of this name. Raises InputError for an unknown suffix."""
+    """Return the export format that a file name implies. Raises InputError for an unknown
+    suffix."""
     if out is None or is_special(out):
         return EXPORT_FORMATS[0]
     suffix = Path(out).suffix.lower()[1:]
@@ -220,7 +225,7 @@ def _format_of(out: str | None) -> str:
 def merge(out: str, parts: tuple[str, ...]) -> None:
     """Merge results files of the same sweep into OUT.db, which may already exist.
 
-    To run the missing points: raftfast sweep OUT.db
+    To run the points that are still missing, use `raftfast sweep OUT.db`.
     """
     from ..sweeps.storage.opening import merge as merge_files
 

@@ -33,11 +33,11 @@ if TYPE_CHECKING:
 
 
 class _WithScenarios(click.Command):
-    """A command whose help says what happens in each built-in scenario."""
+    """A command whose help text describes each built-in scenario."""
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         super().format_options(ctx, formatter)
-        with formatter.section("Scenarios (a timeout is the longest election timeout)"):
+        with formatter.section('Built-in scenarios ("timeout" means the longest election timeout)'):
             formatter.write_dl([(name, builtin.describe(name)) for name in builtin.names()])
 
 
@@ -65,11 +65,11 @@ class _WithScenarios(click.Command):
 def command(
     source: ScenarioSource, settings: RunOptions, samples: str | None, clients: str | None
 ) -> None:
-    """Simulate the elections of a scenario file, a preset, or the defaults.
+    """Simulate the elections of a scenario file, a preset, or the default scenario.
 
-    The csv format has a row for each statistic of the run and of every metric, and then for each
-    rate, as a share from 0 to 1. Its columns are metric, statistic, value, ci95_low and ci95_high.
-    A missing value is left empty.
+    The csv format has the columns metric, statistic, value, ci95_low and ci95_high. It has one row
+    for each statistic of each metric, and one for each rate. Rates are fractions from 0 to 1, and
+    missing values are left empty.
     """
     from ..output.reports.run import RunReport
     from ..runs.result import RunInterrupted
@@ -108,7 +108,7 @@ def simulate(scenario: Scenario, settings: RunOptions) -> Result:
 
 
 def _warn_missed_events(result: Result) -> None:
-    """Warn of events that did not happen because every trial had its leader before them."""
+    """Warn about events that never happened because every trial had already elected a leader."""
     from ..scenarios.caveats import late_events
 
     start, stop = result.scenario.scenario, result.scenario.stop
@@ -121,9 +121,9 @@ def _warn_missed_events(result: Result) -> None:
 
 
 def report_violations(result: Result, source: ScenarioSource, name: str | None = None) -> None:
-    """Write on stderr which invariants were violated and the command that replays the first trial.
+    """Report the violated invariants on stderr, with a command that replays the first such trial.
 
-    name: that of the scenario, if there are several.
+    `name` identifies the scenario if several were run.
     """
     words = ["raftfast", "trace", *source.words()]
     words += ["--trial", str(result.first_violation), "--seed", str(result.seed)]
@@ -145,14 +145,14 @@ def equal_timeouts(timeouts: Timeouts) -> str | None:
         return None
     return (
         f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
-        f"etcd's --election-timeout {low_ms:g} is [{low_ms:g}, {2 * low_ms:g}]. How soon "
-        "such a tie ends depends on small delays, so real elections can take far longer than "
-        "simulated ones"
+        f"etcd's --election-timeout {low_ms:g} means [{low_ms:g}, {2 * low_ms:g}]. Only "
+        "small delays break such a tie, so real elections can take far longer than simulated ones"
     )
 
 
 def _check_samples(path: str) -> None:
-    """Raise InputError before the run for a file that could not be written after it."""
+    """Raise InputError before the run if the samples could not be written to this file
+    afterwards."""
     from ..runs.sample_files import SUFFIXES
 
     check_name(path, SUFFIXES, "--samples")

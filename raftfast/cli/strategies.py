@@ -102,7 +102,7 @@ def _plain(text: str) -> str:
 
 
 def _definition(strategy: NamedStrategy) -> str:
-    """The formula and the keys of a named strategy, in one line."""
+    """Return the formula and the keys of a named strategy in one line."""
     parts = [strategy.formula, *pairs(strategy.parameters)]
     parts += (f"{key} = {inline(value)}" for key, value in strategy.keys.items())
     parts += (f"{key} = {x:g} times the width of the range" for key, x in strategy.widths.items())
@@ -131,7 +131,7 @@ def _table(entries: Sequence[CatalogEntry]) -> Table:
 
 
 def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
-    """Every named strategy, and then every value of each key, with what it does."""
+    """Return a list of the named strategies, followed by the given rules, grouped by key."""
 
     def table(rows: Iterable[tuple[str, str]]) -> Table:
         cells = [(f"  {name}".ljust(_NAME_WIDTH), _plain(text)) for name, text in rows]
@@ -146,7 +146,7 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
 
 
 def _best() -> list[Item]:
-    """Which strategies no other one beats in any situation."""
+    """Return a table of the rules that no other rule beats in any of the simulated networks."""
     from ..comparisons.prices import beats
     from ..scenarios.strategy_catalog import costs
 
@@ -187,7 +187,7 @@ def _costs(entry: CatalogEntry) -> str:
 
 
 def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
-    """Valid scenario files: the TOML of each strategy, with the texts as comments."""
+    """Return the TOML of each strategy, with its description as comments."""
     lines: list[str] = []
     parts = [
         (f"--strategy {name}: {_plain(x.what)}", _named_details(x), _selection(name))

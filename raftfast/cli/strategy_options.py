@@ -1,4 +1,4 @@
-"""--strategy, and the key `strategy` in -p and -L: the only places where a command loads code."""
+"""Handles --strategy and the key `strategy` in -p and -L. No other option loads code."""
 
 from __future__ import annotations
 
@@ -23,16 +23,19 @@ OPTION = "--strategy"
 
 @dataclass
 class Loader:
-    """Replaces FILE.py:Class in options by the reference of the code, which `codes` collects.
+    """Loads the classes that options name as FILE.py:Class, and replaces each name by a reference.
 
-    strategy: the value of --strategy, if it was given.
+    Attributes:
+        strategy: The value of --strategy, if it was given.
+        codes: The loaded classes, by reference.
     """
 
     strategy: str | None
     codes: dict[str, Code] = field(default_factory=dict)
 
     def reference(self, value: object) -> object:
-        """Return a value of the key `strategy`, after loading the file that it may name."""
+        """If a value of the key `strategy` names a class, load the class and return its reference.
+        Return any other value unchanged."""
         if not isinstance(value, str) or not CODE_FILE.fullmatch(value):
             return value
         from ..scenarios.strategy_code import loaded
@@ -42,7 +45,7 @@ class Loader:
         return text
 
     def overrides(self, texts: Sequence[str]) -> list[str]:
-        """Return the -p options, with --strategy as one of them."""
+        """Return the -p options, with --strategy converted into one more -p option."""
         overrides = [*texts]
         for i, (key, value) in enumerate(map(split_override, texts)):
             if whole_key(key) == STRATEGY:
@@ -52,7 +55,7 @@ class Loader:
         return overrides if self.strategy is None else [*overrides, self._override(self.strategy)]
 
     def axes(self, axes: Sequence[Axis]) -> list[Axis]:
-        """Return the axes of -P and -L."""
+        """Return the axes of -P and -L, after loading the classes that they name."""
         return [
             replace(axis, columns=([*map(self.reference, axis.columns[0])],))
             if whole_key(axis.keys[0]) == STRATEGY
@@ -65,7 +68,7 @@ class Loader:
 
     @contextmanager
     def blaming_option(self) -> Iterator[None]:
-        """Let errors about the value of --strategy name that option instead of -p."""
+        """Make errors about the value of --strategy name that option instead of -p."""
         try:
             yield
         except InputError as error:

@@ -1,4 +1,4 @@
-"""`raftfast sweep`: run every point of a spec and save the results."""
+"""`raftfast sweep`: run every point of a sweep and save the results."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ _FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
 def _shard(text: str) -> tuple[int, int]:
-    """The type of --shard."""
+    """Parse the value of --shard."""
     k, slash, n = text.partition("/")
     if not (slash and k.isdigit() and n.isdigit() and 1 <= int(k) <= int(n)):
         raise click.BadParameter(f"{text!r} must be K/N with K from 1 to N, such as 2/8")
@@ -76,8 +76,8 @@ def _shard(text: str) -> tuple[int, int]:
 @click.argument("file", required=False, metavar="[FILE|PRESET]")
 @click.option(
     "-o", "--out", metavar="FILE",
-    help="Save the results in this file.  [default: the file that is resumed, or the sweep file's "
-    "name with .db; otherwise they are not saved]",
+    help="Save the results in this file. By default, a sweep file NAME.toml saves them in NAME.db, "
+    "and a resumed sweep keeps its file. Other sweeps are not saved.",
 )  # fmt: skip
 @preset_option("Start from this preset, instead of a sweep file.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
@@ -101,7 +101,7 @@ def _shard(text: str) -> tuple[int, int]:
 )  # fmt: skip
 @click.option(
     "--shard", type=_shard, metavar="K/N",
-    help="Run only share K of N of the points. `raftfast merge` joins the results.",
+    help="Split the points into N shards and run only shard K. `raftfast merge` joins them.",
 )  # fmt: skip
 @click.option("--samples", is_flag=True, help="Also save the measurements of every trial.")
 @click.option("--fail-fast", is_flag=True, help="Stop at the first point that fails.")
@@ -126,16 +126,16 @@ def command(
 ) -> None:
     """Simulate every point of a sweep file, or every combination of the keys that -P and -L vary.
 
-    FILE can be a sweep file, such as the one that `raftfast init` writes. It can also be a scenario
-    file or a preset, whose keys -P and -L vary. If it is the results file of an interrupted sweep,
-    that sweep is resumed, and a larger -n adds trials to its points. `raftfast top`, `compare --by`
-    and `export` read results files.
+    FILE can be a sweep file, such as the example that `raftfast init` writes. It can also be a
+    scenario file or a preset, in which case -P and -L define the sweep. If FILE is the results file
+    of an earlier sweep, that sweep is resumed, and a larger -n adds trials to its points. To read
+    the results, use `raftfast top`, `compare --by` or `export`.
 
     A range such as timeouts.election_ms has the parts .low, .high, .width and .ratio (high divided
-    by low), which can vary like keys. If only .low is given, the ratio stays the same.
+    by low), and you can vary each part like a key. If you vary only .low, the ratio stays the same.
 
-    The table shows the best three points and how much each key matters. The formats csv and md
-    print the same as `raftfast export`, and json prints the same as `raftfast status`.
+    The table shows the three best points and the effect of each key. The formats csv and md print
+    the same as `raftfast export`, and json prints the same as `raftfast status`.
     """
     from ..output.reports.ranking import SweepReport
     from ..sweeps.runner import check_code, shard_of, sweep
@@ -193,7 +193,7 @@ def _new_spec(
     preset: str | None,
     builtin: str | None,
 ) -> Spec:
-    """The spec of a file and the options. Raises InputError."""
+    """Build the sweep from a file and the options. Raises InputError if it is invalid."""
     from ..sweeps.specs.spec import Spec
 
     if file is not None:
@@ -206,9 +206,10 @@ def _new_spec(
 
 
 def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
-    """The spec in a results file, and whether the file has samples.
+    """Return the sweep that a results file holds, and whether the file contains samples.
 
-    Raises InputError unless --strategy is missing or is code that the sweep began with.
+    Raises InputError if --strategy names anything other than the code that the sweep was started
+    with.
     """
     from ..sweeps.results import SweepResult
 
@@ -219,13 +220,15 @@ def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
     used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
     for name in (code.name for code in loader.codes.values() if code.reference not in used):
         has_changed = any(other.startswith(f"{name}@") for other in used)
-        problem = f"began with another source of {name}" if has_changed else f"does not use {name}"
-        raise InputError(f"this sweep {problem}; start a new one with another file", source=path)
+        problem = f"used another version of {name}" if has_changed else f"does not use {name}"
+        raise InputError(
+            f"this sweep {problem}; start a new sweep with another results file", source=path
+        )
     return spec, has_samples
 
 
 def _report_progress(reporter: Reporter, at: SweepProgress) -> None:
-    """Show the trials of this session, with the parts of long trials, and the finished points."""
+    """Show the finished points and the trials of this run, including fractions of long trials."""
     from ..runs.batch import TrialsDone
 
     done = TrialsDone(at.trials + int(at.trials_running))
@@ -246,7 +249,8 @@ def _warn_equal_timeouts(spec: Spec) -> None:
 
 
 def _telling(spec: Spec) -> list[int]:
-    """Return the first and the last point, and a few with other clusters or events."""
+    """Return the points to check for caveats: the first, the last, and a few with other clusters or
+    events."""
     others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
     return sorted({0, spec.size - 1}.union(*others))
 
@@ -262,7 +266,7 @@ def _warn_late_events(spec: Spec) -> None:
 
 
 def _check_out(out: str | None) -> None:
-    """Refuse an empty name of the results file, and warn of a name that suits an export."""
+    """Refuse an empty name for the results file, and warn if the name looks like an export."""
     if out == "":
         raise InputError("must be the name of a file", key="--out")
     stem, suffix = os.path.splitext(out or "")
@@ -274,23 +278,24 @@ def _check_out(out: str | None) -> None:
 
 @contextmanager
 def _warned(path: str | None) -> Iterator[None]:
-    """Say before a sweep without a file, and after Ctrl-C, that its results are not kept."""
+    """If the sweep has no results file, warn at the start and after Ctrl-C that nothing is
+    saved."""
     if path is None:
-        advise("the results of this sweep are not kept; add -o results.db to keep them")
+        advise("the results of this sweep will not be saved; add -o results.db to save them")
     try:
         yield
     except KeyboardInterrupt as error:
         if path is not None:
             raise
-        kept = "nothing is kept; with -o results.db, the same command goes on where it ended"
+        kept = "nothing was saved; with -o results.db, an interrupted sweep can be resumed"
         raise KeyboardInterrupt(*error.args, kept) from None
 
 
 def _checked(spec: Spec, *, leave_out: bool) -> Spec:
-    """The spec after a check of every point.
+    """Validate every point, and return the sweep to run.
 
-    leave_out: leave out combinations that are refused, as options cannot exclude them, and say so
-        on stderr.
+    If `leave_out` is true, invalid combinations of values are left out with a note on stderr,
+    because the command line has no way to exclude them.
     """
     from .progress import reporting
 
@@ -332,7 +337,8 @@ def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> N
 
 
 def _write(report: SweepReport, form: str) -> None:
-    """Write the result on stdout; csv and md are those of `raftfast export`."""
+    """Write the result on stdout. For csv and md, the output is the same as from `raftfast
+    export`."""
     if form in ("csv", "md"):
         sys.stdout.flush()
         export(report.result, form, sys.stdout.buffer)
@@ -341,7 +347,8 @@ def _write(report: SweepReport, form: str) -> None:
 
 
 def _report_failures(result: SweepResult) -> None:
-    """Write on stderr which points failed or violated safety; if any did, end with exit code 1."""
+    """Report failed points and safety violations on stderr, and exit with code 1 if there are
+    any."""
     failures = result.failures
     for point, error in islice(failures.items(), _SHOWN):
         tell(f"point {point}: {error}")

@@ -26,7 +26,7 @@ _WORST = "worst"
 
 
 def _trial(text: str) -> int | str:
-    """The type of --trial: a number, or "worst"."""
+    """Parse the value of --trial, which is a number or "worst"."""
     if text == _WORST:
         return text
     try:
@@ -54,10 +54,11 @@ def _trial(text: str) -> int | str:
 def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summary: bool) -> None:
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
-    The slowest trial has the longest election or, with stop.on = "duration", the longest time
-    without a leader. The options -n, -j and --progress apply to the run that finds it.
+    With --trial worst, raftfast first runs all trials to find the one with the longest election. If
+    stop.on is "duration", it picks the trial with the longest time without a leader. The options
+    -n, -j and --progress apply to that search.
 
-    The formats text and table are the same.
+    The formats text and table give the same output.
     """
     scenario = source.load()
     if scenario.strategy_note:

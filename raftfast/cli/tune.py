@@ -1,4 +1,4 @@
-"""`raftfast tune`: which election timeout should I set?"""
+"""`raftfast tune`: recommend an election timeout for a cluster."""
 
 from __future__ import annotations
 
@@ -56,8 +56,8 @@ from .output import picture_options, show
 @click.option(
     "--goal", type=click.Choice(["failover", "availability"]), default="failover",
     show_default=True,
-    help="failover seeks the fastest failover within the limit of --needless; availability seeks "
-    "the least total time without a leader.",
+    help="What to minimise: the failover time within the limit of --needless, or "
+    "(availability) the total time without a leader.",
 )  # fmt: skip
 @click.option(
     "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,
@@ -69,21 +69,21 @@ from .output import picture_options, show
     help="Highest acceptable rate of lost leases, such as 1/year. The client is Kubernetes unless "
     "--clients names another.",
 )  # fmt: skip
-@preset_option("The system, instead of the one recognised in the files.")
+@preset_option("Assume this system instead of detecting it from the files.")
 @keys_option("Set a key or a setting, such as the current election-timeout=2500. Repeatable.")
 @click.option(
     "--stalls", type=rate_or_zero, metavar="RATE",
-    help="How often the leader stalls, such as 1/day. Count only the leader's stalls, which are "
-    "about a fifth of the total with five servers.",
+    help="How often the leader stalls, such as 1/day. Count only stalls of the leader; in a "
+    "cluster of five, these are about a fifth of all stalls.",
 )  # fmt: skip
 @stall_ms_option
 @click.option(
     "--save", type=FILE, metavar="FILE",
-    help="Write the cluster as a scenario, for `raftfast run` and other commands.",
+    help="Save the cluster as a scenario file, for `raftfast run` and other commands.",
 )  # fmt: skip
 @click.option(
     "--for", "--place", "place", type=click.Choice(PLACES),
-    help="Write the settings for this place or distribution, and assume its defaults.",
+    help="Print the settings in the form that this platform expects, and assume its defaults.",
 )  # fmt: skip
 @picture_options
 @format_option(*formats.FORMATS)
@@ -107,14 +107,17 @@ def command(
 ) -> None:
     """Recommend an election timeout from a cluster's logs and metrics.
 
-    FILES are the members' logs (of etcd, k3s, RKE2, PD, Consul, Nomad or Vault), the /metrics pages
-    of etcd, and output of `ping` or `fio`, in any mixture. They can be in folders and archives.
-    You can also give one scenario file in which the leader stalls repeatedly, or only a preset.
-    --stalls and --stall-ms replace the stalls in the files; a preset alone needs both.
+    FILES can be any mixture of the members' logs, the /metrics pages of etcd, and the output of
+    `ping` or `fio`, also in folders and archives. Logs can come from etcd, k3s, RKE2, PD, Consul,
+    Nomad or Vault. Instead, you can give a scenario file in which the leader stalls repeatedly, or
+    a preset. A preset alone needs --stalls and --stall-ms. With files, these options replace the
+    stalls found in the files.
 
-    A shorter timeout replaces a crashed leader faster. But a leader also stalls now and then, and
-    every stall that outlasts the timeout costs a needless election. If the files show why leaders
+    A shorter timeout replaces a crashed leader faster. But leaders also stall now and then, and
+    every stall that outlasts the timeout causes a needless election. If the files show why leaders
     stall, the answer begins with that cause.
+
+    This command chooses its own number of trials and uses all cores, so it has no -n or -j.
     """
     from ..output.reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario
@@ -126,7 +129,7 @@ def command(
     if demo and files:
         raise click.UsageError("--demo cannot be combined with files")
     if (stalls is None) != (stall_ms is None) and stalls != 0:
-        raise click.UsageError("--stalls and --stall-ms need each other")
+        raise click.UsageError("--stalls and --stall-ms must be given together")
     if not (files or prometheus or demo):
         if preset is None and (place is None or stalls is None):
             raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")

@@ -1,4 +1,4 @@
-"""Usage errors in one line: what is wrong, and what would be right."""
+"""Formats usage errors in one line that states what is wrong and what would be right."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ _NO_COMMANDS = {
     "plot": "add --plot FILE.svg to run, compare, top, check, trace or tune",
     "report": "add --report FILE.html to run, compare, top, check, trace or tune",
 }
-"""Advice for words that people take for commands."""
+"""Hints for words that users often mistake for commands."""
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
-    """The error message for a command line of these words: "command: option: problem; hint"."""
+    """Return the message for a usage error, in the form "command: option: problem; hint"."""
     # Click sets no context if an option lacks its value.
     command = error.ctx.command_path if error.ctx else " ".join([_NAME, *words[:1]])
     problem = " ".join(_problem(error).split())
@@ -27,7 +27,7 @@ def line(error: click.UsageError, words: Sequence[str]) -> str:
 
 
 def unknown_command(name: str, known: Sequence[str]) -> str:
-    """The message for an unknown command, with the one that was probably meant."""
+    """Return the message for an unknown command, suggesting the command that was probably meant."""
     if name in _NO_COMMANDS:
         return f"{name}: unknown command; {_NO_COMMANDS[name]}"
     otherwise = f"must be one of {', '.join(known)}"
@@ -37,7 +37,7 @@ def unknown_command(name: str, known: Sequence[str]) -> str:
 
 
 def long_dash(words: Sequence[str]) -> str | None:
-    """The message for an option with a dash as word processors and chats write it, if any."""
+    """Return an error message if an option begins with a typographic dash, and otherwise None."""
     for word in words:
         if re.match("[\u2012-\u2015\u2212][a-z]", word):
             name = word.partition("=")[0][1:]
@@ -58,14 +58,14 @@ def _problem(error: click.UsageError) -> str:
 
 
 def _called(param: click.Parameter) -> str:
-    """The long name of an option, or the name of an argument in the usage."""
+    """Return the long name of an option, or the name of an argument in the usage."""
     if isinstance(param, click.Option):
         return next((name for name in param.opts if name.startswith("--")), param.opts[0])
     return (param.metavar or param.human_readable_name).strip("[].")
 
 
 def _meant(error: click.NoSuchOption) -> str:
-    """A hint for an unknown option: the key of the scenario or the option that was meant."""
+    """Suggest the scenario key or the option that the user probably meant by an unknown option."""
     params = error.ctx.command.params if error.ctx else []
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
     if error.option_name == "--by" and "--shard" in known:
@@ -77,7 +77,7 @@ def _meant(error: click.NoSuchOption) -> str:
 
 
 def _keys_called(option: str) -> list[str]:
-    """The keys of a scenario whose name, or last part of it, is the option's."""
+    """Return the scenario keys whose name, or last component, equals the name of an option."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
 

@@ -1,4 +1,4 @@
-"""The scenarios that `raftfast compare` compares: those named, or variants of one."""
+"""Builds the scenarios for `raftfast compare`, from their names or as variants of one scenario."""
 
 from __future__ import annotations
 
@@ -28,15 +28,16 @@ _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
 _OPTION = "--strategy"
 _OWN = "its own"
-"""Stands for the scenario as it is, beside the strategies that are compared with it."""
+"""A placeholder for the unchanged scenario in a list of strategies to compare."""
 
 
 @dataclass(frozen=True)
 class Variant:
     """A scenario to compare.
 
-    keys: those that vary, each with the option that gave its value. label: a shorter name for
-    tables; empty if there is none.
+    Attributes:
+        keys: The keys that vary, each with the option that gave its value.
+        label: A shorter name for tables, or an empty string.
     """
 
     name: str
@@ -45,7 +46,8 @@ class Variant:
     label: str = ""
 
     def load(self) -> Scenario:
-        """The scenario. Raises InputError, with the option as its source for a varied value."""
+        """Load the scenario. If a varied value is invalid, the InputError names the option that
+        gave it."""
         try:
             return self.source.load(warns=False)
         except InputError as error:
@@ -57,9 +59,9 @@ class Variant:
 
 
 def load_all(sides: Sequence[Variant]) -> list[Scenario]:
-    """Return the scenarios, and name keys without an effect on stderr. Raises InputError.
+    """Load the scenarios, and warn on stderr about keys that have no effect. Raises InputError.
 
-    A parameter is meant for the strategies that have it, so one of them is enough.
+    A strategy parameter causes a warning only if none of the scenarios uses it.
     """
     scenarios = [side.load() for side in sides]
     plain = (x for x, side in zip(scenarios, sides, strict=True) if side.source.builtin is None)
@@ -75,10 +77,10 @@ def load_all(sides: Sequence[Variant]) -> list[Scenario]:
 def with_strategies(
     strategies: Sequence[str], words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]
 ) -> tuple[ScenarioSource, list[Axis]]:
-    """Return the common arguments and the axes with the values of --strategy.
+    """Add the values of --strategy to the common arguments or to the axes, and return both.
 
-    One strategy applies to everything that is compared. If nothing else is, or if the scenario has
-    a strategy of its own, the scenario as it is comes first. Raises InputError.
+    A single strategy applies to all compared scenarios. If there is nothing else to compare, or if
+    the scenario has its own strategy, the unchanged scenario is added as the reference.
     """
     if not strategies:
         return common, [*axes]
@@ -94,17 +96,20 @@ def with_strategies(
 
 
 def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
-    with suppress(InputError):  # The variants report it, unless they complete the scenario.
+    with suppress(InputError):  # If the error matters, loading the variants reports it.
         source = _source(words[0], common) if words else common
         return source.load(warns=False).strategy is not None
     return False
 
 
 def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> list[Variant]:
-    """The scenarios that the command line describes, in order. Raises InputError.
+    """Return the scenarios that the command line describes, in order. Raises InputError.
 
-    words: presets and scenario files. common: what applies to all; its path is a file that is
-    applied to presets, its preset the one that files start from. axes: those of -P and -L.
+    Args:
+        words: The presets and scenario files.
+        common: The arguments that apply to all scenarios. Its file is applied on top of presets,
+            and its preset is the base of files.
+        axes: The axes of -P and -L.
     """
     if not axes:
         if len(words) < 2:
@@ -121,7 +126,7 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
 
 
 def sides_of(words: Sequence[str], common: ScenarioSource) -> list[Variant]:
-    """The scenarios that words name, or the common one if there are no words."""
+    """Return the scenarios that `words` names, or the common scenario if `words` is empty."""
     if words:
         return [Variant(word, _source(word, common)) for word in words]
     return [Variant(common.path or common.preset or "the default scenario", common)]
@@ -136,7 +141,7 @@ def _too_few(words: Sequence[str]) -> str:
 
 
 def _source(word: str, common: ScenarioSource) -> ScenarioSource:
-    """The preset or file called `word`, combined with the common arguments."""
+    """Return the preset or file called `word`, combined with the common arguments."""
     if is_file(word):
         if is_database(word):
             raise InputError("is a results file; give it alone, with --by KEY", source=word)
@@ -184,7 +189,7 @@ def _variant(
             changes: dict[str, Any] = {_FIELDS[key]: str(value)}
             source = replace(source, **changes)
     if source.strategy != common.strategy:
-        # A formula among the -p options belongs to the scenario as it is.
+        # Drop a formula given with -p, because it belongs to the unchanged scenario only.
         kept = (x for x in source.overrides if x.partition("=")[0].strip() != "timeouts.formula")
         source = replace(source, overrides=tuple(kept))
     own = {key: value for key, value in values.items() if key not in _FIELDS}
@@ -200,7 +205,7 @@ def _variant(
 
 
 def _text(value: Any) -> str:
-    """A value nearly as typed: paths are relative to the working directory."""
+    """Return a value as the user would type it, with paths relative to the working directory."""
     from ..comparisons.sweep_points import text_of
 
     here = f"{Path.cwd()}{os.sep}"
@@ -208,7 +213,8 @@ def _text(value: Any) -> str:
 
 
 def named(reference: str | None, sides: Sequence[Variant]) -> str | None:
-    """The name of the reference; the value is enough if only one key varies."""
+    """Return the full name of the reference. If only one key varies, the user may give just its
+    value."""
     names = [side.name for side in sides]
     ends = [name for name in names if name.partition("=")[2] == reference and ", " not in name]
     return ends[0] if reference not in names and len(ends) == 1 else reference

@@ -1,4 +1,5 @@
-"""Writes results on stdout. Each module is a format of this name, whose `text` takes a report."""
+"""Writes results on stdout. Each module here implements one format, with a function
+`text(report)`."""
 
 from __future__ import annotations
 
@@ -19,19 +20,19 @@ FORMATS = (*dict.fromkeys(["table", "json", "csv", "md", *_MODULES]),)
 """The names of all formats. The first is the default."""
 
 _ALSO = {"text": "table"}
-"""Other names, for `raftfast trace`."""
+"""Aliases of formats, which `raftfast trace` accepts."""
 
 
 def write(report: Report, form: str) -> None:
     """Write a result on stdout in one of FORMATS."""
     text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
-    # Other formats are data, which must stay as it is unless a workflow would see it.
+    # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
     is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
     click.echo(without_commands(text) if is_shown else text, nl=False)
 
 
 def _is_for_github() -> bool:
-    """Whether the command that runs was given --github."""
+    """Return whether the current command was given --github."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.params.get("github"))
 

@@ -1,4 +1,4 @@
-"""CSV with a header."""
+"""The format csv, with a header row."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ if TYPE_CHECKING:
 
 
 def text(report: Report) -> str:
-    """The rows of a report, as `csv_text` writes them."""
+    """Return the rows of a report as CSV."""
     header, rows = report.csv()
     return csv_text([header, *rows])

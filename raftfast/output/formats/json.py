@@ -1,4 +1,4 @@
-"""Strict JSON in ASCII."""
+"""The format json: strict JSON that uses only ASCII."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ if TYPE_CHECKING:
 
 
 def text(report: Report) -> str:
-    """The document of a report, with the files that were read under "read".
+    """Return a report as JSON. The field "read" lists the files that were read.
 
-    Raises ValueError for a nan or infinity.
+    Raises ValueError if the report contains nan or infinity.
     """
     document = report.json()
     if isinstance(document, dict) and (read := readings()):

@@ -1,4 +1,4 @@
-"""Markdown, for pull requests."""
+"""The format md: Markdown, for pull requests."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong,
 
 
 def text(report: Report) -> str:
-    """The document of a report."""
+    """Return a report as Markdown."""
     headline, about, items = report.document().as_page()
     first, *lines = _lines(headline)
     lines = [f"{first} {markdown_text(about)}".strip(), *lines]

@@ -1,4 +1,4 @@
-"""Text for people, as wide as their terminal."""
+"""The format table: plain text that fits the terminal."""
 
 from __future__ import annotations
 
@@ -17,12 +17,14 @@ from ..reports.document import Aside, Chart, CodeText, Heading, Item, Lines, Rep
 from ..reports.words import WIDTH
 
 _WIDTH_MIN = 40
-_PROSE_MIN = 15
+_PROSE_MIN, _PROSE_MAX = 15, 120
 
 
 def text(report: Report) -> str:
-    """The document of a report, as wide as the terminal: 80 characters if stdout is none, unless
-    the environment has COLUMNS."""
+    """Return a report as text that fits the terminal.
+
+    If stdout is not a terminal, the width is the value of COLUMNS, or 80 characters.
+    """
     width = max(_WIDTH_MIN, get_terminal_size((WIDTH, 0)).columns)
     document = report.document(width)
     sections = [
@@ -40,13 +42,12 @@ def _lines(item: Item, width: int) -> list[str]:
     if isinstance(item, Lines):
         return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
     words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
-    lines = textwrap.wrap(words, min(width, WIDTH), break_on_hyphens=False)
+    lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
     return [_styled(line, kind) for line in lines]
 
 
 def _styled(line: str, kind: type[str]) -> str:
-    """A line, in bold or dim if stdout is a terminal with colours and NO_COLOR (no-color.org) is
-    not set."""
+    """Return a line in bold or dim type if the terminal supports it and NO_COLOR is not set."""
     style = {Strong: "bold", Aside: "dim"}.get(kind)
     wanted = not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
     if style and wanted and sys.stdout is not None and sys.stdout.isatty():
@@ -55,7 +56,8 @@ def _styled(line: str, kind: type[str]) -> str:
 
 
 def _table(table: Table, width: int) -> list[str]:
-    """Aligned columns; those beyond the width follow in another table, which repeats the first."""
+    """Return the lines of a table. Columns that do not fit move to a second table, which repeats
+    the first column."""
     heads = [
         ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
         for head in table.header
@@ -91,7 +93,8 @@ def _table(table: Table, width: int) -> list[str]:
 
 
 def _bars(chart: Chart) -> list[str]:
-    """A line per bin: its range, then a bar and a share for each histogram."""
+    """Return one line for each bin, with its range and with a bar and a percentage for each
+    histogram."""
     samples, names = chart.samples, chart.names
     block = "█" if _can_write("█") else "#"
     totals = [sum(counts) for counts in samples]
@@ -117,7 +120,7 @@ def _bars(chart: Chart) -> list[str]:
 
 
 def _share(count: int, total: int) -> str:
-    """A percentage that is 0 only if the count is."""
+    """Format a percentage so that it shows as 0 only if the count is 0."""
     share = 100 * count / total
     return "<0.01 %" if 0 < share < 0.01 else f"{share:5.2f} %"
 

@@ -1,4 +1,4 @@
-"""HTML of what a result says, for pages and notebooks."""
+"""Converts the parts of a report to HTML, for HTML reports and notebooks."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong,
 
 
 def fragment(report: Report) -> str:
-    """The document of a report, for a notebook."""
+    """Return a report as an HTML fragment for a notebook."""
     headline, about, items = report.document().as_page()
     first = f"{inline(headline)} {escape(about)}".strip()
     return "\n".join([f"<p>{first}</p>", *map(block, items), ""])
 
 
 def escape(text: str) -> str:
-    """Text that HTML does not interpret."""
+    """Escape text so that it is not interpreted as HTML."""
     return html.escape(in_line(text))
 
 
 def inline(text: str) -> str:
-    """Text in its paragraph, heading or cell."""
+    """Return the HTML for the text of a paragraph, a heading or a cell."""
     first, space, rest = text.strip().partition(" (")
     if isinstance(text, CodeText):
         return f"<code>{escape(first)}</code>{space}{escape(rest)}"
@@ -31,7 +31,7 @@ def inline(text: str) -> str:
 
 
 def block(item: OnPage) -> str:
-    """A paragraph, a table, or another part of a document."""
+    """Return the HTML for a paragraph, a table or another part of a document."""
     if isinstance(item, Table):
         head, *rows = (_row(item, row) for row in (item.header, *item.rows))
         return f"<table>\n<thead>\n{head}</thead>\n<tbody>\n{''.join(rows)}</tbody>\n</table>"
@@ -44,8 +44,8 @@ def block(item: OnPage) -> str:
 
 
 def _row(table: Table, row: Sequence[str]) -> str:
-    """A line of cells. One can be broken between a number and its interval, and the heading of a
-    column within a name such as election_ms.p99."""
+    """Return a table row. A cell may wrap before its interval, and a heading may wrap at the dots
+    of a name such as election_ms.p99."""
     words = {column % len(row) for column in table.left}
     cells = []
     for column, cell in enumerate(row):

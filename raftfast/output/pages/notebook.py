@@ -1,4 +1,4 @@
-"""Results in Python: as text, tables and pictures."""
+"""Displays results in Python sessions and notebooks, as text, tables and plots."""
 
 from __future__ import annotations
 
@@ -41,14 +41,15 @@ def report(result: Any) -> Report:
 
 
 def html(result: Any) -> str | None:
-    """The report of a result; None if there is none, for example of a closed sweep."""
+    """Return the report of a result as HTML, or None if it cannot be made, as for a closed
+    sweep."""
     with suppress(RaftfastError):
         return fragment(report(result))
     return None
 
 
 def text(result: Any) -> str | None:
-    """The same as a terminal shows it, without colours."""
+    """Return the report of a result as plain text, or None if it cannot be made."""
     with suppress(RaftfastError):
         return click.unstyle(table.text(report(result))).rstrip("\n")
     return None

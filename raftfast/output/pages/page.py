@@ -1,4 +1,4 @@
-"""Writes a result as one HTML file that needs no other one."""
+"""Writes a result as a self-contained HTML report."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ _BEFORE_UNIT = re.compile(r"(?<=\d) (?=%|(?:ms|s|min|h)\b)")
 
 
 def write_page(path: str | os.PathLike[str], report: Report, figure: Figure) -> None:
-    """Write a report as a page, completely or not at all: its headline and figure, all else that it
-    says, and its files, which are folded.
+    """Write a report as an HTML file, either completely or not at all.
 
+    The file shows the headline, the plot, the rest of the report, and the collapsed scenario files.
     Raises InputError if it cannot be written.
     """
     headline, about, items = report.document().as_page()
@@ -56,10 +56,10 @@ _COLOURS = {
     "#ffffff": "paper", "#000000": "ink", INK: "ink", FAINT: "faint", GRID: "grid",
     COLOURS[0]: "accent",
 }  # fmt: skip
-"""The colours that differ on a dark page, with their variables in page.css."""
+"""The colours that change in dark mode, with the names of their variables in page.css."""
 
 _HTML = """<figure>
-<div class="scroll" role="group" tabindex="0" aria-label="Picture; arrow keys read its values">
+<div class="scroll" role="group" tabindex="0" aria-label="Plot; arrow keys read its values">
 <div id="picture">
 {svg}
 <i hidden></i>
@@ -79,9 +79,9 @@ _STEPS = """<div id="steps">
 
 
 def to_html(figure: Figure, label: str) -> str:
-    """The figure without its title, for which the page has a heading.
+    """Return a plot as HTML. Its title is removed, because the report has a heading.
 
-    label: what the picture shows, for those who do not see it, with HTML characters escaped.
+    `label` describes the plot for screen readers, and must already be escaped.
     """
     figure.suptitle("")
     file = io.BytesIO()

@@ -1,1 +1,1 @@
-"""Pictures of results. matplotlib is imported only when one is drawn."""
+"""Plots of results. matplotlib is imported only when a plot is drawn."""

@@ -28,9 +28,9 @@ _LOG_RATIO = 20
 
 @style()
 def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
-    """The best point of each group with its interval, and its settings beside it.
+    """Draw the best point of each group with its interval, and write its settings beside it.
 
-    title, facts: those of `new_figure`.
+    `title` and `facts` are passed to `new_figure`.
     """
     facts += "".join(f"; only {condition}" for condition in ranking.where)
     facts += "; with 95 % intervals" if ranking.ends else ""
@@ -67,9 +67,9 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
 
 @style()
 def draw_frontier(result: SweepResult, ranking: Ranking, title: str, facts: str) -> Figure:
-    """All ranked points in two columns; steps join those of each group that no other one beats.
+    """Draw all ranked points as a scatter plot, and connect the unbeaten points of each group.
 
-    title, facts: those of `new_figure`.
+    `title` and `facts` are passed to `new_figure`.
     """
     assert ranking.frontier is not None
     names = ranking.by, ranking.frontier
@@ -102,7 +102,7 @@ def draw_frontier(result: SweepResult, ranking: Ranking, title: str, facts: str)
 
 
 def _zoom(axes: Axes, x: Floats, y: Floats) -> None:
-    """Show the frontier and its surroundings; hopeless points would squeeze it into a corner."""
+    """Zoom in on the frontier, which very bad points would otherwise squeeze into a corner."""
     if 0 < _LOG_RATIO * x.min() < x.max():
         plain_log_axis(axes)
         axes.set_xlim(x.min() / 1.3, x.max() * 2)
@@ -113,7 +113,7 @@ def _zoom(axes: Axes, x: Floats, y: Floats) -> None:
 
 
 def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> None:
-    """Label points, but none that is too close to the last labelled one."""
+    """Label the points, skipping those that are too close to the previous label."""
     shares = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
     last = (math.inf, math.inf)
     for place, share, label in zip(zip(x, y, strict=True), shares.tolist(), labels, strict=True):

@@ -1,4 +1,4 @@
-"""Pictures of checks: metrics over the versions of a baseline, and their changes against one."""
+"""Plots for checks: the history of metrics, and their changes from a baseline."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _PANELS_MAX, _TICKS_MAX, _ROWS_MAX = 6, 8, 24
 
 @style()
 def draw_history(history: History, title: str, facts: str) -> Figure:
-    """A panel for each trend, with the interval of each value and a line at each step."""
+    """Draw one panel for each metric, with the interval of each value and a line at each step."""
     first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
     trends = [trend for trend in history.trends if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
@@ -50,7 +50,8 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
 
 @style()
 def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure:
-    """The change of each result in per cent, with its interval and the bounds of its threshold.
+    """Draw the change of each result in per cent, with its interval and the bounds of its
+    threshold.
 
     Without a baseline, the intervals are drawn around the values themselves.
     """
@@ -86,7 +87,7 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
 
 @style()
 def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figure:
-    """The change of each named row in per cent, with its interval."""
+    """Draw the change of each benchmark in per cent, with its interval."""
     known = [(name, row) for name, row in rows if row.ratio is not None]
     shown = sorted(known, key=lambda pair: pair[1].p_corrected)[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"

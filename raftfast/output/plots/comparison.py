@@ -1,4 +1,4 @@
-"""Pictures of comparisons: distributions, and differences from a reference with their intervals."""
+"""Plots of comparisons: distributions, and differences from the reference with their intervals."""
 
 from __future__ import annotations
 
@@ -30,10 +30,13 @@ def draw_differences(
     dots: Sequence[tuple[int, float]] = (),
     margin: float = 0.06,
 ) -> None:
-    """Draw the difference in each row, from top to bottom.
+    """Draw the difference of each row, from top to bottom.
 
-    names: those of the rows. styles: the numbers of their line styles. dots: single differences
-    that a row stands for, with its number. margin: the free space at both sides, as a share.
+    Args:
+        names: The name of each row.
+        styles: The number of each row's line style.
+        dots: The individual differences behind the averages, each with the number of its row.
+        margin: The free space on both sides, as a fraction of the range.
     """
     factor = 100.0 if is_rate(metric) else 1.0
     scaled = [
@@ -72,10 +75,10 @@ def draw_effects(
     facts: str,
     label: Callable[[str], str] = str,
 ) -> Figure:
-    """The differences of each value of a key from the reference, in a panel for each metric.
+    """Draw how each value of a key differs from the reference, with one panel for each metric.
 
-    means: the mean over all groups of points, with its interval; a dot stands for each group.
-    title, facts: those of `new_figure`. label: returns the short name of a value.
+    `means` holds the averages over all groups of points, and each group is drawn as a dot. `label`
+    returns the short name of a value. `title` and `facts` are passed to `new_figure`.
     """
     shown = means[:_VALUES_MAX]
     rows = by_metric(map(compared.shown_rows, shown))
@@ -106,7 +109,7 @@ def draw_effects(
 
 
 SIDES_MAX = 12
-"""The largest number of scenarios in the plot. The first ones are drawn."""
+"""The maximum number of scenarios in a plot. Any further scenarios are left out."""
 
 _PANELS_MAX, _ROWS_MAX = 5, 30
 _LINE_CHARACTERS = 100
@@ -116,10 +119,9 @@ _LINE_CHARACTERS = 100
 def draw_comparison(
     compared: Compared, title: str, facts: str, label: Callable[[str], str] = str
 ) -> Figure:
-    """The distributions of the times of the scenarios, and their differences from the reference in
-    the most important metrics.
+    """Draw the distribution of times for each scenario, beside the differences in the main metrics.
 
-    title, facts: those of `new_figure`. label: returns the short name of a scenario.
+    `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
     """
     results = [side.result for side in compared.sides if side.result is not None][:SIDES_MAX]
     pairs = compared.pairs[: SIDES_MAX - 1]

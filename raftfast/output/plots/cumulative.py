@@ -1,4 +1,4 @@
-"""Pictures of distributions of times, with their 95 % band: of a run, and of measured elections."""
+"""Plots of cumulative distributions with 95 % bands, for simulated and measured elections."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from .readouts import explain
 from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_axis, shorten, style
 
 _POSITIONS = 600
-"""At how many times a curve is drawn: a step takes a hundredth of an inch."""
+"""The number of points on a curve. They are about a hundredth of an inch apart."""
 
 _TEXT_SHARE = 0.5
-"""The space for text to the right of p99 and of the limit, as a share of that to the left."""
+"""The room for text to the right of p99 or the time limit, relative to the width on its left."""
 
 _TIMES = {
     "cold-start": "until a leader was elected",
@@ -34,22 +34,23 @@ _LOG_RATIO = 8
 
 
 def column_of(result: Result) -> str:
-    """The column to draw: the time of the first election or, if a leader is there from the start,
-    that without a working leader."""
+    """Return the column to draw: the election time or, if the cluster starts with a leader, the
+    time without a working leader."""
     return "unavailable_ms" if result.scenario.scenario.kind == "steady" else "election_ms"
 
 
 def sample_of(result: Result, column: str) -> Sample:
-    """The times of all trials that have one or were censored; if there are none, of all trials."""
+    """Return the times of a column, including censored trials. Trials without a time are left out,
+    unless no trial has one."""
     times = result.samples[column]
     counted = ~np.isnan(times) | (result.samples["censored"] > 0)
     return Sample.of(times[counted] if counted.any() else times, result.scenario.stop.horizon_ms)
 
 
 def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = ()) -> None:
-    """Label the axes and choose the times that they show: up to p99, but not all of a long tail.
+    """Label the axes, and set a range of times that includes p99 but cuts off a long tail.
 
-    results: those of the samples; without any, the times were measured.
+    `results` holds the result behind each sample, and is empty for measured times.
     """
     ranges = [_range(sample) for sample in samples]
     low, high = min(x for x, _ in ranges), max(x for _, x in ranges)
@@ -72,7 +73,7 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
 
 
 def _range(sample: Sample) -> tuple[float, float]:
-    """The first time, and up to where to show the others."""
+    """Return the shortest time of a sample, and the longest time that the axis should show."""
     seen = sample.ascending[: sample.seen]
     if not seen.size:
         return 0.0, (1 + _TEXT_SHARE) * sample.limit
@@ -83,9 +84,9 @@ def _range(sample: Sample) -> tuple[float, float]:
 
 
 def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) -> None:
-    """Draw the share of trials that ended by each time, up to the limit; `set_axes` comes first.
+    """Draw the share of trials that had ended by each time. Call `set_axes` first.
 
-    shade: the opacity of the band.
+    `shade` is the opacity of the confidence band.
     """
     low, high = axes.get_xlim()
     if sample.seen < sample.size:
@@ -105,7 +106,7 @@ def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) ->
 
 
 def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
-    """Mark where trials were censored, if the axes show it."""
+    """Mark the time limit at which trials were censored, if it lies within the axes."""
     cut = [sample for sample in samples if sample.seen < sample.size]
     for limit in {sample.limit for sample in cut if sample.limit < axes.get_xlim()[1]}:
         axes.axvline(limit, color=FAINT, linestyle=":")
@@ -118,8 +119,8 @@ def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
 
 
 def mark_quantile(axes: Axes, sample: Sample, share: float, words: str) -> None:
-    """Mark a quantile and its interval, and write both beside it; nothing if there are too few
-    trials for an interval, or if the quantile is 0."""
+    """Mark and label a quantile and its interval. Nothing is drawn if the quantile is 0, or if
+    there are too few trials for an interval."""
     value, ends = sample.quantile(share), sample.interval(share)
     if value and None not in ends:
         draw_interval(axes, 100 * share, value, ends, color=INK)
@@ -129,7 +130,8 @@ def mark_quantile(axes: Axes, sample: Sample, share: float, words: str) -> None:
 
 
 def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> None:
-    """Two lines of text to the right of a point and below it, where no curve is."""
+    """Write two lines of text below and to the right of a point, where they cannot cover the
+    curve."""
     paper = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 1}
     how: dict[str, Any] = {"textcoords": "offset points", "va": "top", "bbox": paper}
     axes.annotate(first, (x, y), (8, -5), weight="bold", **how)
@@ -138,10 +140,10 @@ def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> Non
 
 @style()
 def draw_run(result: Result, title: str, facts: str) -> Figure:
-    """The distribution of the election times of a run or, with a leader from the start, of the time
-    without one.
+    """Draw the distribution of election times or, if the cluster starts with a leader, of the time
+    without a leader.
 
-    title, facts: those of `new_figure`.
+    `title` and `facts` are passed to `new_figure`.
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence")
     axes = figure.subplots()
@@ -161,9 +163,9 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
 
 @style()
 def draw_measured(samples: Mapping[str, Sample], title: str, facts: str) -> Figure:
-    """The distributions of the times in each file, with their medians.
+    """Draw the distribution and the median of the times in each file.
 
-    title, facts: those of `new_figure`.
+    `title` and `facts` are passed to `new_figure`.
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", made="Compared")
     axes = figure.subplots()

@@ -1,4 +1,4 @@
-"""Heat maps: a column of a sweep over two or more keys."""
+"""Heat maps that show one column of a sweep over two or more keys."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten
 from .sweep_columns import Dimension, PlottedColumn
 
 _TOGETHER_MAX = 12
-"""Keys with more values that vary together, such as random points, are drawn one by one."""
+"""The maximum number of values for keys that vary together in a heat map. With more values, as in a
+random sample, each key gets its own panel."""
 
 _PANELS_MAX = 9
 _TICKS_MAX = 15
@@ -35,10 +36,11 @@ _LOG_RATIO = 10
 _VECTORS_MAX = 2000
 
 _CHARACTERS, _UP_MAX = 65, 40
-"""The numbers of characters that fit below all panels together, and beside a row of panels."""
+"""The number of characters that fit below a whole row of panels, and the number that fit beside
+it."""
 
 _BEYOND = (0.7, 0.7, 0.7, 1.0)
-"""The colour of points without a value, as too many trials were censored."""
+"""The colour of points that have no value because too many of their trials were censored."""
 
 _DARK = 0.55
 _ON_DARK, _ON_LIGHT = "#fefefe", "#111111"
@@ -46,24 +48,26 @@ _ON_DARK, _ON_LIGHT = "#fefefe", "#111111"
 and its text, which are swapped in dark mode."""
 
 _TEXT_IN, _INTERVAL_IN = 0.42, 0.85
-"""The least widths of a cell with its value, and of one that also has the interval."""
+"""The minimum width of a cell that shows its value, and of a cell that also shows the interval."""
 
 _AROUND_IN, _CHARACTER_IN = 1.7, 0.08
-"""About the width of what is beside the cells, and of each character of their labels."""
+"""The approximate width of the margins around the cells, and of one character of a label."""
 
 _HEADING_MAX = 26
 
 _UNSURE = "~"
-"""Marks values that may be as good as the best one."""
+"""The mark for values that may be as good as the best value."""
 
 
 @dataclass(frozen=True)
 class Layout:
-    """The keys on the axes of a heat map, and those with a panel for each value.
+    """The assignment of swept keys to the axes and panels of a heat map.
 
-    x, y, facet: keys that the user has chosen, or None. order: the keys that matter most come
-    first; they have the places that are left, as far as they fit. All others have the value of the
-    best point.
+    Keys that get neither an axis nor panels are held at their value in the best point.
+
+    Attributes:
+        x, y, facet: The keys that the user chose, or None.
+        order: All keys, the most important first. They fill the remaining places in this order.
     """
 
     x: str | None = None
@@ -72,7 +76,7 @@ class Layout:
     order: Sequence[str] = ()
 
     def check(self, axes: Sequence[Axis]) -> None:
-        """Raise InputError if a chosen key does not vary by itself, or is chosen twice."""
+        """Raise InputError if a chosen key is not varied independently, or is chosen twice."""
         varying = [axis for axis in axes if len(axis) > 1]
         chosen: dict[int, str] = {}
         for option, key in self.chosen.items():
@@ -87,7 +91,7 @@ class Layout:
                 problem = "varies together with others; the plot has a panel for each key"
                 raise InputError(f"value {show(key)}: {problem}", key=option)
             if place in chosen:
-                problem = f"value {show(key)}: varies together with that of {chosen[place]}"
+                problem = f"value {show(key)}: varies together with the key of {chosen[place]}"
                 raise InputError(problem, key=option)
             if option == "--facet" and len(varying[place]) > _PANELS_MAX:
                 problem = f"has {len(varying[place])} values; at most {_PANELS_MAX} panels fit"
@@ -105,9 +109,9 @@ class Layout:
         return {option: key for option, key in named.items() if key is not None}
 
     def arrange(self, varying: Sequence[Axis], widths: Sequence[int]) -> tuple[int, int, list[int]]:
-        """The axes that go across and up, and those with panels.
+        """Return the indices of the sweep's axes to draw horizontally, vertically and as panels.
 
-        widths: the length of the longest label of each axis.
+        `widths` holds the length of the longest label of each axis.
         """
         places = {
             option: next(i for i, axis in enumerate(varying) if key in axis.keys)
@@ -134,17 +138,17 @@ class Layout:
 
 
 def is_scattered(axis: Axis) -> bool:
-    """Return whether several keys vary together over too many values for a grid, so that they are
-    drawn key by key."""
+    """Return whether an axis varies several keys together and has too many values for a heat
+    map."""
     return len(axis.keys) > 1 and len(axis) > _TOGETHER_MAX
 
 
 def draw_heat_maps(
     varying: Sequence[Axis], column: PlottedColumn, title: str, facts: str, layout: Layout
 ) -> Figure:
-    """The column over two axes, in a panel for each combination of others.
+    """Draw a column over two axes, with one panel for each combination of the other axes.
 
-    The title says which keys have the value of the best point in all panels.
+    The title names the keys that are held at their value in the best point.
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
@@ -157,7 +161,7 @@ def draw_heat_maps(
         if i not in (across, up, *others)
     ]
     held = f"Held fixed: {', '.join(fixed)}." if fixed else ""
-    # A page shows the picture without its title.
+    # Repeat this in the caption, because an HTML report shows the plot without its title.
     facts += "".join(f"; only {dimension}" for dimension in fixed)
 
     panels = list(itertools.product(*(range(shape[i]) for i in others)))
@@ -195,7 +199,7 @@ def draw_heat_maps(
 
 
 class _Cells:
-    """Draws cells of a given size, with their numbers if they fit."""
+    """Draws the cells of a heat map, and writes their values into them if there is room."""
 
     def __init__(self, column: PlottedColumn, width_in: float, height_in: float) -> None:
         known = column.value[np.isfinite(column.value)]
@@ -217,7 +221,7 @@ class _Cells:
         return text
 
     def draw(self, axes: Axes, places: NDArray[np.intp]) -> None:
-        """Draw the points at these places, from bottom to top."""
+        """Draw the points with these indices. The first row of indices is at the bottom."""
         axes.grid(False)
         axes.patch.set(**MISSING)
         colours = self.scale.to_rgba(self.column.value[places])
@@ -267,5 +271,6 @@ def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimensio
 
 
 def _fitted(label: str, characters: int) -> str:
-    """A label of limited length: first without the table of its key, then without its middle."""
+    """Shorten a label, first by dropping the table name of its key and then by cutting out its
+    middle."""
     return shorten(label if len(label) <= characters else short_name(label), characters)

@@ -1,4 +1,4 @@
-"""The values at the points of a plot, in words. HTML reports show them on hover and by keyboard."""
+"""Tooltips for the points of a plot. An HTML report shows them on hover and with the arrow keys."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from numpy.typing import ArrayLike
 
 Cells = Sequence[Sequence[str]]
 Readouts = list[tuple[float, float, str, Cells]]
-"""The points of a plot from left to right. Each has its distances from the left and the top, as
-shares of the plot's width and height, its text and its table."""
+"""The points of a series, from left to right. Each point has its position (as fractions of the
+width and height, from the top left), its text and its table."""
 
 
 class _Explained(Artist):
-    """Keeps what `explain` was told about points of its axes; it draws nothing."""
+    """An invisible artist that stores the tooltips for some points of its axes."""
 
     def __init__(
         self, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Cells]
@@ -32,15 +32,16 @@ class _Explained(Artist):
 def explain(
     axes: Axes, x: ArrayLike, y: ArrayLike, texts: Sequence[str], tables: Sequence[Cells] = ()
 ) -> None:
-    """Say in words what is at these points, which belong together, such as those of a line.
+    """Attach a tooltip to each point of a series, such as a line.
 
-    tables: more about each point, if the picture can be stepped through; the first row is a header.
+    If the reader can step through the plot, `tables` holds a table for each point, with its header
+    in the first row.
     """
     axes.add_artist(_Explained(x, y, texts, tables))
 
 
 def explained(figure: Figure) -> list[Readouts]:
-    """All points with words that are inside their axes. The figure must have been drawn."""
+    """Return all visible points that have a tooltip. The figure must already have been drawn."""
     readouts = []
     for artist in figure.findobj(_Explained):
         assert artist.axes is not None

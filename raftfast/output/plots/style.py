@@ -1,6 +1,6 @@
-"""The style that all pictures share, and how they are written to files.
+"""The style that all plots share, and the functions that save plots.
 
-A function that draws is decorated with `@style()` and returns a `Figure` from `new_figure`.
+Every drawing function is decorated with `@style()`, and returns a `Figure` made by `new_figure`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ...statistics.differences import Ends
 
 SUFFIXES = (".svg", ".png", ".pdf")
-"""The types of files that can be written."""
+"""The file types in which a plot can be saved."""
 
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 """The palette of Okabe and Ito, whose colours colour-blind readers can tell apart. Yellow is left
@@ -37,7 +37,8 @@ MISSING: dict[str, Any] = {"facecolor": "none", "edgecolor": FAINT, "hatch": "//
 """The style of an area without a result."""
 
 WIDTH_IN = 8.0
-"""The width of a plot. Text of 10 points is then legible in a README and on a slide."""
+"""The width of a plot in inches. At this width, 10-point text is legible in a README and on a
+slide."""
 
 _TITLE_MAX = 150
 """The number of characters that fit in two lines of a title."""
@@ -77,10 +78,7 @@ _STYLE: dict[Any, Any] = {
 
 @contextmanager
 def style() -> Iterator[None]:
-    """Draw in the style of raftfast, whatever the user's matplotlibrc says.
-
-    It is also a decorator, `@style()`, for functions that draw.
-    """
+    """Apply raftfast's style instead of the user's matplotlibrc. This also works as a decorator."""
     import matplotlib
 
     with matplotlib.rc_context():
@@ -92,11 +90,13 @@ def style() -> Iterator[None]:
 def new_figure(
     title: str, facts: str = "", height_in: float = 4.5, held: str = "", *, made: str = "Simulated"
 ) -> Figure:
-    """An empty figure; its `subplots` adds axes.
+    """Return a figure with a title and a caption, but without axes.
 
-    title: the finding, in a sentence; if it is too long, its last parts, after semicolons, are left
-    out. facts: what was simulated, in small print below the axes. held: a sentence that follows the
-    title and is never left out. made: what raftfast did.
+    Args:
+        title: The main finding. If it is too long, clauses after its semicolons are dropped.
+        facts: A description of what was simulated, for the caption.
+        held: A sentence to append to the title. It is never dropped.
+        made: The first word of the caption.
     """
     from matplotlib.figure import Figure
 
@@ -119,15 +119,15 @@ def new_figure(
 
 
 def line_style(number: int) -> dict[str, Any]:
-    """The colour and dashes of the line with this number, from 0: 28 different ones."""
+    """Return the colour and dashes for a line, counted from 0. There are 28 different styles."""
     dashes = DASHES[number // len(COLOURS) % len(DASHES)]
     return {"color": COLOURS[number % len(COLOURS)], "linestyle": dashes}
 
 
 def draw_interval(axes: Axes, y: float, value: float | None, ends: Ends, **style: Any) -> None:
-    """Draw a value and its interval from left to right.
+    """Draw a value with a horizontal line for its interval.
 
-    Where an end is not known, the line goes on to the edge of the axes and ends in an arrow. So set
+    If an end is unknown, the line runs to the edge of the axes and ends in an arrow. Therefore, set
     the limits of the axes first.
     """
     if style.get("linestyle", "-") != "-":
@@ -153,7 +153,8 @@ def plain_log_axis(axes: Axes) -> None:
 
 
 def shorten(text: str, most: int) -> str:
-    """A text in one line of at most `most` characters; if it is longer, without its middle."""
+    """Return a string as one line of at most `most` characters, cutting out its middle if
+    necessary."""
     text = in_line(text)
     if len(text) <= most:
         return text
@@ -161,12 +162,12 @@ def shorten(text: str, most: int) -> str:
 
 
 def with_unit(key: str) -> str:
-    """A key with its unit, which the names of a system's settings do not have."""
+    """Return a key, followed by its unit if it is a system's setting whose name lacks the unit."""
     return f"{key} (ms)" if is_time(key) else key
 
 
 def metric_name(metric: str) -> str:
-    """The name of a metric with its unit: "election time, p99 (ms)"."""
+    """Return the name of a metric with its unit, such as "election time, p99 (ms)"."""
     column, _, statistic = metric.partition(".")
     if column == "rate":
         return f"{statistic.replace('_', ' ')} (%)"
@@ -184,9 +185,9 @@ def write(figure: Figure, path: str | os.PathLike[str]) -> None:
 
 
 def save(figure: Figure, file: BinaryIO, form: str, *, selectable: bool = False) -> None:
-    """Write a figure as "svg", "png" or "pdf" to an open file.
+    """Write a figure to an open file, in the format "svg", "png" or "pdf".
 
-    selectable: whether an SVG has text as such, in the reader's font, and not as shapes.
+    If `selectable` is true, an SVG contains real text instead of outlines.
     """
     import matplotlib
 

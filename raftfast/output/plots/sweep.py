@@ -1,4 +1,5 @@
-"""The picture of `raftfast sweep` and `top`: a column of the results over the keys that vary."""
+"""The plot for `raftfast sweep` and `top`, which shows one column of the results over the swept
+keys."""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ from .style import COLOURS, MISSING, new_figure, shorten, style
 from .sweep_columns import Dimension, PlottedColumn
 
 ROWS_MAX = 30
-"""The largest number of points that are drawn below each other. The best ones are taken."""
+"""The maximum number of points in a plot with one row for each point. The best points are shown."""
 
 _PANELS_MAX, _LABEL_MAX = 9, 40
 _INTERVALS_MAX, _VECTORS_MAX = 500, 5000
@@ -39,12 +40,17 @@ def draw_sweep(
     where: Sequence[str] = (),
     layout: Layout | None = None,
 ) -> Figure:
-    """A column of the results with its intervals, over what varies.
+    """Draw a column of the results, with its intervals, over the swept keys.
 
-    One key with numbers gives a line, with other values a row for each, two or more keys heat maps,
-    and random points a panel for each key. title, facts: those of `new_figure`. largest: whether
-    large values are best. where: the conditions of `selection.ranked` on the points to draw.
-    layout: what goes where if several keys vary. Raises InputError for a column without numbers.
+    One numeric key gives a line plot, and any other single key gives one row for each value. Two or
+    more keys give heat maps, and random points give one panel for each key. Raises InputError if
+    the column is not numeric.
+
+    Args:
+        title, facts: The texts for `new_figure`.
+        largest: Whether large values are best.
+        where: Conditions that select the points to draw.
+        layout: The assignment of keys to axes and panels.
     """
     layout = layout or Layout()
     column = PlottedColumn.of(result, by, largest, where)
@@ -114,7 +120,7 @@ def _without_filtered(
 def _draw_rows(
     labels: Sequence[str], name: str, column: PlottedColumn, title: str, facts: str
 ) -> Figure:
-    """A row for each point."""
+    """Draw a row for each point."""
     order = np.argsort(-column.value if column.largest else column.value)
     if column.is_done.any():
         order = order[column.point[order] != FILTERED]
@@ -138,10 +144,10 @@ def _draw_rows(
 def _draw_values(
     axes: Axes, places: NDArray[np.float64], column: PlottedColumn, *, upright: bool
 ) -> None:
-    """Each value with its interval at a place: of the horizontal axis if `upright`.
+    """Draw each value with its interval. If `upright` is true, `places` are horizontal positions.
 
-    An arrow at the edge stands for a value, or the end of an interval, beyond the limit of the
-    trials.
+    An arrow at the edge of the plot stands for a value or an interval that exceeds the time limit
+    of the trials.
     """
     (axes.set_ylim if upright else axes.set_xlim)(column.range)
     if column.best < 0:
@@ -172,7 +178,7 @@ def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how:
 
 
 def _draw_line(axes: Axes, dimension: Dimension, column: PlottedColumn) -> None:
-    """The column over a key with numbers, joined by a line."""
+    """Draw the column as a line over one numeric key."""
     x = dimension.set_x_axis(axes)
     _draw_values(axes, x, column, upright=True)
     order = np.argsort(x)
@@ -186,7 +192,7 @@ def _draw_line(axes: Axes, dimension: Dimension, column: PlottedColumn) -> None:
 def _draw_by_key(
     varying: Sequence[Axis], column: PlottedColumn, title: str, facts: str, order: Sequence[str]
 ) -> Figure:
-    """All points over every key: a panel for each, in this order."""
+    """Draw one panel for each key, in the given order. Every panel shows all points."""
     positions = np.unravel_index(np.arange(column.value.size), [len(axis) for axis in varying])
     keys = [
         (Dimension.of((key,), (values,)), at)

@@ -1,4 +1,4 @@
-"""The columns and the keys of a sweep, as pictures show them."""
+"""Prepares the columns and the keys of a sweep for plotting."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _EXPLAINED_MAX = 1000
 
 @dataclass(frozen=True)
 class PlottedColumn(GridColumn):
-    """A column with its name. largest: whether large values are best."""
+    """A column of a sweep with its name, and with `largest` set if large values are best."""
 
     name: str
     largest: bool
@@ -38,10 +38,9 @@ class PlottedColumn(GridColumn):
     def of(
         cls, result: SweepResult, name: str, largest: bool, where: Sequence[str] = ()
     ) -> PlottedColumn:
-        """The column for every combination of the axes, the last one varying fastest, then for
-        every [[point]]. Rates are in per cent. Only points that meet `where` have results.
+        """Read a column as `GridColumn.read` does, but with rates in per cent.
 
-        A column without intervals has itself as both ends. Raises InputError if it has no numbers.
+        Raises InputError if the column is not numeric.
         """
         column = GridColumn.read(result, name, largest=largest, where=where)
         factor = 100 if is_rate(name) else 1
@@ -55,41 +54,42 @@ class PlottedColumn(GridColumn):
 
     @property
     def label(self) -> str:
-        """The name for an axis, with the unit."""
+        """The axis label, with the unit."""
         return metric_name(self.name)
 
     @property
     def is_done(self) -> NDArray[np.bool_]:
-        """Where there is a result."""
+        """A mask of the points that have a result."""
         return np.asarray(self.point >= 0)
 
     @property
     def is_missing(self) -> NDArray[np.bool_]:
-        """Where a point was excluded, has failed or is not finished."""
+        """A mask of the points that were excluded, have failed or are not finished."""
         return np.asarray(self.point == MISSING)
 
     @property
     def is_beyond(self) -> NDArray[np.bool_]:
-        """Where there are results but no value, as too many trials were censored."""
+        """A mask of the finished points that have no value because too many trials were
+        censored."""
         return np.asarray(self.is_done & np.isnan(self.value))
 
     @property
     def best(self) -> int:
-        """The place of the best value; -1 if there is none."""
+        """The index of the best value, or -1 if there is no value."""
         if not np.isfinite(self.value).any():
             return -1
         return int(np.nanargmax(self.value) if self.largest else np.nanargmin(self.value))
 
     @property
     def may_be_best(self) -> NDArray[np.bool_]:
-        """Whether each interval overlaps that of the best value."""
+        """A mask of the points whose interval overlaps the interval of the best point."""
         low, high = self.low[self.best], self.high[self.best]
         known = np.isfinite(self.value)
         return np.asarray(known & ~(self.low > high) & ~(self.high < low))
 
     @property
     def colours(self) -> NDArray[np.str_]:
-        """The colour of each place: the best one stands out."""
+        """The colour of each point. The best point has a different colour."""
         return np.where(np.arange(self.value.size) == self.best, COLOURS[1], COLOURS[0])
 
     @property
@@ -107,7 +107,7 @@ class PlottedColumn(GridColumn):
         return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
 
     def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
-        """Say in words which point is at each position."""
+        """Attach a tooltip with its keys and its value to each point."""
         shown = np.flatnonzero(np.isin(self.point, self.ranked[:_EXPLAINED_MAX]))
         texts = []
         for i in shown:
@@ -120,7 +120,8 @@ class PlottedColumn(GridColumn):
         explain(axes, x[shown], y[shown], texts)
 
     def drawn_ends(self) -> tuple[Floats, Floats]:
-        """The ends of each interval to draw: to the edge of the axis where one is not known."""
+        """Return the ends of the intervals to draw. An unknown end is placed at the edge of the
+        axis."""
         bottom, top = self.range
         low = np.where(np.isnan(self.low), np.where(self.is_beyond, top, bottom), self.low)
         return low, np.where(np.isnan(self.high), top, self.high)
@@ -132,7 +133,8 @@ _LOG_RATIO = 10
 
 
 def label_of(value: Any) -> str:
-    """A value of a key as a short label: [600, 1200] is "600\N{EN DASH}1200"."""
+    """Return the value of a key as a short label. A range is written with a dash between its
+    ends."""
     if isinstance(value, list) and len(value) == 2 and all(map(_is_number, value)):
         return f"{value[0]:g}\N{EN DASH}{value[1]:g}"
     if isinstance(value, str):
@@ -146,7 +148,8 @@ def _is_number(value: object) -> bool:
 
 @dataclass(frozen=True)
 class Dimension:
-    """Keys that vary together. `numbers` has the values if there is one key, with numbers only."""
+    """One or more keys that vary together. If there is a single numeric key, `numbers` holds its
+    values."""
 
     name: str
     labels: Sequence[str]
@@ -154,7 +157,7 @@ class Dimension:
 
     @classmethod
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
-        """The dimension of keys with these values."""
+        """Return the dimension of keys with these values."""
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))
@@ -165,20 +168,20 @@ class Dimension:
 
     @property
     def label(self) -> str:
-        """The name for an axis, with its unit."""
+        """The axis label, with the unit."""
         return with_unit(self.name)
 
     def _is_logarithmic(self) -> bool:
-        """Whether the numbers are spread more evenly on a logarithmic axis."""
+        """Return whether the numbers are spread more evenly on a logarithmic axis."""
         if self.numbers is None or not 0 < _LOG_RATIO * min(self.numbers) < max(self.numbers):
             return False
         low, high, median = min(self.numbers), max(self.numbers), float(np.median(self.numbers))
         return median**2 < math.sqrt(low * high) * (low + high) / 2
 
     def set_x_axis(self, axes: Axes) -> NDArray[np.float64]:
-        """Label the horizontal axis, and return the place of each value on it.
+        """Label the horizontal axis, and return the position of each value on it.
 
-        Without numbers, equal labels have the same place.
+        Values that are not numbers share a position if their labels are equal.
         """
         labels = {label: place for place, label in enumerate(dict.fromkeys(self.labels))}
         places = np.array(self.numbers or [*map(labels.__getitem__, self.labels)], dtype=np.float64)

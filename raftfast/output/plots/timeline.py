@@ -1,4 +1,4 @@
-"""The picture of `raftfast trace`: one election, with a lane for each server."""
+"""The plot for `raftfast trace`: the timeline of one election, with a lane for each server."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
+from ..._util.wording import counted
 from ...runs.traces.timeline import (
     STATE_HEADER,
     Arrow,
@@ -52,7 +53,8 @@ _MESSAGES: dict[str, tuple[str, Any, float]] = {
     "vote refused": (COLOURS[1], "-", 0.9),
     "vote granted": (COLOURS[2], "-", 1.8),
 }
-"""Colours, dashes and widths. Answers differ also without colours, as readers count votes."""
+"""The colour, dashes and width of each kind of message. Granted votes are wider, so that they can
+be counted without colour."""
 
 _LATE = "too late"
 _FATES: dict[str, dict[str, Any]] = {
@@ -68,21 +70,20 @@ _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
 
 _AXES_IN = WIDTH_IN - 0.6
 _CAPTION_IN = 0.95
-"""The least width of a caption."""
+"""The minimum width of a caption, in inches."""
 
 _EXPLAINED_MAX = 1000
-"""The largest number of events that an HTML report explains. The first ones are taken."""
+"""The maximum number of events that a reader can step through in an HTML report."""
 
 _LINE_IN, _CHARACTER_IN = 0.135, 0.062
-"""The size of small text."""
+"""The line height and the character width of small text, in inches."""
 
 
 @style()
 def draw_timeline(transcript: Transcript) -> Figure:
-    """The election of a trial; if it has several, the one that took longest.
+    """Draw the election of a trial or, if the trial has several, the longest election.
 
-    A time is at `time_axis(timeline(transcript)).position(at_ms)` on the horizontal axis of the
-    first axes.
+    `time_axis(timeline(transcript)).position(at_ms)` gives the horizontal position of a time.
     """
     shown = timeline(transcript)
     axis = time_axis(shown)
@@ -90,6 +91,9 @@ def draw_timeline(transcript: Transcript) -> Figure:
     lines = max((len(text) for _, _, text in captions), default=0)
     height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
     part = "; only the longest election is shown" * (shown.from_ms > 0)
+    labelled = {line for _, _, text in captions for line in text}
+    if hidden := sum(x.heading not in labelled for x in shown.captions if x.heading):
+        part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
     figure = new_figure(shown.finding, transcript.heading + part, height_in)
     axes, below = figure.subplots(2, height_ratios=(1, 0.001))
     axes.set_xlim(0, 1)
@@ -120,7 +124,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
 
 
 def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
-    """Say in words what happens at each moment, and what each server then knows."""
+    """Attach a tooltip to each event, with the state of every server at that moment."""
     moments = [state for state in server_states(transcript) if axis.shows(state[0].at_ms)]
     moments = moments[:_EXPLAINED_MAX]
     events = [event for event, _ in moments]
@@ -137,14 +141,14 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
 
 
 def time_axis(shown: Timeline) -> TimeAxis:
-    """The time axis of the picture."""
+    """Return the time axis for a timeline."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
     messages = messages or arrived[: 3 * shown.servers]
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
-    # A wait is short against the whole and against timeouts, but messages can take long.
+    # Fold gaps that are long compared with the timeline or a timeout, but never a message delay.
     timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
     wait_ms = max(
@@ -172,7 +176,7 @@ def _draw_stretches(
 
 
 def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> None:
-    """The time that is left, as the height of an area."""
+    """Draw each election timer as an area whose height is the time left."""
     areas = []
     for timer in timers:
         between = axis.times[(axis.times > timer.from_ms) & (axis.times < timer.to_ms)]
@@ -189,8 +193,8 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> 
 
 
 def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> None:
-    """Arrows from sender to receiver. A lost message ends before the next lane, and a late one at
-    the end of the axis, before the lane of its receiver."""
+    """Draw each message as an arrow from sender to receiver. The arrow of a lost message ends
+    before the next lane, and the arrow of a late message ends at the edge of the plot."""
     for kind, (colour, dashes, width) in _MESSAGES.items():
         matching = [message for message in messages if message.kind == kind]
         if not matching:
@@ -207,7 +211,7 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
         axes.add_collection(
             LineCollection([*lines], label=kind, linestyle=dashes, linewidth=width, **how)
         )
-        # Arrows cannot be dashed: of these, only the heads are wide enough to be seen.
+        # Arrows cannot be dashed, so draw them too thin to see and use only their heads.
         axes.quiver(
             *begin[~late].T, *way[~late].T, angles="xy", scale_units="xy", scale=1, units="inches",
             width=2e-4, headwidth=360, headlength=420, headaxislength=360, **how,
@@ -219,7 +223,7 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
 
 
 def _draw_times(axes: Axes, axis: TimeAxis) -> None:
-    """When each scene begins, and how long the waits between them are."""
+    """Label the start of each burst of events, and the length of each wait between bursts."""
     ticks: dict[float, str] = {}
     for at_ms in (*(begin for begin, _ in axis.scenes), axis.scenes[-1][1]):
         x = axis.position(at_ms)
@@ -239,9 +243,9 @@ def _draw_times(axes: Axes, axis: TimeAxis) -> None:
 
 
 def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float, list[str]]]:
-    """For each caption that fits: the position of its time, its left edge, and its lines.
+    """Place the captions that fit, and return the time position, left edge and lines of each.
 
-    It begins at its time, or as near as the other captions permit.
+    A caption begins at its time, or as close to it as the other captions allow.
     """
     width = _CAPTION_IN / _AXES_IN
     while len(captions) * width > 1:
@@ -276,17 +280,19 @@ def _draw_captions(
 _SCENES_MAX = 8
 _FOLD_WIDTH, _FOLDS_WIDTH_MAX = 0.2, 0.45
 _END = 0.97
-"""The position of the last time: to the right of it, one can see how things are then."""
+"""The horizontal position of the last event. The room to its right shows the final state."""
 
 
 class TimeAxis:
-    """Maps times in ms to positions from 0 to 1.
+    """Maps times in ms to horizontal positions from 0 to 1.
 
-    What happens at short intervals is a scene. The waits between scenes are folded: they take
-    little space. If there are too many scenes, some in the middle are folded, too, but rather those
-    without a mark.
+    A burst of events in quick succession is called a scene. The waits between scenes are folded, so
+    that they take little room. If there are too many scenes, some in the middle are folded too,
+    preferably those without a caption.
 
-    `scenes` and `folds` are pairs (from_ms, to_ms). `times` are all instants in scenes.
+    Attributes:
+        scenes, folds: The start and end of each scene and each fold, in ms.
+        times: The times of all events in scenes.
     """
 
     def __init__(
@@ -296,8 +302,14 @@ class TimeAxis:
         ends: tuple[float, float],
         wait_ms: float,
     ) -> None:
-        """instants: when something happens, in ms. marks: the more important instants. ends: the
-        first and the last time. wait_ms: how long a wait is at least."""
+        """Build the axis. All times are in ms.
+
+        Args:
+            instants: The times of all events.
+            marks: The times of the important events.
+            ends: The first and the last time to show.
+            wait_ms: The shortest gap that separates two scenes.
+        """
         marks = {*marks, *ends}
         times = np.array(sorted({*instants, *marks}))
         times = times[(times >= ends[0]) & (times <= ends[1])]
@@ -308,7 +320,7 @@ class TimeAxis:
         self.folds = [(begin, end) for (_, begin), (end, _) in pairwise(self.scenes)]
         gaps = np.diff(self.times)
         is_fold = np.isin(self.times[:-1], [begin for begin, _ in self.folds])
-        # Roots, as some messages take a hundred times as long as others.
+        # Compress the gaps, because some messages take a hundred times as long as others.
         widths = np.where(is_fold, gaps**0.5, gaps**0.3)
         folds_width = min(_FOLDS_WIDTH_MAX, _FOLD_WIDTH * len(self.folds))
         widths[is_fold] *= folds_width / (widths[is_fold].sum() or 1.0)
@@ -317,18 +329,19 @@ class TimeAxis:
         self._positions *= _END / (self._positions[-1] or 1.0)
 
     def position(self, at_ms: float) -> float:
-        """The position of a time: 0 if it is before the first one, 1 if it is after the last."""
+        """Return the position of a time. Times before the axis give 0, and times after it give
+        1."""
         return float(np.interp(at_ms, self.times, self._positions, right=1.0))
 
     def shows(self, at_ms: float) -> bool:
-        """Whether a time is on the axis and not in a fold."""
+        """Return whether a time is on the axis and not in a fold."""
         return any(begin <= at_ms <= end for begin, end in self.scenes)
 
 
 def _most_important(
     scenes: Sequence[NDArray[np.float64]], marks: NDArray[np.float64]
 ) -> list[NDArray[np.float64]]:
-    """At most _SCENES_MAX scenes, in order."""
+    """Return the `_SCENES_MAX` most important scenes, in chronological order."""
     order = [
         (not np.isin(scene, marks).any(), min(i, len(scenes) - 1 - i), i)
         for i, scene in enumerate(scenes)

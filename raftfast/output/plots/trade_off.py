@@ -1,4 +1,4 @@
-"""Pictures of fast failover against few needless elections, for `raftfast tune` and
+"""Plots of the trade-off between failover time and needless elections, for `raftfast tune` and
 `compare --stalls`."""
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ from .readouts import explain
 from .style import COLOURS, FAINT, new_figure, plain_log_axis, shorten, style, with_unit
 
 _LEAST = 0.01
-"""Needless elections a month: fewer are drawn as these, as the axis is logarithmic."""
+"""The left edge of the logarithmic axis, in needless elections a month. Lower rates are drawn
+here."""
+_LEAST_NOTE = f"; rates below {_LEAST} a month are drawn at {_LEAST}"
 _NAME_CHARACTERS = 30
 
 
@@ -23,15 +25,15 @@ _NAME_CHARACTERS = 30
 def draw_frontier(
     prices: Sequence[Price], title: str, facts: str, label: Callable[[str], str] = str
 ) -> Figure:
-    """Each side as a point; a line joins those that no other one beats.
+    """Draw each scenario as a point, and connect the scenarios that no other scenario beats.
 
-    title, facts: those of `new_figure`. label: returns the short name of a side.
+    `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
     """
     ordered = sorted(prices, key=lambda price: price.expectation.failover_ms)
-    figure = new_figure(title, facts)
+    x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
+    figure = new_figure(title, facts + _LEAST_NOTE * (_LEAST in x))
     axes = figure.subplots()
     plain_log_axis(axes)
-    x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
     y = [price.expectation.failover_ms / 1000 for price in ordered]
     best = [i for i, price in enumerate(ordered) if not price.beaten_by]
     axes.plot([x[i] for i in best], [y[i] for i in best], color=COLOURS[0], linewidth=1)
@@ -48,7 +50,7 @@ def draw_frontier(
     explain(axes, x, y, [f"{label(price.name)}\n{_words(price.expectation)}" for price in ordered])
     axes.set_ylim(0, 1.15 * max(y))
     axes.margins(x=0.2)
-    axes.set_title("Lower and further left is better. Hollow: another one is better in both")
+    axes.set_title("Lower and further left is better. Hollow points are beaten in both respects")
     axes.set_xlabel("needless elections a month")
     axes.set_ylabel("average time to replace a leader (s)")
     return figure
@@ -56,10 +58,10 @@ def draw_frontier(
 
 @style()
 def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
-    """Draw the needless elections of each option against its failover time, or against its time
-    without a leader if that is the goal.
+    """Draw the needless elections of each option against its failover time or, if the goal is
+    availability, against its time without a leader.
 
-    title, facts: those of `new_figure`.
+    `title` and `facts` are passed to `new_figure`.
     """
     options = advice.options
     x = [max(_LEAST, option.expectation.needless_per_month) for option in options]
@@ -75,7 +77,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; dashed: extrapolated to longer stalls than in the logs"
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
-    figure = new_figure(title, facts)
+    figure = new_figure(title, facts + _LEAST_NOTE * (_LEAST in x))
     axes = figure.subplots()
     plain_log_axis(axes)
     axes.plot(x[:known], y[:known], color=COLOURS[0])

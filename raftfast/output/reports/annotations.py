@@ -1,4 +1,4 @@
-"""The annotations of a check on GitHub: one for each cause, where it is."""
+"""GitHub annotations for a check. Each names one cause and points to its line in a file."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario
 
 ANNOTATIONS_MAX = 10
-"""GitHub shows no more annotations per step and level."""
+"""The maximum number of annotations that GitHub shows for each step and level."""
 
 _BEFORE = " in the baseline, "
 _SHOWN = 3
@@ -40,10 +40,10 @@ class _Cause(NamedTuple):
 
 
 def of_report(report: CheckRun) -> list[str]:
-    """At most ANNOTATIONS_MAX workflow commands, one for each change that has an effect.
+    """Return a workflow command for each change that has an effect, up to ANNOTATIONS_MAX.
 
-    Violations of safety and breached thresholds are errors. Undecided thresholds are warnings, and
-    so are changes that breach none: the baseline lacks them.
+    Safety violations and breached thresholds are errors. Undecided thresholds are warnings. A
+    change that breaches no threshold is also a warning, because the baseline is then out of date.
     """
     by_cause: dict[tuple[bool, _Cause], list[tuple[str, str]]] = {}
     for checked in report.checked:
@@ -70,7 +70,7 @@ def of_report(report: CheckRun) -> list[str]:
 
 
 def of_error(error: RaftfastError, checklist: str) -> str:
-    """The workflow command for an error that ended the check of this file."""
+    """Return the workflow command for an error that aborted the check of this file."""
     place = None
     if isinstance(error, StaleError):
         place = key_lines.of_key(checklist, error.scenario, error.key)
@@ -80,7 +80,7 @@ def of_error(error: RaftfastError, checklist: str) -> str:
 
 
 def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool, list[str]]:
-    """Whether a scenario fails the check, and what is wrong; nothing if all is well."""
+    """Return whether a scenario fails the check, and a list of its problems, which may be empty."""
     if checked.record.violations:
         return True, [f"safety violated: {checked.broken}"]
     if checked.breaches:
@@ -94,7 +94,8 @@ def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool,
 
 
 def _is_notable(result: CheckResult) -> bool:
-    """Whether to warn: some metrics of "*" are always undecided, and throughput often is."""
+    """Return whether an undecided result deserves a warning. Results for "*" and for throughput do
+    not, because some of them are nearly always undecided."""
     return result.status == UNDECIDED and result.has_own_threshold and result.metric != THROUGHPUT
 
 
@@ -105,7 +106,7 @@ def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) 
 
 
 def _first(texts: list[str], what: str) -> list[str]:
-    """The first texts, and how many more of `what` there are."""
+    """Return the first few texts, followed by the number of texts that were left out."""
     more = len(texts) - _SHOWN
     return [*texts[:_SHOWN], f"{more} more {what}"] if more > 0 else texts
 
@@ -127,7 +128,8 @@ def _effect(result: CheckResult, lasting_ms: float | None) -> str:
 
 
 def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
-    """Why a scenario is not as before: its changed keys, in the words of its system."""
+    """Return why a scenario differs from the baseline, naming changed keys as its system names
+    them."""
     source, scenario = report.checklist.source, checked.entry.scenario
     if checked.reference is None or (checked.same and not checked.changes):
         metric = next((breach.metric for breach in checked.breaches), "")
@@ -143,9 +145,10 @@ def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
 def described(
     scenario: Scenario, before: Record, changes: Iterable[str]
 ) -> Iterator[tuple[str, str]]:
-    """Each changed key with a text such as "election-timeout 1000 -> 500".
+    """Yield each changed key with a description such as "election-timeout 1000 -> 500".
 
-    changes: those of `baseline.changes`. Settings of the system replace the keys that they set.
+    `changes` comes from `baseline.changes`. If a setting of the system determines some keys, the
+    setting is named instead of those keys.
     """
     declared, now = scenario.declared_settings, scenario.given_settings
     behind = {key for name in scenario.settings for key in declared[name].sets}
@@ -163,14 +166,15 @@ def described(
 
 
 def _message(cause: str, effects: Sequence[tuple[str, str]]) -> str:
-    """The cause and its effect, with the names of the scenarios if there are several."""
+    """Join a cause and its effects into a message, which names the scenarios if there are
+    several."""
     several = len(effects) > 1
     texts = [f"{effect} ({name})" if several else effect for name, effect in effects]
     return ": ".join(filter(None, [cause, "; ".join(_first(texts, "scenarios"))]))
 
 
 def _command(is_error: bool, place: Place | None, title: str, words: str) -> str:
-    """A command of a workflow. GitHub wants paths from the root of the repository."""
+    """Return a workflow command. Its path is relative to the repository, as GitHub requires."""
     properties = [f"title={_property(title)}"]
     if place is not None and place.line is not None:
         properties.insert(0, f"line={place.line}")
@@ -180,7 +184,7 @@ def _command(is_error: bool, place: Place | None, title: str, words: str) -> str
 
 
 def _from_workspace(path: str) -> str:
-    """The path relative to the root of the repository, if it is inside."""
+    """Return a path relative to the root of the repository, if the path lies within it."""
     root = os.environ.get("GITHUB_WORKSPACE")
     if not root:
         return path
@@ -192,10 +196,10 @@ def _from_workspace(path: str) -> str:
 
 
 def _data(text: str) -> str:
-    """Text as a workflow command's message."""
+    """Escape text for the message of a workflow command."""
     return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
 
 
 def _property(text: str) -> str:
-    """Text as a workflow command's property."""
+    """Escape text for a property of a workflow command."""
     return _data(text).replace(":", "%3A").replace(",", "%2C")

@@ -1,4 +1,5 @@
-"""How the benchmarks, or the groups of rows, in files of measured elections differ."""
+"""The report that compares files of measured elections with several benchmarks or groups of
+rows."""
 
 from __future__ import annotations
 
@@ -20,7 +21,8 @@ _NAMED = 5
 
 @dataclass
 class BenchmarksReport(Report):
-    """A row for each benchmark. unmatched: those that cannot be compared, by their file."""
+    """A report with one row for each benchmark. `unmatched` lists, for each file, the benchmarks
+    that could not be compared."""
 
     reports: Mapping[str, FilesReport]
     unmatched: Mapping[str, Sequence[str]]
@@ -72,7 +74,8 @@ class BenchmarksReport(Report):
             yield from ((name, report, other) for other in report.others if other.path == path)
 
     def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
-        """The row that decides each benchmark, after that of its failures if it has any."""
+        """Yield the main comparison of each benchmark, preceded by the comparison of its failed
+        elections if it has any."""
         for name, report, other in self._sides(path):
             if failures := other.row("censored"):
                 yield f"{name}, no leader", failures
@@ -85,8 +88,8 @@ class BenchmarksReport(Report):
         total = counted(sum(1 for _ in self._sides(path)), "benchmark")
         first = next(iter(self.reports.values())).first.path
         phrases = {
-            "more failures": "elects no leader more often", "slower": "is slower",
-            "faster": "is faster", "fewer failures": "elects no leader less often",
+            "more failures": "fails to elect a leader more often", "slower": "is slower",
+            "faster": "is faster", "fewer failures": "fails to elect a leader less often",
         }  # fmt: skip
         parts = [f"{words} in {verdicts.count(x)}" for x, words in phrases.items() if x in verdicts]
         if not parts:
@@ -102,7 +105,7 @@ class BenchmarksReport(Report):
             "the distribution of one benchmark, add --column NAME."
         )
         if any(report.are_means for report in self.reports.values()):
-            yield "Where each time is the mean of several iterations, the means are compared."
+            yield "For benchmarks that report averages of several iterations, means are compared."
 
 
 def _verdict(row: Comparison) -> str:

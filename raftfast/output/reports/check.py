@@ -18,7 +18,7 @@ from .words import WIDTH, shell
 
 _CSV_HEADER = (
     "scenario", "metric", "threshold", "status", "reference", "value", "ci95_low", "ci95_high",
-    "more_trials", "digest", "reference_digest",
+    "more_trials", "digest", "reference_digest", "difference",
 )  # fmt: skip
 
 _DIGEST_SHOWN = 16
@@ -31,9 +31,11 @@ CheckResults = Sequence["CheckResult"]
 
 @dataclass
 class CheckReport(Report):
-    """The report of `raftfast check`; `saved` is the file of the new baseline.
+    """The report of `raftfast check`.
 
-    is_verbose: whether it shows each metric that changed without a threshold.
+    Attributes:
+        saved: The path of the new baseline, if one was saved.
+        is_verbose: Whether to list each changed metric that has no threshold.
     """
 
     report: CheckRun
@@ -57,12 +59,14 @@ class CheckReport(Report):
         return Document(sections, [self._title()])
 
     def json(self) -> object:
-        """Values for github-action-benchmark."""
+        """Return the values in the format of github-action-benchmark."""
         return benchmarks(self.report)
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        """A row per threshold and changed metric. The interval is that of the change, or without a
-        baseline that of the value."""
+        """Return a row for each threshold and each changed metric.
+
+        The interval belongs to the difference or, if there is no baseline, to the value.
+        """
         rows = []
         for checked in self.report.checked:
             reference = None if checked.reference is None else checked.reference.digest
@@ -78,8 +82,8 @@ class CheckReport(Report):
         return draw_check(gated, self._headline(), self._title())
 
     def _groups(self) -> Iterator[tuple[str, CheckResults, CheckResults, CheckedScenario | None]]:
-        """The heading, the results to show one by one, and the others of each scenario, and of
-        measured elections."""
+        """Yield for each scenario and each set of measured elections, yield a heading, the results
+        to list, and the results to summarise."""
         for checked in self.report.checked:
             heading = f"{checked.name}: {_how(checked)}"
             yield heading, *_split_rest(checked, self.is_verbose), checked
@@ -87,7 +91,7 @@ class CheckReport(Report):
             yield _elections(part, self.report.baseline is not None), part.results, (), None
 
     def _results(self) -> Iterator[Sequence[Item]]:
-        """The results of each scenario, a line each if it fits."""
+        """Yield the results of each scenario, with one line for each result if it fits."""
         for heading, shown, rest, checked in self._groups():
             lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
             lines += (line for result in shown for line in _result_lines(result))
@@ -115,7 +119,7 @@ class CheckReport(Report):
         return ["Differences from the baseline:", *lines] if lines else []
 
     def _headline(self) -> str:
-        """The most important result in one sentence."""
+        """Return the most important result in one sentence."""
         size, standing = len(self.report.checked), self._standing()
         if not size:
             return f"{standing[:1].upper()}{standing[1:]}."
@@ -123,13 +127,13 @@ class CheckReport(Report):
         if self.report.violations:
             return f"Safety violated {self.report.violations:,} times in {scenarios}."
         if self.report.baseline is None:
-            return f"{scenarios} run; {standing}."
+            return f"Ran {scenarios}; {standing}."
         same = sum(checked.same for checked in self.report.checked)
         if same == size and self.report.measured:
-            return f"{scenarios} unchanged: equal digests; {standing}."
+            return f"Nothing changed in {scenarios}, as the digests are equal; {standing}."
         if same == size:
             which = "Nothing changed" if size == 1 else f"Nothing changed in any of {scenarios}"
-            return f"{which}: equal digests; {standing}."
+            return f"{which}, as the digests are equal; {standing}."
         which = "The scenario" if size == 1 else f"{size - same} of {scenarios}"
         return f"{which} changed; {standing}."
 
@@ -146,13 +150,13 @@ class CheckReport(Report):
             return f"{which} breached"
         undecided = sum(result.status == UNDECIDED for result in self.report.results)
         if undecided:
-            return f"no threshold is breached, {undecided} undecided"
+            return f"no threshold is breached, but {undecided} could not be decided"
         statuses = {result.status for result in self.report.results} - {CHANGED}
         if not statuses:
             return "there are no thresholds"
         if statuses != {UNCHECKED}:
             return "all thresholds hold"
-        return "thresholds relative to a baseline are checked from the next run on"
+        return "relative thresholds will be checked once there is a baseline"
 
     def _title(self) -> str:
         trials = sum(checked.record.trials for checked in self.report.checked)
@@ -178,16 +182,18 @@ class CheckReport(Report):
 def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
     text = None if result.threshold is None else result.threshold.text
     values = [result.reference, result.value, *result.ends, result.more_trials]
-    return [result.scenario, result.metric, text, result.status, *values, *digests]
+    value, reference = result.value, result.reference
+    difference = None if value is None or reference is None else value - reference
+    return [result.scenario, result.metric, text, result.status, *values, *digests, difference]
 
 
 def _elections(measured: CheckedElections, has_baseline: bool) -> str:
-    """The heading of measured elections, with their numbers."""
+    """Return the heading of measured elections, with their numbers."""
     sample, reference = measured.sample, measured.reference
     text = f"{MEASURED}{f' of {measured.benchmark}' * bool(measured.benchmark)}: {sample.size:,}"
     text += " means of several iterations" if measured.elections.are_means else ""
     if sample.seen < sample.size:
-        text += f", of which {sample.size - sample.seen:,} elected nobody"
+        text += f", of which {sample.size - sample.seen:,} found no leader"
     if reference is None:
         return f"{text}; not in the baseline" if has_baseline else text
     return f"{text}; {reference.size:,} in the baseline"
@@ -208,7 +214,7 @@ def _how(checked: CheckedScenario) -> str:
 def _split_rest(
     checked: CheckedScenario, is_verbose: bool
 ) -> tuple[list[CheckResult], list[CheckResult]]:
-    """The results to show one by one, breaches first, and those that are folded into a line."""
+    """Split the results into those to list, breaches first, and those to summarise in one line."""
     shown: list[CheckResult] = []
     rest: list[CheckResult] = []
     for result in checked.results:
@@ -222,7 +228,8 @@ def _split_rest(
 
 
 def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
-    """A status and a line for the metrics that only "*" covers, and for those without any."""
+    """Yield a status and a summary for the metrics that only "*" covers, and for the metrics
+    without a threshold."""
     if covered := [result for result in rest if result.status != CHANGED]:
         yield OK, _rest_words(covered)
     if changed := len(rest) - len(covered):
@@ -230,7 +237,7 @@ def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
 
 
 def _rest_words(rest: Sequence[CheckResult]) -> str:
-    """The metrics that only "*" covers and that are not breached, in one line."""
+    """Summarise in one line the metrics that only "*" covers and that are not breached."""
     text = rest[0].threshold.text if rest[0].threshold is not None else ""
     undecided = sum(result.status == UNDECIDED for result in rest)
     if len(rest) == 1 and not undecided:
@@ -240,7 +247,7 @@ def _rest_words(rest: Sequence[CheckResult]) -> str:
 
 
 def _result_lines(result: CheckResult) -> list[str]:
-    """The status, metric and threshold, then the numbers, on another line if they do not fit."""
+    """Return the lines for a result. The numbers move to a second line if they do not fit."""
     threshold = "" if result.threshold is None else f" {result.threshold.text}"
     first = f"  {result.status:<{_STATUS}}{result.metric}{threshold}"
     text = ", ".join(filter(None, [result.values, result.change, result.words]))

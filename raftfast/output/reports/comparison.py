@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ..._util.wording import joined, plural, time
+from ..._util.wording import counted, joined, plural, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averages, text_of
@@ -23,11 +23,12 @@ if TYPE_CHECKING:
     from ...tuning.stall_rates import Stalls
 
 _DETAILED_MAX = 4
-"""With more scenarios than this, a terminal shows only their values and no differences."""
+"""The maximum number of scenarios whose differences a terminal shows. With more, it shows only
+their values."""
 
 _GROUPS_MAX = 12
-"""With more groups of points than this, only their averages are shown. An HTML report shows this
-many differences."""
+"""The maximum number of groups of points to show individually. With more, only their averages are
+shown. This is also the number of comparisons in an HTML report."""
 
 _CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
 
@@ -38,8 +39,10 @@ Section = Sequence[Item]
 class ComparisonReport(Report):
     """The report of `raftfast compare` for scenarios and sweeps.
 
-    source: the file and the name of the sweep. varied: the keys in which all scenarios differ.
-    labels: shorter names of scenarios, for tables.
+    Args:
+        source: The path and the name of the sweep.
+        varied: The keys in which the scenarios differ.
+        labels: Shorter names for the scenarios, to use in tables.
     """
 
     def __init__(
@@ -66,7 +69,7 @@ class ComparisonReport(Report):
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
         if prices := self.compared.prices:
-            # Who asks for prices wants to choose, and that needs both halves.
+            # This table comes first, because a choice needs both failover and needless elections.
             sections.insert(0, _price_section(prices, self.compared.stalls, self._label))
         if names := [name for name, x in self.results.items() if x.scenario.late_events]:
             # A scenario that is spared its fault looks best, so this must come before the verdict.
@@ -76,14 +79,16 @@ class ComparisonReport(Report):
         return Document(sections, [*self.about, self._pairing()])
 
     def json(self) -> object:
-        """The comparison, and for points what each value changes on average over all groups."""
+        """Return the comparison. For a sweep, add the effect of each value, averaged over all
+        groups."""
         if self.compared.by is None:
             return self.compared.to_dict()
         means = [row for mean in self._averages for row in mean.to_dicts()]
         return {**self.compared.to_dict(), "averages": means}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        """A row per scenario and metric; for points, their common keys come first."""
+        """Return a row for each scenario and metric. For a sweep, each row begins with the keys of
+        its group."""
         rows = self.compared.rows()
         return [*rows[0]], [[as_text(value) for value in row.values()] for row in rows]
 
@@ -108,7 +113,7 @@ class ComparisonReport(Report):
         return {f"Scenario {x}": y.scenario.to_toml() for x, y in self.results.items()}
 
     def _label(self, name: str) -> str:
-        """The short name of a scenario or value."""
+        """Return the short name of a scenario or value."""
         by = self.compared.by
         return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
 
@@ -116,12 +121,12 @@ class ComparisonReport(Report):
         return f"{self._label(pair.name)} against {self._label(self.compared.reference)}"
 
     def _finding(self, pair: PairwiseResult) -> str:
-        """The verdicts on a pair in a sentence; only its names if none of its metrics has words."""
+        """Return a sentence with the verdicts on a pair of scenarios."""
         sentence = metrics.sentence(self.compared.shown_rows(pair))
         return f"{self._against(pair)}{': ' * bool(sentence)}{sentence}."
 
     def _largest(self, means: Pairs) -> str:
-        """The verdicts on the value that changes most."""
+        """Return a sentence with the verdicts on the value that has the largest effect."""
         return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
 
     def _sides(self, pairs: Pairs) -> metrics.SideTable:
@@ -129,7 +134,7 @@ class ComparisonReport(Report):
         return metrics.SideTable(reference, pairs, shown, self._label, is_ranking=self.is_ranking)
 
     def _sentences(self) -> list[str]:
-        """The result in words, the most important sentence first."""
+        """Return the findings as sentences, the most important first."""
         pairs = self.compared.pairs
         best = self._sides(pairs).best_sentence() or "No scenario is clearly the best."
         findings = map(self._finding, pairs if len(pairs) <= _DETAILED_MAX else ())
@@ -142,7 +147,7 @@ class ComparisonReport(Report):
         return [[*map(Strong, self._sentences())], sides, *self._differences(pairs, width)]
 
     def _differences(self, pairs: Pairs, width: int | None) -> list[Section]:
-        """The table of each pair, unless there are too many."""
+        """Return a table of differences for each pair, unless there are too many pairs."""
         every, rows = self.compared.pairs, self.compared.shown_rows
         few = every if len(every) <= _DETAILED_MAX else ()
         # The headline of a page names its only pair.
@@ -157,13 +162,13 @@ class ComparisonReport(Report):
         ]
 
     def _left_out(self, width: int | None) -> Section:
-        """Where to find the differences that are not shown."""
+        """Return a note on where to find the differences that are not shown."""
         if len(self.groups) > _GROUPS_MAX:
-            return [f"Each of the {len(self.groups):,} groups: --format csv or json"]
+            return [f"To see each of the {len(self.groups):,} groups, use --format csv or json."]
         if (more := len(self.compared.pairs) - _GROUPS_MAX) > 0 and width is None:
-            return [f"{more:,} more comparisons: --format csv"]
+            return [f"To see {counted(more, 'more comparison')}, use --format csv."]
         if len(self.compared.pairs) > _DETAILED_MAX and width:
-            return ["All differences with their intervals: --format md, csv or json."]
+            return ["To see all differences with their intervals, use --format md, csv or json."]
         return []
 
     def _points(self, width: int | None) -> list[Section]:
@@ -179,7 +184,9 @@ class ComparisonReport(Report):
             [*([] if width else [Strong(self._largest(means))]), Strong(f"{what}in this key.")]
         ]
         if len(groups) > 1:
-            texts = [f"All groups together, {self._finding(mean)}" for mean in means[:_GROUPS_MAX]]
+            texts = [
+                f"Averaged over all groups, {self._finding(mean)}" for mean in means[:_GROUPS_MAX]
+            ]
             if len(means) <= _DETAILED_MAX:
                 tables = (metrics.details(compared.shown_rows(mean), width) for mean in means)
                 sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]
@@ -194,7 +201,7 @@ class ComparisonReport(Report):
         return sections
 
     def _verdict_counts(self) -> Table:
-        """For each value and metric, the number of groups with each verdict."""
+        """Return for each value and metric, the number of groups with each verdict."""
         counts: dict[tuple[str, str], Counter[str]] = {}
         for pair in self.compared.pairs:
             for row in self.compared.shown_rows(pair):
@@ -223,7 +230,7 @@ class ComparisonReport(Report):
         return [f"{joined(names)}: {', '.join(first)}"]
 
     def _pairing(self) -> str:
-        """The number of trials, and whether they are compared in pairs."""
+        """Describe the number of trials, and whether the trials are compared in pairs."""
         compared = self.compared
         many = {side.trials for side in compared.sides}
         count = f"{min(many):,}" if len(many) == 1 else f"{min(many):,} to {max(many):,}"
@@ -236,33 +243,33 @@ class ComparisonReport(Report):
         if any(pair.paired for pair in compared.pairs):
             return f"{head}, paired where both points have samples, else unpaired"
         return (
-            f"{head}, unpaired, from stored distributions; `raftfast sweep --samples` stores "
-            "samples, which are compared in pairs with narrower intervals"
+            f"{head}, unpaired; for a paired comparison with narrower intervals, run the sweep "
+            "with --samples"
         )
 
     def _notes(self) -> list[str]:
-        """How to read the tables, and what would decide undecided metrics."""
+        """Return notes on how to read the tables, and on how to settle undecided verdicts."""
         compared = self.compared
-        rows, tests = sum(len(pair.rows) for pair in compared.pairs), compared.tests
-        parts = [f"same: the interval is within {100 * compared.band:g} % of the reference"]
+        tests = compared.tests
+        band = f"{100 * compared.band:g} %"
+        parts = [f'"Same" means that the whole interval is within {band} of the reference.']
         if compared.correction == "none":
-            parts.append("p is not corrected for the number of metrics")
+            parts.append("The p-values are not corrected for the number of metrics.")
         elif not tests:
-            parts.append("p is 1 in all rows, as no trials differ")
+            parts.append("All p-values are 1, because no trials differ.")
         elif tests > 1:
-            some = f"the {tests:,} of {rows:,} rows where trials differ"
-            over = some if tests < rows else "all rows"
-            parts.append(f"p is corrected ({_CORRECTIONS[compared.correction]}) over {over}")
+            method = _CORRECTIONS[compared.correction]
+            parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
             if len(self.groups) > 1:
-                parts[-1] += ", and that of all groups together over its own rows"
-        parts.append("rates are in per cent")
+                parts.append("Those of the averages are corrected separately.")
+        parts.append("Rates are in per cent.")
         every = {row.metric for pair in compared.pairs for row in pair.rows}
         seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
         if compared.only_shown:
-            parts.append("only the main metrics were compared; for all of them: --metrics all")
+            parts.append("Only the main metrics were compared; for all, add --metrics all.")
         elif len(seen) < len(every):
-            parts.append(f"{len(every) - len(seen)} more metrics: --metrics all")
-        notes = ["; ".join(parts)]
+            parts.append(f"To see {counted(len(every - seen), 'more metric')}, add --metrics all.")
+        notes = [" ".join(parts)]
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
         notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)
@@ -279,13 +286,13 @@ class ComparisonReport(Report):
             )
         if compared.looks > 1:
             notes.append(
-                f"Tested after {compared.look} of at most {compared.looks} rounds of trials: p and "
-                "intervals are widened to hold for all rounds together."
+                f"Testing stopped after {compared.look} of at most {compared.looks} rounds of "
+                "trials. The p-values and intervals allow for the repeated testing."
             )
         if compared.skipped:
             notes.append(
-                f"{compared.skipped:,} groups lack a point with {compared.reference}, or one to "
-                "compare with it"
+                f"Left out: {counted(compared.skipped, 'group')} without a point with "
+                f"{compared.reference}, or without another point to compare it with."
             )
         return notes + [f"{text}." for text in self._open()]
 
@@ -302,7 +309,7 @@ class ComparisonReport(Report):
         if lines and compared.by is not None:
             lines.append("To add trials, repeat the sweep with a larger -n")
         elif self.results and compared.looks == 1 and is_in_reach:
-            lines.append("To add trials until no verdict is undecided: --until decided")
+            lines.append("To run trials until every verdict is decided, add --until decided")
         return lines
 
 
@@ -311,7 +318,7 @@ def _common(group: Mapping[str, Any]) -> str:
 
 
 def _price_conditions(stalls: Stalls | str | None) -> str:
-    """Under which conditions the prices hold."""
+    """Describe the crashes and stalls that the estimates assume."""
     crashes = "the leader crashes once a month"
     if stalls is None or isinstance(stalls, str):
         return f"{crashes}, and stalls as the scenario says"
@@ -321,20 +328,20 @@ def _price_conditions(stalls: Stalls | str | None) -> str:
 
 
 def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
-    """Which sides no other one beats, the fastest first."""
+    """Return a sentence that names the unbeaten scenarios, the fastest first."""
     best = sorted((x for x in prices if not x.beaten_by), key=lambda x: x.expectation.failover_ms)
     if best[0].expectation.leaderless == 1:
         return "None of these scenarios replaces a crashed leader."
     names = [label(price.name) for price in best]
     if len(names) == 1:
-        return f"{names[0]} is the fastest, and has as few needless elections as any."
-    return f"Worth considering: {joined(names)}, from fast failover to few needless elections."
+        return f"{names[0]} has the fastest failover, and no other has fewer needless elections."
+    return f"From fastest failover to fewest needless elections, the best are {joined(names)}."
 
 
 def _price_section(
     prices: Sequence[Price], stalls: Stalls | str | None, label: Callable[[str], str]
 ) -> list[Item]:
-    """The finding and a table, from the fastest to the slowest."""
+    """Return the finding and a table of the scenarios, from the fastest failover to the slowest."""
     rows = []
     for price in sorted(prices, key=lambda price: price.expectation.failover_ms):
         what = price.expectation
@@ -344,13 +351,15 @@ def _price_section(
             cells += [often(what.needless_per_month), without_leader(what.outage_ms_per_month)]
         rows.append([label(price.name), *cells, "beaten" if price.beaten_by else ""])
     header = ["", "failover", "99 % within", "needless elections", "no leader", ""]
+    note = '"Beaten" means that another scenario is better in both failover and needless elections.'
     return [
         Strong(_price_finding(prices, label)),
         f"If {_price_conditions(stalls)}:",
         Table(header, rows, (0, -1)),
+        *[Aside(note)] * any(price.beaten_by for price in prices),
         *(
             f"With {label(price.name)}, {100 * share:.3g} % of crashes leave no leader for 100 "
-            "election timeouts. They count with that time."
+            "election timeouts. These failovers are counted as lasting that long."
             for price in prices
             if 0 < (share := price.expectation.leaderless) < 1
         ),

@@ -24,7 +24,7 @@ class Aside(str):
 
 
 class CodeText(str):
-    """The name of a metric or key, and what follows in brackets, in a cell or heading."""
+    """The name of a metric or key in a cell or heading, optionally followed by text in brackets."""
 
 
 class Heading(NamedTuple):
@@ -35,10 +35,12 @@ class Heading(NamedTuple):
 
 
 class Table(NamedTuple):
-    """A header and its rows. On a terminal, a heading may have two lines.
+    """A table with a header and rows. On a terminal, a heading may take two lines.
 
-    left: the columns of words; the others have numbers. gap: the spaces between columns on a
-    terminal. is_prose: whether the last column has sentences, which can be broken.
+    Attributes:
+        left: The indices of the columns that hold text. The other columns hold numbers.
+        gap: The number of spaces between columns on a terminal.
+        is_prose: Whether the last column holds sentences, which may be wrapped.
     """
 
     header: Sequence[str]
@@ -49,10 +51,12 @@ class Table(NamedTuple):
 
 
 class Chart(NamedTuple):
-    """Histograms side by side, for readers without a picture.
+    """Histograms drawn side by side as text, for a terminal.
 
-    edges: those of the bins; the last may be infinite. samples: the counts of each histogram.
-    names: their headings.
+    Attributes:
+        edges: The edges of the bins. The last edge may be infinite.
+        samples: The counts of each histogram.
+        names: The heading of each histogram.
     """
 
     title: str
@@ -62,7 +66,7 @@ class Chart(NamedTuple):
 
 
 class Lines(NamedTuple):
-    """Text to copy: a command, settings, or a file in a language."""
+    """Text that the reader may copy, such as a command, settings or a file."""
 
     lines: Sequence[str]
     language: str = ""
@@ -76,24 +80,28 @@ Item = OnPage | Chart
 class Document(NamedTuple):
     """The text and tables of a report, for people to read.
 
-    sections: paragraphs, tables and more, in groups that belong together; that of a page begins
-    with the headline. about: what was simulated.
+    Attributes:
+        sections: Groups of paragraphs and tables. In an HTML report, the first item is the
+            headline.
+        about: A description of what was simulated.
     """
 
     sections: Sequence[Sequence[Item]]
     about: Sequence[str] = ()
 
     def as_page(self) -> tuple[Any, str, list[OnPage]]:
-        """The headline, a sentence about what was simulated, or "", and all else but charts."""
+        """Return the headline, a sentence about what was simulated (or ""), and all other items
+        except charts."""
         headline, *items = (item for section in self.sections for item in section)
         about = f"{'; '.join(self.about)}." if self.about else ""
         return headline, about, [item for item in items if not isinstance(item, Chart)]
 
 
 class Report:
-    """A result in all its forms, each of which is made when a writer asks for it.
+    """A result that can be written in every format. Each format is built only when it is requested.
 
-    command: the words that repeat it; none if nobody has typed any, as in a notebook.
+    Attributes:
+        command: The command line that reproduces the result. It is empty in Python.
     """
 
     command: Sequence[str] = ()
@@ -104,29 +112,30 @@ class Report:
         raise NotImplementedError
 
     def json(self) -> object:
-        """A document without nan or infinity."""
+        """Return the result as JSON data, without nan or infinity."""
         raise NotImplementedError
 
     def csv(self) -> tuple[Sequence[str], Iterable[Sequence[Any]]]:
-        """A header and its rows."""
+        """Return the header and the rows of the CSV format."""
         raise NotImplementedError
 
     def figure(self) -> Figure:
-        """Its picture. Raises ImportError without matplotlib."""
+        """Return the plot. Raises ImportError if matplotlib is not installed."""
         raise NotImplementedError
 
     def files(self) -> Mapping[str, str]:
-        """The names and texts of what was simulated."""
+        """Return the scenario files behind the result, as texts by their titles."""
         return {}
 
     def repeat(self) -> list[Item]:
-        """How to get the result again."""
+        """Return the lines that show how to reproduce the result."""
         return ["To repeat:", Lines(shell(self.command))] if self.command else []
 
 
 @dataclass
 class Listing(Report):
-    """A report whose parts are at hand; `items` makes those of `document`."""
+    """A report built from ready-made parts. `items` returns the parts of its document for a
+    width."""
 
     items: Callable[[int | None], Sequence[Item]]
     data: object = None

@@ -99,7 +99,7 @@ class HistoryReport(Report):
         return f"{trend.metric} of {trend.name} {'rose' if last > first else 'fell'} {size}{steps}."
 
     def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:
-        """A row for each version at which some metric stepped."""
+        """Return a table with a row for each version at which a metric stepped."""
         by_version: dict[int, dict[str, HistoryStep]] = {}
         for trend in trends:
             for step in trend.steps:

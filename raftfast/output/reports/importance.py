@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, number
+from ..._util.wording import between, counted, decimals, joined, number
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import short_name
 from ...sweeps.export import as_text
@@ -33,7 +33,9 @@ _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 class ImportanceReport(Report):
     """The report of `raftfast top --importance`.
 
-    largest: whether large values are best. unfinished: what to say of points that are left.
+    Attributes:
+        largest: Whether large values are best.
+        unfinished: A note on the points that are not finished.
     """
 
     ranking: Importance
@@ -70,14 +72,14 @@ def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[S
         ranking, _KEY_MAX if width else WIDTH
     )
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
-    if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > WIDTH:
+    if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > width:
         # The best and the worst value matter more, and the first sentence has the largest effect.
         header, *rows = (row[:-3] + row[-2:] for row in (header, *rows))
         del widths[-3]
     numbers = len(header) - 2
     if width:
         # Long values share what the numbers leave.
-        space = max(2 * _VALUE_MIN, WIDTH - sum(widths[:numbers]) - 2 * (numbers + 1))
+        space = max(2 * _VALUE_MIN, width - sum(widths[:numbers]) - 2 * (numbers + 1))
         most = max(space // 2, space - min(widths[numbers:]))
         rows = [
             [*row[:numbers], *(shorten(value, most) for value in row[numbers:])] for row in rows
@@ -95,38 +97,34 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     if top is None or not top.difference:
         notes = [f"No key has an effect on {ranking.by} that is clearly more than chance."]
     else:
-        how = "matters most" if top is known[0] else "surely matters"
-        notes = [f"{_names(top.best)} {how} for {ranking.by}: {_change(ranking.by, top, largest)}."]
+        how = "has the largest effect" if top is known[0] else "has a clear effect"
+        notes = [f"{_names(top.best)} {how} on {ranking.by}. {_change(ranking.by, top, largest)}"]
         if little := [effect for effect in known if effect.negligible and effect is not top]:
             most = _number(ranking.by, max(effect.ci95[1] or 0.0 for effect in little))
             if _is_relative(ranking):
                 most = _ratio(max(x.relative.ci95[1] or 1.0 for x in little if x.relative))
-            keys = " and ".join(_names(effect.best) for effect in little)
+            keys = joined([_names(effect.best) for effect in little])
             notes.append(
-                f"You can ignore {keys}: at most {most.removeprefix('+')} on average, and little "
-                "among the best points."
+                f"You can ignore {keys}: the average effect is at most {most.removeprefix('+')}, "
+                "and it is also small among the best points."
             )
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
     if len(known) > 1 and has_intervals and not interactions:
         notes.append("There is no clear interaction between keys.")
     if any(map(_may_be_chance, known)):
-        notes.append(
-            f"{_UNSURE} may be chance, as the interval begins at 0; a larger -n would tell"
-        )
-    notes += [
-        f"{_names(effect.best)}: {effect.problem}" for effect in ranking.effects if effect.problem
-    ]
+        notes.append(f"{_UNSURE} marks effects that may be due to chance; a larger -n would tell.")
+    notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
     if known and not has_intervals:
-        notes.append(f"the order may be chance: {ranking.by} has intervals only with a larger -n")
+        why = "some trials reached their limit" if ranking.limited else "there are too few trials"
+        notes.append(f"The order may be due to chance: there are no intervals, because {why}.")
     if ranking.limited:
         notes.append(
-            f"In {counted(ranking.limited, 'point')}, {ranking.by} is beyond the limit "
-            "of the trials "
-            "(stop.limit_ms) and counts as the limit: effects may be larger."
+            f"In {counted(ranking.limited, 'point')}, {ranking.by} exceeds the time limit of the "
+            "trials (stop.limit_ms). The limit is used instead, so the true effects may be larger."
         )
     if ranking.single:
-        notes.append(f"left out: {counted(ranking.single, 'point')} beside the grid")
+        notes.append(f"Left out: {counted(ranking.single, 'point')} outside the grid.")
     return notes
 
 
@@ -139,19 +137,20 @@ def _may_be_chance(effect: Effect) -> bool:
 
 
 def _change(by: str, effect: Effect, largest: bool) -> str:
-    """Return a clause on how a column changes from the best to the worst value of a key."""
+    """Return a sentence on how a column changes between the best and the worst value of a key."""
     if (relative := effect.relative) is None:
-        gain = f"{_number(by, effect.difference)} {'more' if largest else 'less'}"
-        return f"{gain} with {_values(effect.best)} than with {_values(effect.worst)}"
-    longer, shorter = (
-        (relative.best, relative.worst) if largest else (relative.worst, relative.best)
-    )
-    size = _ratio(relative.ratio).removeprefix("+")
-    size, than = (
-        (f"{size} as long", "as") if relative.ratio >= _DOUBLE else (f"{size} longer", "than")
-    )
-    most = "" if relative.most is None else f", and up to {_ratio(relative.most).removeprefix('+')}"
-    return f"it is {size} with {_values(longer)} {than} with {_values(shorter)}{most}"
+        step = f"Changing it from {_values(effect.worst)} to {_values(effect.best)}"
+        return (
+            f"{step} {'raises' if largest else 'lowers'} {by} by {_number(by, effect.difference)}."
+        )
+    shorter, longer = map(_values, [relative.best, relative.worst][:: -1 if largest else 1])
+    text = f"Changing it from {shorter} to {longer} makes that time {_longer(relative.ratio)}"
+    most = "" if relative.most is None else f", and {_longer(relative.most)} in the worst case"
+    return f"{text} on average{most}."
+
+
+def _longer(ratio: float) -> str:
+    return f"{_ratio(ratio).removeprefix('+')} {'as long' if ratio >= _DOUBLE else 'longer'}"
 
 
 def _ratio(ratio: float) -> str:
@@ -163,7 +162,7 @@ def _ratio(ratio: float) -> str:
 
 
 def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
-    """A header, and the cells of each effect on a time."""
+    """Return the header and the rows of a table of effects on a time, as ratios."""
     rows = [["", "effect", "95 % interval", _MOST, "best", "worst"]]
     for effect in ranking.effects:
         cells = ["?", "", "", "", ""]
@@ -183,18 +182,18 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
 
 
 def _interaction(ranking: Importance, interaction: Interaction) -> str:
-    """How the effect of a key depends on another."""
+    """Return a sentence on how the effect of one key depends on another key."""
     size = _ratio if _is_relative(ranking) else partial(_number, ranking.by)
     least, most = size(interaction.least), size(interaction.most)
     what, other = _names(interaction.best), _names(interaction.at_most)
     return (
-        f"The effect of {what} depends on {other}: {most} with {_values(interaction.at_most)}, "
-        f"{least} with {_values(interaction.at_least)}."
+        f"The effect of {what} depends on {other}. It is {most} if {other} is "
+        f"{_values(interaction.at_most)}, but {least} if it is {_values(interaction.at_least)}."
     )
 
 
 def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
-    """A header, and the cells of each effect."""
+    """Return the header and the rows of a table of effects, as differences."""
     factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
     ends = [
         [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects
@@ -214,14 +213,14 @@ def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """Keys in prose; those that vary together without their tables, if there are several."""
+    """Return the name of a key, or the short names of several keys that vary together."""
     if len(values) == 1:
         return next(iter(values))
     return "+".join(map(short_name, values))
 
 
 def _values(values: Mapping[str, Any]) -> str:
-    """Values as in an option, without spaces."""
+    """Return values as they are written in an option, without spaces."""
     return "/".join(map(_value, values.values()))
 
 
@@ -232,7 +231,7 @@ def _value(value: Any) -> str:
 
 
 def _number(by: str, value: float | None) -> str:
-    """A difference with its unit."""
+    """Return a difference with its unit."""
     assert value is not None
     if is_rate(by):
         return f"{number(100 * value)} percentage points"

@@ -35,7 +35,7 @@ _QUANTILE = (
 
 @dataclass(frozen=True)
 class Measured:
-    """The elections in a file; `rows` compare them with those in the first file."""
+    """The elections in one file. `rows` compares them with the elections in the first file."""
 
     path: str
     sample: Sample
@@ -48,22 +48,24 @@ class Measured:
 
     @property
     def without_leader(self) -> int:
-        """How many elections elected nobody."""
+        """The number of elections that found no leader."""
         return self.sample.size - self.sample.seen
 
     def row(self, statistic: str) -> Comparison | None:
-        """The comparison of a quantile, of "mean" or of "censored", if there is one."""
+        """Return the comparison of a quantile, of "mean" or of "censored", or None if there is
+        none."""
         return next((x for x in self.rows if x.metric.partition(".")[2] == statistic), None)
 
     def to_dict(self) -> dict[str, Any]:
-        """As a dict that strict JSON can hold."""
+        """Return the fields as JSON data."""
         counts = {"elections": self.sample.size, "without_leader": self.without_leader}
         rows = {"metrics": [row.to_dict() for row in self.rows]} if self.rows else {}
         return {"file": self.path, **counts, **rows}
 
 
 class FilesReport(Report):
-    """How the elections in other files differ from those in the first one."""
+    """The report on how the elections in other files differ from the elections in the first
+    file."""
 
     def __init__(self, compared: Compared, are_means: bool = False) -> None:
         self.are_means = are_means
@@ -109,30 +111,31 @@ class FilesReport(Report):
         )
 
     def main_row(self, other: Measured) -> Comparison | None:
-        """The comparison of the times that decides: that of the medians, or of the means."""
+        """Return the comparison that decides the verdict: of the medians or, for averaged times, of
+        the means."""
         return other.row("mean" if self.are_means else "p50")
 
     def _finding(self, other: Measured) -> str:
-        """The result, beginning with a clear change of the share without a leader."""
+        """Return the finding. If the share of failed elections has clearly changed, that comes
+        first."""
         failures = other.row("censored")
         if failures is None or failures.verdict not in ("lower", "higher"):
             return self._speed(other)
         counts = [f"{x.without_leader:,} of {x.sample.size:,}" for x in (other, self.first)]
         often = "more" if failures.verdict == "higher" else "less"
         return (
-            f"{other.path} elects no leader {often} often than {self.first.path}: {counts[0]} "
-            f"against {counts[1]}. {self._speed(other)}"
+            f"{other.path} fails to elect a leader {often} often than {self.first.path}: "
+            f"{counts[0]} against {counts[1]}. {self._speed(other)}"
         )
 
     def _speed(self, other: Measured) -> str:
-        """Return a sentence such as "after.csv is 8 % slower than before.csv (5 to 11 %), p99 12
-        %."."""
+        """Return sentences on how much slower or faster the elections in another file are."""
         median, p99 = self.main_row(other), other.row("p99")
         if median is not None and median.reference == 0:
             return f"The times in {self.first.path} are mostly 0, so they give no ratio."
         if median is None or median.ratio is None:
             most = [side.path for side in (self.first, other) if side.sample.quantile(0.5) is None]
-            return f"At least half of the elections in {' and in '.join(most)} elected nobody."
+            return f"At least half of the elections in {' and in '.join(most)} found no leader."
         size, first = _slower(median.ratio), self.first.path
         words = f"{other.path} is {size} than {first}"
         if median.verdict == "same":
@@ -140,17 +143,15 @@ class FilesReport(Report):
         undecided = "Undecided: " * (median.verdict == "undecided")
         tail = ""
         if p99 is not None and p99.ratio is not None:
-            same_way = (p99.ratio < 1) == (median.ratio < 1)
-            size = _slower(p99.ratio)
-            tail = f", p99 {size.rpartition(' ')[0] if same_way else size}"
-        return f"{undecided}{words}{_range(median)}{tail}."
+            tail = f" At p99, it is {_slower(p99.ratio)}."
+        return f"{undecided}{words}{_range(median)}.{tail}"
 
     def _advice(self, other: Measured) -> list[str]:
-        """Whether more elections are needed, and what else one must know."""
+        """Return notes on whether more elections are needed, and on how to read the table."""
         median, p99 = self.main_row(other), other.row("p99")
         texts = ["There are too few elections to tell."]
         if median is not None and median.verdict != "undecided":
-            texts = ["No more elections are needed to know that."]
+            texts = ["These are enough elections to be sure of the verdict."]
         elif median is not None and median.more_trials is not None:
             more = median.words.removeprefix("undecided: about ")
             texts = [f"About {more.replace('trials', 'elections on each side')}."]
@@ -158,7 +159,7 @@ class FilesReport(Report):
         is_open = median is not None and median.verdict == "undecided"
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
             # `raftfast check` looks at both.
-            texts.insert(0, f"On average, it is {_slower(mean.ratio)}{_range(mean)}.")
+            texts.insert(0, f"By its mean, it is {_slower(mean.ratio)}{_range(mean)}.")
         if self.are_means:
             texts.append(
                 "Some times are means of several iterations, so their means are compared. For "
@@ -169,17 +170,18 @@ class FilesReport(Report):
         needed = trials_for(PERCENTILES["p99"])
         fewest = min(self.first.sample.size, other.sample.size)
         if p99 is not None and None in p99.ratio_ci95 and fewest < needed:
-            texts.append(f"An interval for p99 takes {needed} elections on each side.")
+            texts.append(f"An interval for p99 needs {needed} elections in each file.")
         return texts
 
 
 def _order(row: Comparison) -> int:
-    """The place of a statistic; a comparison begins with the median, which decides."""
+    """Return the position of a statistic in the table."""
     return (*QUANTILES, "mean", "censored").index(row.metric.partition(".")[2])
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
-    """The distributions side by side; elections that elected nobody are in the last line."""
+    """Return histograms of the times. Elections that found no leader are counted in the last
+    bin."""
     seen = [side.sample.ascending[: side.sample.seen] for side in sides]
     edges, _ = histogram(np.concatenate(seen), _BINS)
     if any(side.without_leader for side in sides) and np.isfinite(edges[-1]):
@@ -192,7 +194,7 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
 
 
 def change_cells(row: Comparison) -> list[str]:
-    """Both values of a row, the change, and its interval."""
+    """Return the cells of a row: both values, the change, and the interval of the change."""
     if row.metric == CENSORED:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
@@ -205,7 +207,7 @@ def change_cells(row: Comparison) -> list[str]:
 
 
 def _places(*times_ms: float | None) -> int:
-    """The decimals that show three digits of the shortest time, and at least one."""
+    """Return how many decimals show three digits of the shortest time, but at least one."""
     shortest_ms = min(filter(None, times_ms), default=100.0)
     return max(1, 2 - math.floor(math.log10(shortest_ms)))
 
@@ -220,13 +222,13 @@ def _slower(ratio: float) -> str:
 
 
 def _digits(share: float) -> str:
-    """Per cent in whole numbers, below 2 with a decimal."""
+    """Format a fraction as a whole percentage, or with one decimal if it is below 2 %."""
     percent = 100 * share
     return f"{percent:.0f}" if percent >= 1.95 else f"{percent:.1f}"
 
 
 def _range(row: Comparison) -> str:
-    """The interval of a ratio in per cent, in the direction of the change; "" without any end."""
+    """Return the interval of a change as text in brackets, or "" if neither end is known."""
     if row.ratio_ci95 == (None, None):
         return ""
     way = -1 if (row.ratio or 1.0) < 1 else 1
@@ -234,12 +236,13 @@ def _range(row: Comparison) -> str:
     low, high = (
         "?" if end is None else f"{'-' if end < 0 else ''}{_digits(abs(end))}" for end in ends
     )
-    return f" ({low} to {high} %)"
+    return f" (95 % interval: {low} to {high} %)"
 
 
 @dataclass(frozen=True)
 class Fit:
-    """How well scenarios fit the times in a file: their names and results, the best one first."""
+    """The scenarios that were fitted to the times in one file, with their results, the best fit
+    first."""
 
     path: str
     fits: Sequence[tuple[str, Result, MeasuredComparison]]
@@ -274,7 +277,7 @@ class Fit:
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """As a dict that strict JSON can hold."""
+        """Return the fields as JSON data."""
         name, result, best = self.fits[0]
         return {
             "measured_file": self.path, "scenario": name, "trials": result.trials,
@@ -286,8 +289,8 @@ class Fit:
         }  # fmt: skip
 
     def rows(self) -> list[list[Any]]:
-        """A row per quantile, then "ks": the Kolmogorov-Smirnov distance as difference, and its
-        p."""
+        """Return a row for each quantile, and a row "ks" with the Kolmogorov-Smirnov distance and
+        its p-value."""
         best = self.fits[0][2]
         rows: list[list[Any]] = [
             [
@@ -301,7 +304,8 @@ class Fit:
 
 @dataclass
 class FitReport(Report):
-    """Which scenario fits the elections in each file best, and how it differs."""
+    """The report on which scenario fits the elections in each file best, and how it differs from
+    them."""
 
     fits: Sequence[Fit]
 

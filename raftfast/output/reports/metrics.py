@@ -1,4 +1,4 @@
-"""Metrics and their differences, in cells and sentences."""
+"""Formats metrics and their differences for tables and sentences."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ _NAMES = {
 
 
 def value(metric: str, number: float | None) -> str:
-    """The value of a metric: times with one decimal, counts with two, rates in per cent with at
-    least two significant digits."""
+    """Format the value of a metric. Times get one decimal and counts get two. Rates are in per
+    cent, with at least two significant digits."""
     if number is None:
         return "-"
     if is_rate(metric):
@@ -61,7 +61,8 @@ def value(metric: str, number: float | None) -> str:
 
 
 def difference(row: Comparison) -> str:
-    """The difference and its interval: "118.5 (107.9 to 129.1)", of rates in percentage points."""
+    """Format a difference with its interval, as in "118.5 (107.9 to 129.1)". Differences of rates
+    are in percentage points."""
     factor = 100.0 if is_rate(row.metric) else 1.0
     ends = [None if end is None else factor * end for end in row.ci95]
     middle = None if row.difference is None else factor * row.difference
@@ -73,7 +74,7 @@ def difference(row: Comparison) -> str:
 
 
 def p_value(row: Comparison) -> str:
-    """The corrected p with two digits, or "<.001"."""
+    """Format the corrected p-value with two digits, or as "<.001"."""
     p = row.p_corrected
     if p < 0.001:
         return "<.001"
@@ -81,15 +82,17 @@ def p_value(row: Comparison) -> str:
 
 
 def ratio(row: Comparison) -> str:
-    """The value divided by that of the reference."""
+    """Format the ratio of the value to the reference value."""
     if row.ratio is None:
         return "-"
     return f"{row.ratio:.3f}" if row.ratio < 2 else f"{row.ratio:.3g}"
 
 
 def details(rows: Iterable[Comparison], width: int | None) -> Table:
-    """A row per metric: the difference with its interval, ratio, corrected p, verdict; on a page
-    also both values, which a terminal has in the table of all scenarios."""
+    """Return a table with the difference, interval, ratio, p-value and verdict of each metric.
+
+    An HTML report also gets both values. A terminal shows those in the table of all scenarios.
+    """
     is_page = width is None
     cells = []
     for row in rows:
@@ -110,7 +113,8 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
 
 
 def sentence(rows: Sequence[Comparison]) -> str:
-    """The most important verdicts: differences first, then equal and undecided metrics."""
+    """Summarise the main verdicts in a sentence: first the differences, then the equal and the
+    undecided metrics."""
     phrases = {row.metric: row for row in rows if row.metric in _PHRASES}
     parts = []
     for metric, row in phrases.items():
@@ -129,12 +133,12 @@ def sentence(rows: Sequence[Comparison]) -> str:
         parts.append(f"{max(words, key=len)} in {listed(same)}")
     if open_ := [metric for metric, row in phrases.items() if row.verdict == "undecided"]:
         parts.append(f"undecided: {listed(open_)}")
-    # Metrics that only some ask for have no phrase.
+    # Metrics that are shown only on request have no phrase, so they are named directly.
     return "; ".join(parts or [f"{row.metric}: {row.words}" for row in rows])
 
 
 def listed(metrics: Iterable[str]) -> str:
-    """Metrics by their names in prose: "election time (mean, p99), messages"."""
+    """Return metrics by their plain names, as in "election time (mean, p99), messages"."""
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
         column, _, statistic = metric.partition(".")
@@ -166,10 +170,11 @@ def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
 
 
 class SideTable:
-    """A row per scenario, a column per metric; BEST marks the best, MAYBE what may be as good.
+    """A table with a row for each scenario and a column for each metric.
 
-    is_ranking: sort the rows by the first column. A cell is empty if its scenario has no such
-    value, such as the mean of elections that did not all end.
+    BEST marks the best value of a column, and MAYBE marks values that may be as good. A cell is
+    empty if the scenario has no such value, as happens to the mean if some elections never ended.
+    If `is_ranking` is true, the rows are sorted by the first column.
     """
 
     def __init__(
@@ -214,15 +219,16 @@ class SideTable:
             self.columns.append([f"{mark}{value(metric, number)}" for mark, number in cells])
 
     def best_sentence(self) -> str:
-        """Which scenario is best in which metrics; empty if none is."""
+        """Return a sentence on which scenario is best in which metrics, or "" if none is clearly
+        best."""
         if not self.best:
             return ""
         parts = [f"{name} is best in {listed(metrics)}" for name, metrics in self.best.items()]
-        parts += [f"no clear best in {listed(self.unclear)}"] if self.unclear else []
+        parts += [f"no scenario is clearly best in {listed(self.unclear)}"] if self.unclear else []
         return f"{'; '.join(parts)}."
 
     def items(self, width: int | None) -> list[Item]:
-        """The table, and what its marks mean."""
+        """Return the table and the key to its marks."""
         heads: Iterable[str] = self.metrics
         if width is not None:
             heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
@@ -235,14 +241,15 @@ class SideTable:
 
 
 def _twin(metric: str) -> str:
-    """The restricted mean for a mean, the mean for a restricted mean, and else the metric."""
+    """Return the restricted mean for a mean and vice versa. Other metrics are returned
+    unchanged."""
     return metric.replace(".mean", ".restricted_mean") if plain(metric) == metric else plain(metric)
 
 
 def _marks(
     metric: str, values: Sequence[float | None], rows: Sequence[Comparison | None]
 ) -> list[str]:
-    """BEST, MAYBE or nothing for the reference and each other scenario."""
+    """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
     sign = -1.0 if metric == "rate.availability" else 1.0
     ranked = [i for i, number in enumerate(values) if number is not None]
     best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
@@ -255,9 +262,10 @@ def _marks(
 
 
 def _may_tie(i: int, best: int, rows: Sequence[Comparison | None], sign: float) -> bool:
-    """Whether scenario i may be as good as the best one.
+    """Return whether scenario `i` may be as good as the best scenario.
 
-    If one of them is the reference, the verdict decides, otherwise whether the intervals overlap.
+    If either of them is the reference, their verdict decides. Otherwise, they tie if their
+    intervals overlap.
     """
     if 0 in (i, best):
         row = rows[max(i, best) - 1]

@@ -26,15 +26,15 @@ if TYPE_CHECKING:
     from ..plots.heat_map import Layout
 
 _FEW = 2
-"""The number of `Ranking.more` columns to show if a table has a column for each point instead of a
-row."""
+"""The number of extra statistics to show if the table is transposed, with a column for each
+point."""
 
 _DESCRIBED = 50
 """The number of points that are compared to find out what all points have in common."""
 
 _UNSURE = "~"
-_UNSURE_NOTE = f"{_UNSURE} this interval overlaps the best point's, so the order may be chance"
-_UNKNOWN_NOTE = '"-": not known, as too many trials reached their limit (stop.limit_ms)'
+_UNSURE_NOTE = f"{_UNSURE} marks points that may be as good as the best: their intervals overlap."
+_UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
 _RIVALS = "as good"
 _GAP = 2
 _COLUMNS_MAX = 10  # points side by side
@@ -46,7 +46,7 @@ configured."""
 
 
 def headline(ranking: Ranking) -> str:
-    """The best point in a sentence, or what the chosen points have in common."""
+    """Return a sentence that names the best point, or describes the chosen points."""
     if not ranking.rows:
         return _nothing(ranking)
     if ranking.per or ranking.frontier:
@@ -92,7 +92,7 @@ def _nothing(ranking: Ranking) -> str:
 
 
 def facts(result: SweepResult) -> str:
-    """The name of the sweep, if it has one, and what was simulated."""
+    """Return the name of the sweep, if it has one, and a description of what was simulated."""
     spec = result.spec
     more = " or more" if spec.adaptive else ""
     trials = f"{spec.trials:,}{more} {plural('trial', spec.trials)} per point"
@@ -127,8 +127,8 @@ def _notes(ranking: Ranking) -> list[str]:
         )
     if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
         notes.append(
-            f"{'A' if ranking.per else 'The'} best point has {joined(edges)} of the sweep, so a "
-            "better point may lie outside it."
+            f"{'A' if ranking.per else 'The'} best point has {joined(edges)} that was tried, so a "
+            "wider sweep may find a better point."
         )
     if ranking.frontier:
         notes.append("Points are compared by their estimates, so close points may swap by chance.")
@@ -144,13 +144,13 @@ def _values(group: Group) -> str:
 
 
 def _has_rivals(ranking: Ranking) -> bool:
-    """Whether a table with one point of each group should say how many others may be as good."""
+    """Return whether the table should count the other points of each group that may be as good."""
     groups = ranking.groups
     return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
 
 
 def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
-    """The name and the texts of every column."""
+    """Return the name and the cells of every column."""
     rows = ranking.rows
     marks = zip(_unsure_rows(ranking), rows, strict=True)
     points = [f"{_UNSURE * is_unsure}{row['point']}" for is_unsure, row in marks]
@@ -176,7 +176,8 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
 
 
 def text(value: Any, column: str = "") -> str:
-    """A value for people: rates in per cent, other floats with five digits, "-" for None."""
+    """Format a value for a table. Rates are in per cent, other floats have five digits, and None is
+    "-"."""
     if value is None:
         return "-"
     if is_rate(column):
@@ -185,12 +186,13 @@ def text(value: Any, column: str = "") -> str:
 
 
 def _unsure_rows(ranking: Ranking) -> list[bool]:
-    """For each row, whether it may be as good as the first row of its group."""
+    """Return for each row, whether it may be as good as the first row of its group."""
     return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
 
 
 def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
-    """Whether a point's interval overlaps that of the best one. An unknown end has no limit."""
+    """Return whether a point's interval overlaps the best point's. An unknown end counts as
+    infinite."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False
     (low, high), (best_low, best_high) = (
@@ -202,10 +204,11 @@ def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
 
 @dataclass
 class RankingReport(Report):
-    """The report of `raftfast top`: the best points, and on a page also which keys matter.
+    """The report of `raftfast top`. It shows the best points and, in HTML, the effect of each key.
 
-    layout: where the user wants which keys in the picture. unfinished: what to say of points that
-    are left.
+    Attributes:
+        layout: The keys that the user chose for the axes and panels of the plot.
+        unfinished: A note on the points that are not finished.
     """
 
     result: SweepResult
@@ -215,7 +218,8 @@ class RankingReport(Report):
 
     @cached_property
     def importance(self) -> Importance:
-        """How much each key matters for the column of the ranking, among the points it is of."""
+        """The effect of each key on the ranked column, among the points that meet the
+        conditions."""
         from ...comparisons.importance import importance as find
 
         ranking = self.ranking
@@ -223,7 +227,7 @@ class RankingReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         if width:
-            advice = "Widen the terminal, or choose with -c."
+            advice = "Widen the terminal, or choose columns with -c."
             return Document([*sections(self.ranking, width, advice), self.unfinished])
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
@@ -233,7 +237,8 @@ class RankingReport(Report):
         return Document([[Strong(headline(self.ranking))], *parts, self.repeat()], about)
 
     def json(self) -> object:
-        """The rows; a group without a point has a row with nothing but the values of its keys."""
+        """Return the rows. A group without any point gets a row that holds only the values of its
+        keys."""
         shown, groups = self.ranking.shown, self.ranking.groups
         rows = (row for x in groups for row in x.rows or [x.values] * bool(self.ranking.per))
         return [{name: row.get(name) for name in shown} for row in rows]
@@ -243,8 +248,8 @@ class RankingReport(Report):
         return self.ranking.shown, [[*map(as_text, row.values())] for row in rows]
 
     def figure(self) -> Figure:
-        """All points that the ranking is of. Keys without a chosen place have theirs by
-        importance."""
+        """Return a plot of all ranked points. Unless the user chose the axes, the most important
+        keys get them."""
         from ..plots.best_points import draw_best_per, draw_frontier
         from ..plots.heat_map import Layout
         from ..plots.sweep import draw_sweep
@@ -273,16 +278,16 @@ class RankingReport(Report):
 
 
 def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> list[Sequence[Item]]:
-    """Return the values that the points share, and a table with a row for each point, or a column
-    if rows do not fit.
+    """Return the values that all shown points share, and a table of the points.
 
-    advice: what to add if columns of the ranking are left out.
+    The table is transposed if its rows would not fit. If columns are left out, `advice` is appended
+    to the note that says so.
     """
     if not ranking.rows:
         return [[_nothing(ranking)]]
     title: list[Item] = [Strong(_title(ranking))]
     if ranking.where:
-        title.append(f"of those with {' and '.join(ranking.where)}")
+        title.append(f"among the points with {' and '.join(ranking.where)}")
     first, *others = ranking.rows
     common = [
         key for key in ranking.settings if others and all(x[key] == first[key] for x in others)
@@ -312,7 +317,7 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
 
 _BEST = 3
 _ON_PAGE = 1000
-"""The largest number of points in an HTML report. The best ones are listed."""
+"""The maximum number of points that an HTML report lists."""
 
 
 @dataclass
@@ -323,7 +328,7 @@ class SweepReport(RankingReport):
 
     @classmethod
     def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
-        """The report of a sweep; `layout` is None if there is no picture."""
+        """Return the report of a sweep. `layout` is None if there is no plot."""
         count = _BEST if layout is None else _ON_PAGE
         return cls(result, rank(result, count=count), layout, path=path)
 
@@ -344,7 +349,7 @@ class SweepReport(RankingReport):
         return self.result.status()
 
     def _next(self) -> list[Item]:
-        """The commands that show more of it."""
+        """Return suggestions for the commands to run next."""
         if self.path is None:
             return ["Not saved. Use -o results.db to keep the results."]
         axes = self.result.spec.parts.axes
@@ -356,7 +361,7 @@ class SweepReport(RankingReport):
         lines = [f"raftfast top {path}"]
         swept = [key for key in self.result.keys_swept if key.startswith(_ENVIRONMENT)]
         if 0 < len(swept) < len(self.result.keys_swept) and together.isdisjoint(swept):
-            # The best point overall is merely the one with the kindest environment.
+            # Suggest --per first, because the best point overall just has the mildest environment.
             lines.insert(0, f"raftfast top {path} --per {','.join(swept)}")
         lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
         return ["Next:", Lines(lines)]

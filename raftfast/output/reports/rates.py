@@ -1,4 +1,4 @@
-"""Rates and times in words, such as "3 a day"."""
+"""Formats rates and times in words, such as "3 a day"."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from ..._util.wording import plural, time
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
 RARE = 0.005
-"""A rate below this number a month, or a year, is written as "hardly any"."""
+"""Rates below this many events a month, or a year, are written as "hardly any"."""
 _SHARE_SHOWN = 0.01
-"""From this share on, the time without a leader is written in per cent."""
+"""The share of time without a leader from which that time is written as a percentage."""
 
 
 def often(per_month: float, noun: str = "") -> str:
-    """Return a rate with the unit that gives a handy number, such as "3 a day"."""
+    """Format a rate with the unit that gives a convenient number, such as "3 a day"."""
     unit = next((x for x in ("hour", "day") if per_month * DAYS[x] >= 2 * MONTH_DAYS), "month")
     return _rate(per_month, noun, unit, "hardly any")
 
@@ -35,6 +35,6 @@ def _rate(per_month: float, noun: str, unit: str, rare: str) -> str:
 
 
 def without_leader(ms_per_month: float) -> str:
-    """How long there is no leader: 32 s/month, or 2 % of time."""
+    """Format the time without a leader, as in "32 s/month" or "2 % of time"."""
     share = ms_per_month / (DAYS["month"] * DAY_MS)
     return f"{time(ms_per_month)}/month" if share < _SHARE_SHOWN else f"{100 * share:.0f} % of time"

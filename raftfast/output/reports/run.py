@@ -36,13 +36,14 @@ _RATES = {
     "censored": "censored",
 }
 _NOT_STEADY = ("contested_first_term", "multi_term", "censored")
-"""Rates that mean little for a cluster that starts with a leader."""
+"""The rates that are hidden for a cluster that starts with a leader, because they mean little
+there."""
 
 _STEADY = ("leader_changes", "needless_campaigns")
-"""Counts that are shown for such a cluster even if they are always 0."""
+"""The counts that are shown for a cluster that starts with a leader even if they are always 0."""
 
 _WAITS = {
-    "disk-stall": "A leader that waits for its disk counts as available, although writes wait.",
+    "disk-stall": "A leader with a stalled disk counts as available, although writes are delayed.",
     "transfer": "A write sent during a handover can be dropped. The client then waits for its "
     "request timeout (5 s in Kubernetes).",
 }
@@ -52,7 +53,8 @@ _CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
 
 
 class RunReport(Report):
-    """The report of `raftfast run`; `wanted` is the number of trials if it was interrupted."""
+    """The report of `raftfast run`. If the run was interrupted, `wanted` is the number of trials
+    requested."""
 
     def __init__(self, result: Result, wanted: int | None = None) -> None:
         self.result = result
@@ -90,7 +92,7 @@ class RunReport(Report):
         return {**self.summary, **partly}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        """The statistics of the run, of every metric, then the rates."""
+        """Return rows for the run itself, for each statistic of each metric, and for each rate."""
         rows = [
             ["run", key, self.summary[key], None, None]
             for key in ("seed", "trials", "censored", "violations")
@@ -112,20 +114,21 @@ class RunReport(Report):
         return {"Scenario": self.result.scenario.to_toml()}
 
     def _facts(self) -> list[str]:
-        """The name of the scenario, if it has one, and what was simulated."""
+        """Return the name of the scenario, if it has one, and a description of what was
+        simulated."""
         result = self.result
         trials = f"{counted(result.trials, 'trial')}, seed {result.seed}"
         what = f"{', '.join(describe(result.scenario))}; {trials}"
         return [*filter(None, [result.scenario.name]), what]
 
     def _partly(self) -> str:
-        """The beginning of the headline if some trials are missing."""
+        """Return the sentence that opens the headline if the run was interrupted."""
         if self.wanted is None:
             return ""
         return f"Interrupted after {self.result.trials:,} of {self.wanted:,} trials. "
 
     def _headline(self) -> str:
-        """The most important result in one sentence."""
+        """Return the most important result in one sentence."""
         if self.is_steady:
             return self._steady_headline()
         result, entry, stop = self.result, self.metrics["election_ms"], self.result.scenario.stop
@@ -160,7 +163,8 @@ class RunReport(Report):
         return f" (median), 99 % of elections within {entry['p99']:.{decimals([ends])}f} ms"
 
     def _steady_headline(self) -> str:
-        """How often the leader changes; if it never did, how often it may do so at most."""
+        """Return a sentence on how often the leader changes, or an upper bound if it never
+        changed."""
         lasting_s = self.result.scenario.stop.duration_ms / 1000
         text = f"Available for {percent(self.rates['availability'])[0]} of the time."
         changes, needless = (self.metrics[name] for name in _STEADY)
@@ -180,13 +184,13 @@ class RunReport(Report):
         return text
 
     def _worst(self) -> list[Item]:
-        """The longest time without a leader, and what that leaves out."""
+        """Return sentences on the longest outage, and on delays that outages do not include."""
         outage = self.metrics["longest_outage_ms"]
         texts: list[Item] = []
         if self.is_steady and outage["max"]:
             usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
             texts.append(
-                f"The longest time without a leader: {usual} (median), at most {most} in "
+                f"The longest outage of a trial was {usual} (median), and at most {most} in "
                 f"{self.result.trials:,} trials."
             )
         scenario = self.result.scenario
@@ -217,17 +221,20 @@ class RunReport(Report):
             )
         events = scenario.scenario.event if self.is_steady else ()
         if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
-            # Or the months of a saved cluster would pass for all that it costs.
-            text += " This is without crashes; for those, use --scenario leader-crash."
+            # Say so, or the reader would take these losses for all losses of the cluster.
+            text += " This excludes crashes; to simulate them, use --scenario leader-crash."
         if result.censored:
             text += " But outages count only until the end of a trial: raise stop.limit_ms."
         if lease.holder != "client" and scenario.system != name:
-            text += f" For the elections that go with this lease, use --preset {name}."
+            text += f" To simulate the elections of that system too, use --preset {name}."
         return [text]
 
     def _quantiles(self, width: int | None) -> list[Item]:
-        """A row for each time that has values other than 0 and does not repeat another one. The
-        intervals are in rows of their own on a terminal, else beside the values."""
+        """Return a table of quantiles, leaving out times that are always 0 or that repeat another
+        row.
+
+        On a terminal, the intervals get their own rows. In HTML, they follow the values.
+        """
         rows: list[list[str]] = []
         seen: list[dict[str, Any]] = []
         size = len(_STATISTICS)
@@ -254,10 +261,11 @@ class RunReport(Report):
         return [Table(header, rows, gap=1)] if rows else []
 
     def _shares(self) -> Table:
-        """The value and interval of each rate, and of each count that is not always 0.
+        """Return a table of the rates and counts with their intervals, without counts that are
+        always 0.
 
-        A steady cluster always has its changes of leader, needless campaigns and unavailable time,
-        but the latter only if it is not among the quantiles.
+        For a cluster that starts with a leader, it always shows changes of leader and needless
+        campaigns. It also shows the unavailable time if the table of quantiles does not.
         """
         lasting_ms = self.result.scenario.stop.lasting_ms
         each = "per trial" if lasting_ms is None else f"per trial of {duration(lasting_ms / 1000)}"
@@ -292,7 +300,7 @@ class RunReport(Report):
         return Table([each, "", "95 % interval"], rows)
 
     def _remark(self) -> str:
-        """How to read the numbers of censored trials, or what a healthy cluster lacks."""
+        """Return a note on censored trials, or on the lack of faults in a scenario."""
         result, stop = self.result, self.result.scenario.stop
         has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
         if self.is_steady and not has_changes:

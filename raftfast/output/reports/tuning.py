@@ -20,12 +20,13 @@ from .tuning_findings import diagnosis
 from .tuning_remarks import basis, check, current_settings, remarks
 
 _NAME_MAX = 30
-"""Longer names of settings leave no room for long headings."""
+"""The length of the names of settings from which the table uses a shorter heading."""
 
 
 @dataclass
 class TuningReport(Report):
-    """The report of `raftfast tune`. `saved` is the file with the cluster, as an argument."""
+    """The report of `raftfast tune`. `saved` is the path of the scenario file that describes the
+    cluster."""
 
     advice: Recommendation
     saved: str | None = None
@@ -37,7 +38,7 @@ class TuningReport(Report):
         lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
         if width and place is None and advice.text.keys() >= {"environment", "flags"}:
             lines.append(f"or: {' '.join(advice.text['environment'].splitlines())}")
-        # YAML for a place is pasted as it is: with two more spaces, it would mean something else.
+        # Do not indent the text for a platform, because indentation changes the meaning of YAML.
         settings = Lines(lines, "sh", indent=2 if place is None else 0)
         if width is None:
             parts = [headline, *[settings] * advice.is_new, table, *remarks(advice), *self.repeat()]
@@ -103,7 +104,7 @@ class TuningReport(Report):
 
 
 def _table(advice: Recommendation, width: int | None) -> Table:
-    """The options, from short to long timeouts."""
+    """Return a table of the options, from the shortest timeout to the longest."""
     # Most of the time without a leader is the stalls themselves, whatever the timeout.
     shows_outage = advice.has_rates and advice.objective.goal == "availability"
     shows_leases = advice.has_rates and advice.best.expectation.lost_leases_per_month is not None
@@ -133,7 +134,7 @@ def _table(advice: Recommendation, width: int | None) -> Table:
         return width is not None and sum(gap + max(map(len, x)) for x in columns) > width + gap
 
     gap = 2 if len(varied) == 1 else 1
-    # Otherwise the marks would get a table of their own. The lines above name the setting.
+    # Shorten the headings if necessary, so that the last column is not moved to a second table.
     shorter = {needless: "needless", "99 % within": "p99", varied[-1]: "timeout"}
     for long, short in shorter.items():
         header = [short if is_too_wide() and text == long else text for text in header]

@@ -1,4 +1,5 @@
-"""The answer of `raftfast tune` in words. Each sentence is made from the decision's reason."""
+"""Words the answer of `raftfast tune`. Every sentence is derived from the reason for the
+decision."""
 
 from __future__ import annotations
 
@@ -27,19 +28,19 @@ _WHOLE_DAY = 0.95
 
 
 def answer(advice: Recommendation) -> str:
-    """Return what to set and why."""
+    """Return the sentences that state which timeout to set and why."""
     return _ANSWERS[advice.reason](advice) + _other_elections(advice)
 
 
 def named(advice: Recommendation, option: Option) -> str:
-    """Return the setting that decides the election timeout, in the unit that people know."""
+    """Return the value of the setting that controls the election timeout, in a familiar unit."""
     name = advice.varied[-1]
     value = option.settings[name]
     if advice.cluster.place == "openshift" and option.settings in PROFILES.values():
         return f"the profile {profile_of(option.settings)} ({value} ms)"
     if name == ELECTION:
         return f"{option.timeout_ms:g} ms"
-    # Ticks round a timeout a little. A multiplier or a number of ticks is far from it.
+    # A value near the timeout is in ms, rounded by ticks. Others are multipliers or tick counts.
     is_in_ms = abs(value - option.timeout_ms) < value / 5
     return f"{value} ms" if is_in_ms else f"{name} = {value}"
 
@@ -73,7 +74,7 @@ def _keep(advice: Recommendation) -> str:
 
 
 def _bound(bound: Bound, *, is_upper: bool) -> str:
-    """Return an end of the search with its reason, as an apposition."""
+    """Return a bound of the search, followed by a phrase that gives its reason."""
     end = "longest" if is_upper else "shortest"
     return (
         f"{time(bound.timeout_ms)}, "
@@ -88,20 +89,20 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
 
 
 def _trouble(advice: Recommendation) -> str:
-    """Return what stalls cost with the current settings."""
+    """Return a sentence on the elections that stalls cause with the current settings."""
     data, now = advice.cluster.logs, advice.current
-    cost = f"With {named(advice, now)}, stalls cost {_rate(now)}."
+    cost = f"With {named(advice, now)}, stalls cause {_rate(now)}."
     explained = 0 if data is None or data.timeout_changed else data.needless[0]
     if data is None or not explained or not data.stalls:
         return cost
     longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
     stalls, lengths = "A stall" if explained == 1 else "Stalls", (longest_ms[0], longest_ms[-1])
     elections = counted(explained, "election")
-    return f"{stalls} of {time_range(*lengths)} cost {elections} in {days(advice)}."
+    return f"{stalls} of {time_range(*lengths)} caused {elections} in {days(advice)}."
 
 
 def _longest(advice: Recommendation) -> str:
-    """Return what the longest timeout of the search would give."""
+    """Return a sentence on what even the longest timeout of the search would achieve."""
     bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
         return f"The search ends at {bound}."
@@ -182,7 +183,8 @@ def _is_over(advice: Recommendation) -> bool:
 
 
 def _so_far(advice: Recommendation) -> str:
-    """Return why the logs show no trouble although the table expects some."""
+    """Return a sentence that explains why the table expects elections although the logs show
+    none."""
     return (
         f"No stall was long enough for an election in {days(advice)}, but longer stalls may come: "
         f"a cautious estimate is {_rate(advice.best)}."
@@ -198,7 +200,7 @@ def _meets(advice: Recommendation) -> str:
 def _kept(advice: Recommendation) -> str:
     if _is_over(advice):
         return _meets(advice)
-    return f"{_meets(advice)} A timeout that is a third shorter would not."
+    return f"{_meets(advice)} A timeout that is a third shorter would exceed the limit."
 
 
 def _lower_bound(advice: Recommendation) -> str:
@@ -222,7 +224,7 @@ def _few_days(advice: Recommendation) -> str:
 
 def _stalls(advice: Recommendation) -> str:
     cause = "" if advice.findings else ", which often come from a slow disk"
-    remain = f"They cost {_rate(advice.best)}"
+    remain = f"They cause {_rate(advice.best)}"
     if advice.highest == (advice.best.timeout_ms, "profiles") and advice.present is not None:
         return (
             f"You already have {named(advice, advice.best)}, the longest that OpenShift offers, so "
@@ -251,7 +253,7 @@ def _chance(advice: Recommendation) -> str:
     elections = counted(evidence.by_stalls + evidence.others, NEEDLESS)
     return (
         f"{_meets(advice)} The {_source(advice)} show {elections} in {days(advice)}, but in the "
-        f"long run, such stalls cost {_rate(advice.best, '')}."
+        f"long run, such stalls cause {_rate(advice.best, '')}."
     )
 
 
@@ -293,7 +295,7 @@ def _no_rate(advice: Recommendation) -> str:
 
 
 def _other_elections(advice: Recommendation) -> str:
-    """Return what remains if stalls are not the only cause of too many elections."""
+    """Return a sentence on the elections without a known cause, if they alone exceed the limit."""
     evidence = advice.cluster.evidence
     is_many = evidence.per_month(evidence.others) > advice.objective.needless_per_month
     if advice.reason not in ("longer", "stalls", "leases") or not is_many:

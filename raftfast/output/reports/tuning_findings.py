@@ -18,14 +18,14 @@ _FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writ
 
 
 class Diagnosis(NamedTuple):
-    """A finding in whole sentences."""
+    """The evidence for a finding and its remedy, each as whole sentences."""
 
     evidence: str
     remedy: str
 
 
 def diagnosis(finding: Finding) -> Diagnosis:
-    """Return what a finding shows, and what to do about it."""
+    """Return the sentences that describe a finding and its remedy."""
     facts, names = finding.evidence, joined(finding.members) if finding.members else ""
     count = round(facts.get("count", 0))
     if finding.kind == "slow disk":
@@ -68,16 +68,17 @@ def diagnosis(finding: Finding) -> Diagnosis:
 
 
 _RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
-"""A period in seconds, how close together stalls must be in it, its name, and how times in it are
-written."""
+"""The daily and hourly patterns to look for. Each has its period in s, the window in s within which
+stalls count as simultaneous, its name, and a time format."""
 _LONG = 1 / 3
-"""A stall counts as long from this share of the longest stall on."""
+"""A stall counts as long if it lasts at least this fraction of the longest stall."""
 _STALLS_MIN = 4
 _SHARE_MIN = 2 / 3
 
 
 def habit(stalls: Sequence[Stall]) -> str:
-    """Return a sentence about when most of the long stalls come, or "" if that is any time."""
+    """Return a sentence on the time of day or hour at which most long stalls occur, or "" if there
+    is no such pattern."""
     longest_ms = max((stall.length_ms for stall in stalls), default=0.0)
     ends = [stall.end_s for stall in stalls if stall.length_ms >= _LONG * longest_ms]
     for period_s, window_s, name, form in _RHYTHMS:

@@ -1,5 +1,5 @@
-"""The remarks below the answer of `raftfast tune`: its basis, its price, and how to apply and check
-it."""
+"""The remarks below the answer of `raftfast tune`: its evidence, its drawbacks, and how to apply
+and check it."""
 
 from __future__ import annotations
 
@@ -24,9 +24,10 @@ if TYPE_CHECKING:
 
 _YEARLY = DAYS["month"] / DAYS["year"]
 _USUAL_TEXTS = ("flags", "environment", "configuration")
-"""The texts to paste that need no --for."""
+"""The forms of the settings that are available without --for."""
 _DEARER = 1.1
-"""From this ratio on, a longer time without a leader is worth a sentence."""
+"""The report mentions that the time without a leader grows only if it grows by more than this
+factor."""
 _CLEAR = 2.0
 """Two rates differ clearly if their ratio is larger than this."""
 _HOW_TO_APPLY = {
@@ -39,7 +40,7 @@ _HOW_TO_APPLY = {
 
 
 def remarks(advice: Recommendation) -> list[str]:
-    """Return how far the answer can be trusted and how to apply it, a paragraph each."""
+    """Return paragraphs on how reliable the answer is and how to apply it."""
     data = advice.data
     texts: list[str] = []
     if advice.has_rates and advice.reason != "unexplained":
@@ -51,12 +52,12 @@ def remarks(advice: Recommendation) -> list[str]:
         texts.append(_how_to_apply(advice))
         others = [place for place in advice.text if place not in _USUAL_TEXTS]
         if others and advice.cluster.place is None:
-            texts.append(f"For other places: --for {joined(others, 'or')}.")
+            texts.append(f"For other platforms, add --for {joined(others, 'or')}.")
     return [text for text in texts if text]
 
 
 def current_settings(advice: Recommendation) -> str:
-    """Return where the current settings are from."""
+    """Return a sentence on where the current settings come from."""
     cluster, name, now = advice.cluster, advice.varied[-1], advice.current
     setting = "election timeout" if name == ELECTION else name
     value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
@@ -67,7 +68,7 @@ def current_settings(advice: Recommendation) -> str:
         option = shlex.quote(f"{name}={inline(now.settings[name]).replace(' ', '')}")
         return (
             f"The current {setting} is unknown, so {value} is assumed, {why}. If yours differs, "
-            f"give it as in -p {option}."
+            f"give it with -p, as in -p {option}."
         )
     source = "from the logs" if cluster.source == "logs" else "as you gave it"
     text = f"The current {setting} is {value}, {source}."
@@ -82,7 +83,7 @@ def _how_to_apply(advice: Recommendation) -> str:
         is_system = scenario.system in preset.names() and not scenario.declared_settings
         if is_system and preset.describe(scenario.system).group == "systems":
             return f"These are keys of a scenario; raftfast knows no setting of {scenario.system}."
-        return "These are keys of a scenario; set the same times in your own Raft."
+        return "These are keys of a scenario; set the same times in your Raft implementation."
     if how := scenario.declared_settings[name].apply:
         return how
     names = {} if data is None else {member.id: member.name for member in data.members}
@@ -92,14 +93,15 @@ def _how_to_apply(advice: Recommendation) -> str:
 
 
 def _leader_lease(advice: Recommendation) -> str:
-    """Return when a leader steps down before others would replace it, which settings hide."""
+    """Return a note if the leader's lease is shorter than the election timeout, so that the leader
+    steps down first."""
     scenario = advice.cluster.scenario.replace(**advice.best.settings)
     lease_ms = scenario.protocol.check_quorum_ms
     if not scenario.protocol.check_quorum or not 0 < lease_ms < advice.best.timeout_ms:
         return ""
     return (
         f"With {named(advice, advice.best)}, a leader steps down when it has not heard from a "
-        f"majority for {time(lease_ms)}, so longer stalls cost an election."
+        f"majority for {time(lease_ms)}, so longer stalls cause an election."
     )
 
 
@@ -115,7 +117,7 @@ def _fewer_stalls(advice: Recommendation) -> str:
 
 
 def _lost_leases(advice: Recommendation) -> str:
-    """Return how much the timeout matters to a client that holds a lease."""
+    """Return sentences on how the timeout affects a client that holds a lease."""
     best = advice.best.expectation
     if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
         return ""
@@ -125,11 +127,11 @@ def _lost_leases(advice: Recommendation) -> str:
     holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
     if not max(lost):
         return f"With these timeouts, no outage cost a client of {holder} its lease."
-    texts = [f"The lost leases are those of {holder}."]
+    texts = [f"The table counts the leases that {holder} loses."]
     if best.lost_leases_per_month > accepted:
         texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")
     elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _CLEAR * min(lost)):
-        texts.append("Another timeout loses far fewer; to limit them, add --lost-leases 1/year.")
+        texts.append("Another timeout would lose far fewer leases; try --lost-leases 1/year.")
     crashes = 0.0
     if lease.holder != "client":
         crashes = advice.objective.crashes_per_month
@@ -147,7 +149,8 @@ def _lost_leases(advice: Recommendation) -> str:
 
 
 def _price(advice: Recommendation) -> str:
-    """Return what fewer elections cost, if the cluster then has no leader for longer."""
+    """Return a sentence on the extra time without a leader that the longer timeout causes, if
+    any."""
     best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
     if advice.objective.goal == "availability" or best <= _DEARER * now:
         return ""
@@ -159,7 +162,7 @@ def _price(advice: Recommendation) -> str:
 
 
 def check(advice: Recommendation, saved: str | None) -> list[Item]:
-    """Return how to check the answer; `saved` is the file that has the cluster."""
+    """Return a command that checks the answer. `saved` is the scenario file of the cluster."""
     if advice.reason == "unexplained" or not advice.has_rates:
         return []
     best, now = advice.best.settings, advice.current.settings
@@ -167,11 +170,11 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
     keys = [word for x in names for word in ("-p", f"{x}={inline(best[x]).replace(' ', '')}")]
     command = shlex.join(["raftfast", "run", saved or "cluster.toml", *keys])
     save = "" if saved else "add --save cluster.toml, and "
-    return [f"To check this, {save}see the changes of leader in:", Lines([command])]
+    return [f"To check this, {save}count the changes of leader with:", Lines([command])]
 
 
 def basis(advice: Recommendation, data: ClusterData) -> list[str]:
-    """Return what the recommendation rests on, and how far it can be trusted."""
+    """Return sentences on the data behind the recommendation, and on their uncertainty."""
     if not advice.has_rates or advice.counted_per_month is None:
         return _coverage(data)
     if data.stalls:
@@ -196,7 +199,7 @@ def basis(advice: Recommendation, data: ClusterData) -> list[str]:
 
 
 def _coverage(data: ClusterData) -> list[str]:
-    """Return which stalls the logs of hashicorp/raft can show."""
+    """Return a note on which stalls the logs of hashicorp/raft can show."""
     if data.lease_ms is None:
         return []
     text = (

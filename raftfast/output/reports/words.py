@@ -1,4 +1,4 @@
-"""Scenarios and commands as people read them."""
+"""Formats scenarios and command lines for reports."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario
 
 WIDTH = 80
-"""Tables fit a terminal of this width."""
+"""The default width of the output, in characters."""
 
 _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "steady": "running"}
 _UNTIL = {
@@ -25,9 +25,9 @@ _UNTIL = {
 
 
 def shell(words: Sequence[str]) -> list[str]:
-    """A command to paste into a shell, on several lines if it is too long for one.
+    """Return a command that can be pasted into a shell, on several lines if it is long.
 
-    An option and its value stay on one line.
+    An option and its value always stay on the same line.
     """
     parts: list[str] = []
     previous = ""

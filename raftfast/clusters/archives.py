@@ -1,4 +1,4 @@
-"""Opens files, folders and archives, compressed or not, to any depth."""
+"""Reads the files in folders and in nested archives, and decompresses them if necessary."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ from ..errors import InputError
 
 _GIB_MAX = 8
 _DEPTH_MAX = 4
-# How compressed files begin, and the modules that read them, which are only imported then.
+# The first bytes of each compressed format, and the module that reads the format. A module is
+# imported only when it is needed.
 _ZSTD = b"\x28\xb5\x2f\xfd"
 _FORMATS = {b"\x1f\x8b": "gzip", b"BZh": "bz2", b"\xfd7zXZ\0": "lzma"}
 if sys.version_info >= (3, 14):
@@ -32,28 +33,35 @@ _TO_UNPACK = {
     b"Rar!\x1a\x07": ("RAR", "unrar x"),
 }
 _DAMAGED = {"gzip", "zlib", "_lzma", "tarfile", "zipfile", "compression.zstd", "_zstd"}
-"""Modules whose own errors mean damaged files."""
+"""The modules whose own exceptions mean that a file is damaged."""
 
 
 @dataclass
 class InputFile:
-    """A file, or a part of an archive; its blocks must be read before the next one is taken."""
+    """A file on disk or inside an archive.
+
+    Read all blocks of one file before you advance to the next file.
+    """
 
     name: str
     """The name of the file in error messages."""
     written_until_s: float
-    """A Unix time after which the file has no lines."""
+    """The Unix time at which the file was last written. No line in the file is newer."""
     blocks: Iterator[bytes]
-    """The contents, in blocks of whole lines."""
+    """The contents of the file, in blocks of whole lines."""
     is_named: bool
-    """Whether the user gave this file. Others, in a folder or an archive, may be anything."""
+    """Whether the user named this file directly. A file that was found in a folder or an archive
+    may be unrelated to the cluster."""
 
 
 def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
-    """Yield the file, or the files in a folder or archive, sorted by name as far as possible.
+    """Yield the file at a path, or each file in the folder or archive at that path.
 
-    Raises InputError, with the path as source, for a file that cannot be read, is in a format that
-    must be unpacked first, or has over 8 GiB when unpacked.
+    The files of a folder are sorted by name. The files of an archive keep their stored order.
+
+    Raises:
+        InputError: A file cannot be read, is in a format that the user must unpack first, or is
+            larger than 8 GiB when unpacked. The source of the error is the path.
     """
     name = os.fspath(path)
     if not os.path.isdir(name):
@@ -63,7 +71,7 @@ def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
         folders.sort()
         for file in sorted(files):
             part = os.path.join(folder, file)
-            if os.path.isfile(part):  # Neither a pipe nor a broken link.
+            if os.path.isfile(part):  # Skip pipes and broken links.
                 yield from _File(part, is_named=False).sources()
 
 
@@ -73,8 +81,8 @@ def _one_line(source: str) -> Iterator[None]:
         yield
     except Exception as error:
         if isinstance(error, EOFError) or type(error).__module__ in _DAMAGED:
-            problem = "is cut off or damaged; copy it again, or give what can be unpacked of it"
-        elif isinstance(error, RuntimeError):  # A zip file with a password, or of an unknown kind.
+            problem = "is cut off or damaged; copy it again, or unpack the intact part yourself"
+        elif isinstance(error, RuntimeError):  # The zip file is encrypted or unsupported.
             problem = f"cannot be unpacked: {error}"
         elif isinstance(error, OSError | ValueError):
             problem = unreadable(error)
@@ -97,8 +105,9 @@ class _File:
     def _parts(
         self, file: IO[bytes], name: str, written_s: float, depth: int
     ) -> Iterator[InputFile]:
-        """Yield the file, or what is in it."""
-        # The parts of a tar file are of a subclass, which fails if it is asked whether it can seek.
+        """Yield the file itself or, if it is an archive, the files that it contains."""
+        # Check the exact type: a file inside a tar archive is a subclass of BufferedReader that
+        # fails when it is asked whether it can seek.
         buffered = file if type(file) is io.BufferedReader else io.BufferedReader(_Raw(file))
         start = buffered.peek(512)
         for magic, (what, command) in _TO_UNPACK.items():
@@ -134,7 +143,8 @@ class _File:
         import tempfile
         import zipfile
 
-        with tempfile.TemporaryFile() as copy:  # Its list of files is at the end.
+        # A zip file has its index at the end, so a stream that cannot seek is copied to disk.
+        with tempfile.TemporaryFile() as copy:
             if not file.seekable():
                 copy.writelines(self._limited(iter(lambda: file.read(2**20), b"")))
             with zipfile.ZipFile(file if file.seekable() else copy) as archive:
@@ -149,13 +159,13 @@ class _File:
         for block in blocks:
             self._unpacked += len(block)
             if self._unpacked > _GIB_MAX * 2**30:
-                problem = f"has over {_GIB_MAX} GiB when unpacked; split it"
+                problem = f"is larger than {_GIB_MAX} GiB when unpacked; split it"
                 raise InputError(problem, source=self.path)
             yield block
 
 
 class _Raw(io.RawIOBase):
-    """Gives an unpacked file the interface that a buffer needs."""
+    """Wraps a decompressed stream in the interface that `io.BufferedReader` needs."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
@@ -177,11 +187,18 @@ _WITHOUT_MARK = re.compile(rb"(?:[\t\n\r -~]\0){8}")
 
 
 def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
-    """Yield the rest of a file in blocks that end with a line, or with the file.
+    """Yield the contents of a file in blocks that end at a line break or at the end of the file.
 
-    It can be in UTF-16, as PowerShell writes it; lines can end with CR alone. `start` is its
-    beginning, which is still to be read. Raises InputError, with the source, for a line of over
-    64 MiB.
+    The file may be in UTF-16, as PowerShell writes it. Its lines may end with a carriage return
+    alone.
+
+    Args:
+        file: The open file.
+        start: The first bytes of the file, which were peeked at but not consumed.
+        source: The name of the file in error messages.
+
+    Raises:
+        InputError: A line is longer than 64 MiB.
     """
     if start.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         file = cast(BinaryIO, codecs.EncodedFile(file, "utf-8", "utf-16", "replace"))
@@ -191,7 +208,8 @@ def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
     size = 0
     only_cr = None
     while block := file.read(_BLOCK):
-        if _HOLE in block:  # What a crash or logrotate has left ends a line, however long it is.
+        # A crash or logrotate can leave a long run of NUL bytes. Treat the run as a line break.
+        if _HOLE in block:
             block = _HOLES.sub(b"\0\n", block)
         if only_cr is None:
             only_cr = b"\n" not in block and b"\r" in block
@@ -204,7 +222,7 @@ def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
         rest.append(block[end:])
         size += len(block) - end
         if size > LINE_MAX:
-            problem = f"has a line of over {LINE_MAX >> 20} MiB; export a shorter time"
+            problem = f"has a line of over {LINE_MAX >> 20} MiB; export a shorter period"
             raise InputError(problem, source=source)
     if size:
         yield b"".join(rest)

@@ -1,4 +1,4 @@
-"""The facts about a running cluster. None always stands for an unknown value, never for zero."""
+"""The facts about a running cluster. None always means that a value is unknown, never zero."""
 
 from __future__ import annotations
 
@@ -10,41 +10,42 @@ from typing import Literal
 
 Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "connection", "unknown"]
 HEARTBEAT_MS = 100.0
-"""The default heartbeat interval of etcd."""
+"""The default heartbeat interval of etcd, in ms."""
 _PERCENTILE_COUNT = 10_000
 
 
 @dataclass(frozen=True)
 class Member:
-    """A voting member, or one that was removed since."""
+    """A current or former voting member of the cluster."""
 
     id: str
     """The member's id as the logs write it, in hexadecimal."""
     name: str | None
     days: float | None
-    """The time that its logs cover, from the first line to the last, or until its metrics were
-    read.
+    """The number of days that the member's logs cover, or None if there are no logs of this member.
 
-    None: there is no log of it."""
+    The period runs from the first log line to the last line, or to the time at which the member's
+    metrics were read.
+    """
     hint: str | None = field(default=None, compare=False)
-    """Its host or its file, by which people can recognise a member without a name."""
+    """The member's host name or file name, which identifies a member whose name is unknown."""
     leader_days: float | None = None
-    """The time in which it was seen to lead. It is None if that is unknown, as with single /metrics
-    pages."""
+    """The number of days for which the member was observed as leader. It is None if the data do not
+    show that time, as is the case with single /metrics pages."""
     stalls: int = 0
-    """The number of its stalls as leader. Stalls in quick succession count once."""
+    """The number of times that the member stalled as leader. A burst of stalls counts once."""
     slow_syncs_ms: tuple[float, ...] = ()
-    """The syncs that it logged as slow, whether or not it led."""
+    """The durations in ms of the disk syncs that the member logged as slow, in any role."""
     fsyncs: Histogram | None = None
-    """The durations of all its syncs."""
+    """A histogram of the durations of all the member's disk syncs."""
     leader_losses: int | None = None
-    """The number of times that it lost its leader although that leader did not stall."""
+    """The number of times that the member lost its leader although the leader had not stalled."""
     watched_days: float | None = None
-    """The time in which `leader_losses` were counted."""
+    """The number of days during which `leader_losses` were counted."""
 
     @property
     def label(self) -> str:
-        """The name of the member in a sentence."""
+        """The name under which the member appears in messages and reports."""
         if self.name or not self.hint:
             return self.name or self.id
         return self.hint if self.id == self.hint else f"{self.id} ({self.hint})"
@@ -52,84 +53,93 @@ class Member:
 
 @dataclass(frozen=True)
 class Stall:
-    """A time in which a leader sent no heartbeats."""
+    """A period during which a leader sent no heartbeats."""
 
     end_s: float
     """The Unix time at which the stall ended."""
     length_ms: float
-    """If it is known from late heartbeats, the time between two of them."""
+    """The length of the stall in ms. For a stall that is known from late heartbeats, this is the
+    time between two consecutive heartbeats."""
     leader: str | None
     """The id of the member that stalled."""
     known_from: Literal["heartbeats", "fsync", "lease"]
-    """"lease": a leader of hashicorp/raft has logged for how long it had no contact."""
+    """The evidence for the stall: a late heartbeat, a slow disk sync, or ("lease") a log line in
+    which a leader of hashicorp/raft reports how long it had no contact with a follower."""
 
     @property
     def start_s(self) -> float:
-        """Unix time."""
+        """The Unix time at which the stall began."""
         return self.end_s - self.length_ms / 1000
 
     def paused_ms(self, heartbeat_ms: float) -> float:
-        """Return for how long the leader stood still, on average, given its heartbeat interval."""
+        """Estimate how long the leader was paused in ms, given its heartbeat interval."""
         if self.known_from != "heartbeats":
             return self.length_ms
-        # It began between two heartbeats. The length has two intervals at least, but these may have
-        # been shorter than the present one.
+        # The pause began between two heartbeats, so subtract half an interval. Subtract at most a
+        # quarter of the length: the length spans at least two intervals, and the interval at that
+        # time may have been shorter than the current interval.
         return self.length_ms - min(heartbeat_ms / 2, self.length_ms / 4)
 
 
 @dataclass(frozen=True)
 class Election:
-    """A term that has a leader, and began while the logs were written."""
+    """A term that began during the logged period and in which a leader was elected."""
 
     at_s: float
-    """Unix time at which the first member knew the new leader."""
+    """The Unix time at which the first member learned of the new leader."""
     term: int
     old_leader: str | None
     new_leader: str
     cause: Cause
-    """Why the old leader was replaced.
+    """The reason why the old leader was replaced.
 
-    "first": the cluster is new. "transfer": it was told to hand over, also by its own shutdown.
-    "restart": members had stopped. "stall": a logged stall was long enough. "rejoin": a follower
-    came back with a higher term. "connection": members lost their connection to a leader that ran
-    on. "unknown": none of these; it may be a stall that left no line, or the network.
+    - "first": The cluster is new and had no leader before.
+    - "transfer": The leader handed over its leadership, on request or while shutting down.
+    - "restart": One or more members had stopped.
+    - "stall": A logged stall was long enough to cause the election.
+    - "rejoin": A follower came back with a higher term.
+    - "connection": Members lost their connection to a leader that kept running.
+    - "unknown": No other cause applies. The cause may be an unlogged stall or the network.
     """
     timeout_ms: float
-    """The election timeout at that time; the assumed one if that is unknown."""
+    """The election timeout in ms at the time of the election. It is assumed if it is unknown."""
     returned: str | None = None
-    """If the cause is "rejoin", the id of the follower that returned."""
+    """The id of the follower that came back, if the cause is "rejoin"."""
 
     @property
     def is_unexplained(self) -> bool:
-        """Whether nobody needed it, and no logged stall was its cause."""
+        """Whether the election was needless and was not caused by a logged stall."""
         return self.cause in ("rejoin", "connection", "unknown")
 
 
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
-    """Return how many elections a known stall explains, and how many are unexplained."""
+    """Return the numbers of needless elections with and without a known stall as their cause."""
     explained = sum(election.cause == "stall" for election in elections)
     return explained, sum(election.is_unexplained for election in elections)
 
 
 @dataclass(frozen=True)
 class Histogram:
-    """How many values are in each bucket: above the previous limit, and up to its own."""
+    """The number of durations in each of several buckets.
+
+    A bucket contains the durations above the previous bucket's limit, up to its own limit.
+    """
 
     limits_ms: tuple[float, ...]
-    """Upper limits, ascending; the last one is infinite."""
+    """The upper limit of each bucket in ms, in ascending order. The last limit is infinite."""
     counts: tuple[int, ...]
 
     @classmethod
     def of_percentiles(cls, percentiles: Sequence[tuple[float, float]]) -> Histogram:
-        """Return a histogram that has some percentiles: shares, ascending, with their times."""
+        """Build a histogram from pairs of a share (0 to 1) and a time in ms, in ascending order."""
         totals = [0, *(round(_PERCENTILE_COUNT * share) for share, _ in percentiles)]
         counts = (b - a for a, b in pairwise([*totals, _PERCENTILE_COUNT]))
         return cls((*(time_ms for _, time_ms in percentiles), math.inf), tuple(counts))
 
     def buckets(self) -> list[tuple[int, float, float]]:
-        """Return the count and the ends of each bucket that has values.
+        """Return the count, the lower limit and the upper limit of each non-empty bucket.
 
-        Nothing is known of the last bucket except where it begins, so it ends there, too.
+        The last bucket has no finite upper limit, so its lower limit is returned for both limits.
         """
         buckets = zip(self.counts, pairwise((0.0, *self.limits_ms)), strict=True)
         return [
@@ -139,7 +149,7 @@ class Histogram:
         ]
 
     def quantile_ms(self, share: float) -> float:
-        """Return a quantile, if the values are spread evenly within each bucket."""
+        """Return a quantile in ms, assuming that values are spread evenly within each bucket."""
         left = share * sum(self.counts)
         for count, low_ms, high_ms in self.buckets():
             if left <= count:
@@ -148,76 +158,93 @@ class Histogram:
         return math.nan
 
     def share_above(self, ms: float) -> float:
-        """Return the share of the values that are certainly above a time."""
+        """Return the share of the values that are known to be longer than `ms`."""
         return sum(count for count, low_ms, _ in self.buckets() if low_ms >= ms) / sum(self.counts)
 
 
 @dataclass(frozen=True)
 class ClusterData:
-    """A cluster as its own data describe it. Ids are those of the members."""
+    """The facts that the logs and metrics of a real cluster show.
+
+    None always means that a value is unknown, never zero.
+
+    Attributes:
+        members: The members, sorted by name and then by id.
+        leader: The id of the member that was leader when the data end.
+        version: The version of etcd that was started most recently, such as "3.5.1".
+        preset: The raftfast preset that matches the system, its version and its use of pre-vote.
+        heartbeat_ms: The current heartbeat interval, if the logs show it or the user gave it.
+        election_ms: The current election timeout, if the logs show it or the user gave it.
+        rtt_ms: The median round-trip times. Entry [i][j] is between members[i] and members[j].
+        fsyncs: The durations of the write-ahead log syncs of all members that have metrics.
+        fsyncs_per_s: The average number of disk syncs per second on one member.
+        stalls: The stalls of leaders, sorted by time.
+        stall_threshold_ms: The length of the shortest stall that the data can show. It is None if
+            there are no logs and no metrics that count stalls.
+        elections: The elections, sorted by term.
+        days: The number of days that are covered by the data of at least one member.
+        leader_days: The number of days that are covered by the data of the leader. Stalls are known
+            only for these days.
+        notes: One sentence for each piece of information that was missing or assumed.
+        stalls_from: The source of the stalls and elections, "logs" or "metrics". Metrics only count
+            stalls, so the lengths of stalls from metrics are estimates.
+        lack: An error message that names the missing metric series, if stalls cannot be counted
+            without them.
+        default_heartbeat_ms: The default heartbeat interval of the system or its distribution.
+        pre_vote: Whether the members ask for pre-votes.
+        platform: "kubernetes" or "openshift" if the logs show that the cluster serves that
+            platform.
+        share_at_timeout: The share of `leader_days` during which the election timeout was at least
+            as long as it is now.
+        timeout_changed: Whether the election timeout differed from its current value at any time
+            that the data cover.
+        lease_ms: The leader lease, if the logs come from hashicorp/raft. These logs show only
+            stalls that last between one and three leases.
+        unmeasured_stalls: The number of times that a leader stepped down without logging how long
+            it had no contact with its followers.
+
+    Example:
+        >>> data = tune(demo=True).data
+        >>> len(data.members), data.election_ms
+        (3, 1000.0)
+    """
 
     members: tuple[Member, ...]
-    """The members, sorted by name and then by id."""
     leader: str | None
-    """Id of the member that led in the end."""
     version: str | None
-    """The version of etcd that was started last, such as "3.5.1"."""
     preset: str
-    """The preset of raftfast for this system, its version and its pre-vote."""
     heartbeat_ms: float | None
-    """The current heartbeat interval, if the logs or the user tell it."""
     election_ms: float | None
-    """The current election timeout, likewise."""
     rtt_ms: tuple[tuple[float | None, ...], ...]
-    """Median round trips; entry [i][j] is between members[i] and members[j]."""
     fsyncs: Histogram | None
-    """Durations of all writes to the logs (WAL) of all members whose metrics are there."""
     fsyncs_per_s: float | None
-    """The average rate of syncs on one member."""
     stalls: tuple[Stall, ...]
-    """The stalls of leaders, sorted by time."""
     stall_threshold_ms: float | None
-    """Shorter stalls are not in the logs. None without any logs."""
     elections: tuple[Election, ...]
-    """The elections, sorted by term."""
     days: float | None
-    """The time that the log of at least one member covers."""
     leader_days: float | None
-    """The time for which the leader's log is available. Stalls are known only for this time."""
     notes: tuple[str, ...]
-    """A sentence for each thing that was missing or assumed."""
     stalls_from: Literal["logs", "metrics"] = "logs"
-    """The source of the stalls and elections. Metrics only count stalls, so their lengths are
-    estimated."""
     lack: str | None = None
-    """An error message that names the missing series, if the metrics show no stalls for that
-    reason."""
     default_heartbeat_ms: float = HEARTBEAT_MS
-    """The default heartbeat interval of the system or its distribution."""
     pre_vote: bool | None = None
-    """Whether servers ask for pre-votes."""
     platform: str | None = None
-    """"kubernetes" or "openshift" if the logs show that the cluster belongs to one."""
     share_at_timeout: float = 1.0
-    """The share of `leader_days` with the current election timeout or a longer one."""
     timeout_changed: bool = False
-    """Whether the election timeout was a different one at some time of the data."""
     lease_ms: float | None = None
-    """The leader lease, for logs of hashicorp/raft. They show stalls of one to three leases."""
     unmeasured_stalls: int = 0
-    """The number of times that a leader stepped down without logging how long it had no contact."""
 
     @property
     def interval_ms(self) -> float:
-        """The heartbeat interval, or the default if it is unknown."""
+        """The heartbeat interval in ms, or the system's default if the interval is unknown."""
         return self.heartbeat_ms or self.default_heartbeat_ms
 
     @property
     def needless(self) -> tuple[int, int]:
-        """How many elections a known stall explains, and how many are unexplained."""
+        """The numbers of needless elections with and without a known stall as their cause."""
         return needless(self.elections)
 
     @property
     def paused_ms(self) -> list[float]:
-        """For how long the leader stood still in each stall, on average; ascending."""
+        """The estimated time in ms that the leader was paused in each stall, in ascending order."""
         return sorted(stall.paused_ms(self.interval_ms) for stall in self.stalls)

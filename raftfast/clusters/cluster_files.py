@@ -1,4 +1,4 @@
-"""Reads the files of a cluster, after finding out what each of them is."""
+"""Detects the type of each file that comes from a cluster, and reads the file."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from .log_times import LogClock
 from .mixed_files import MixedFile
 
 _WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
-_EMPTY = "is empty, or no text"
+_EMPTY = "is empty or is not a text file"
 _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
 _COUNTED_MAX = 10**6
 _EXAMPLE = 120
@@ -42,7 +42,7 @@ _FEW_SHARE = 0.05
 
 
 class _OtherFileError(InputError):
-    """A file that has nothing to do with a cluster."""
+    """The error for a file that contains no data about a cluster."""
 
 
 def read_cluster(
@@ -53,25 +53,39 @@ def read_cluster(
 ) -> ClusterData:
     """Read the files of a cluster, and return the facts that they show.
 
-    paths: in any order, and recognised by their content: logs of etcd 2.3 to 3.7, also rotated, and
-        as journals, containers and log collectors keep or export them; answers of members to GET
-        /metrics, several ones of a member if you like; output of ping between members, and of
-        fio. Or logs of Consul, Nomad or Vault instead of those of etcd. They can be compressed, or
-        in folders and archives, where files of other kinds are left out.
-    prometheus: the address of a Prometheus that scrapes the members, such as
-        "http://localhost:9090"; it is asked for the last `since_days`.
-    present: the present heartbeat-interval and election-timeout in ms, if they are known. Metrics
-        do not tell them, and they decide what is a long stall.
+    Each file is recognised by its content, so the order and the names of the files do not matter.
+    These kinds of files are accepted:
 
-    Times without a time zone are taken as UTC. Raises InputError, with the file as source, for one
-    that is of another kind or of another cluster, or has lines about stalls or elections that
-    cannot be read. What the data do not tell is None or assumed, and `notes` say so.
+    - Logs of etcd 2.3 to 3.7. They may be rotated, or be stored or exported by a journal, a
+      container runtime or a log collector.
+    - Logs of Consul, Nomad or Vault, instead of etcd logs.
+    - Responses of members to GET /metrics. There may be several responses per member.
+    - The output of ping between members, and the output of fio.
+
+    Timestamps without a time zone are read as UTC.
+
+    Args:
+        paths: Files, folders or archives, which may be compressed. Unrelated files inside a folder
+            or an archive are skipped.
+        prometheus: The address of a Prometheus server that scrapes the members, such as
+            "http://localhost:9090".
+        since_days: The number of days of history to read from Prometheus.
+        present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known.
+            Metrics do not show these settings, but the settings determine which stalls are long.
+
+    Returns:
+        The facts about the cluster. A value that the data do not show is None or assumed, and the
+        `notes` of the result report this.
+
+    Raises:
+        InputError: A file is of an unknown kind, belongs to another cluster, or contains unreadable
+            lines about stalls or elections. The source of the error is the file.
     """
     return read_files(paths, prometheus, since_days).data(present=present)
 
 
 def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: float) -> Files:
-    """Read the files of a cluster. The arguments and errors are those of `read_cluster`."""
+    """Read the files of a cluster. See `read_cluster` for the arguments and errors."""
     files = Files()
     for path in dict.fromkeys(os.fspath(path) for path in paths):
         files.read(path)
@@ -87,32 +101,36 @@ def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: fl
 
 @dataclass
 class Files:
-    """The contents of all files."""
+    """The parsed contents of all files of a cluster."""
 
     hashicorp_logs: list[HashicorpLog] = field(default_factory=list)
     disks: list[Histogram] = field(default_factory=list)
-    """The durations of syncs from each output of fio."""
+    """A histogram of disk sync durations for each fio output."""
     logs: list[EtcdLog] = field(default_factory=list)
     pages: list[Page] = field(default_factory=list)
     pings_ms: list[float] = field(default_factory=list)
-    """The median round trip to each host of each file."""
+    """The median round-trip time in ms to each host in each ping output."""
     notes: list[str] = field(default_factory=list)
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
-    """Files that know all members of their cluster, with the ids of these."""
+    """The name of each file that lists all members of its cluster, with the ids of the members."""
     empty: list[str] = field(default_factory=list)
     """The empty files that the user has named."""
 
     @property
     def system(self) -> str | None:
-        """The preset of the program that has written the logs; None for etcd itself."""
+        """The preset of the program that wrote the logs, or None for plain etcd."""
         systems = [log.system for log in self.hashicorp_logs] + [log.system for log in self.logs]
         return next(filter(None, systems), None)
 
     def data(
         self, system: str | None = None, present: Mapping[str, float] | None = None
     ) -> ClusterData:
-        """Return the facts in the files. `system` replaces the recognised one; see `read_cluster`
-        for `present`."""
+        """Return the facts that the files show.
+
+        Args:
+            system: A preset to use instead of the system that was detected.
+            present: The current settings, as for `read_cluster`.
+        """
         system, present = system or self.system, present or {}
         disk = max(self.disks, key=lambda disk: disk.quantile_ms(0.99), default=None)
         if self.hashicorp_logs and system is not None:
@@ -123,7 +141,7 @@ class Files:
         return replace(data, notes=(*self.notes, *data.notes))
 
     def read(self, path: str) -> None:
-        """Add a file, or all in a folder or an archive."""
+        """Add a file, or all files in a folder or an archive."""
         others = []
         used = 0
         for source in read_sources(path):
@@ -134,13 +152,15 @@ class Files:
                     raise
                 others.append(os.path.relpath(source.name, path))
         if not used and (others or os.path.isdir(path)):
-            problem = f"has no log or /metrics page of etcd in it, but {len(others)} other file(s)"
+            problem = (
+                f"contains no etcd log or /metrics page ({counted(len(others), 'other file')})"
+            )
             raise InputError(problem, source=path)
         if others:
             announce(Reading(path, {"file": used}, left_out={"other file": others}))
 
     def _read(self, source: InputFile) -> bool:
-        """Add the content of a file; return whether it has any."""
+        """Add the contents of a file. Return False if the file is empty."""
         path, file = source.name, MixedFile(source.blocks)
         if not file.start and not file.nuls:  # logrotate leaves an empty file.
             self.empty += [path] if source.is_named else []
@@ -151,7 +171,7 @@ class Files:
             try:
                 pages = pages_of(series_in(b"".join(file.blocks), self.notes))
             except ValueError:
-                problem = "is cut off or damaged; save the whole answer of Prometheus"
+                problem = "is cut off or damaged; save the complete Prometheus response"
                 raise InputError(problem, source=path) from None
             announce(Reading(path, self.add_pages(path, pages)))
             return True
@@ -187,7 +207,7 @@ class Files:
         if not used or (log.is_etcd and log.span):
             self._add_log(log, file.start)
             used = {"log line": file.log_lines, **used}
-            notes = (f"{log.read:,} of the lines tell of stalls or elections", *notes)
+            notes = (f"{counted(log.read, 'line')} about stalls or elections", *notes)
             left_out["unreadable line"] = [""] * log.unread
         else:
             notes += (f"{counted(file.log_lines, 'other line')} left out",) * bool(file.log_lines)
@@ -196,21 +216,23 @@ class Files:
     def _add_hashicorp_log(self, log: HashicorpLog, lines: int) -> None:
         log.finish()
         if log.unread > max(_FEW, _FEW_SHARE * len(log.events)):
-            problem = f"{log.unread} lines about contacts or leaders are cut off or lack the time"
-            raise InputError(f"{problem}; give them as the server wrote them", source=log.source)
+            problem = (
+                f"{log.unread} lines about contacts or leaders are cut off or have no timestamp"
+            )
+            raise InputError(f"{problem}; give the unmodified log", source=log.source)
         self.hashicorp_logs.append(log)
-        notes = (f"{len(log.events):,} of the lines tell of stalls or elections",)
+        notes = (f"{counted(len(log.events), 'line')} about stalls or elections",)
         left_out = {"unreadable line": [""] * log.unread}
         announce(Reading(log.source, {"log line": lines}, notes=notes, left_out=left_out))
 
     def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
-        """Add metrics of members; return how much they have, for a `Reading`."""
+        """Add the metrics of members, and return the numbers of values and members to report."""
         useful = [page for page in pages if page.fsyncs.counts]
         if not useful and any(page.member or page.round_trips or page.leads for page in pages):
-            problem = f"has metrics of etcd, but not {FSYNC}_bucket; keep its classic histograms"
+            problem = f"has etcd metrics, but not {FSYNC}_bucket; keep its classic histograms"
             raise _OtherFileError(problem, source=source)
         if not useful:
-            raise _OtherFileError(f"has metrics, but not those of etcd; {_WANTED}", source=source)
+            raise _OtherFileError(f"has metrics, but none from etcd; {_WANTED}", source=source)
         self.pages += useful
         self._clusters += [(source, page.ids) for page in useful if page.ids]
         members = {page.member or page.name for page in useful}
@@ -232,22 +254,22 @@ class Files:
         if log.unread > 1:  # The first or last line may be cut off.
             self.notes.append(f"{path}: {_unread(log)}.")
         if not log.span:
-            problem = "has no times; must be as etcd wrote it, with a line for each message"
+            problem = "has no timestamps; must be an unmodified etcd log with one message per line"
             raise _OtherFileError(problem, source=path)
         self.logs.append(log)
         if log.all_voters:
             self._clusters.append((path, log.all_voters))
 
     def check(self) -> None:
-        """Raise InputError if there is nothing to summarise, or if there are several clusters."""
+        """Raise InputError if there are no logs or metrics, or if several clusters are mixed."""
         for log in self.hashicorp_logs:
             if self.logs or self.pages or log.system != self.system:
-                problem = f"is a log of {str(log.system).title()}, and other files are not"
+                problem = f"is a log of {str(log.system).title()}, but other files are not"
                 raise InputError(f"{problem}; give the files of one cluster", source=log.source)
         if not self.logs and not self.pages and not self.hashicorp_logs:
             if self.empty:
                 raise InputError(f"{_EMPTY}; {_WANTED}", source=self.empty[0])
-            raise InputError("no logs and no metrics; give those of all members")
+            raise InputError("no logs or metrics found; give the logs or metrics of all members")
         if not self._clusters:
             return
         (first, ids), *others = self._clusters
@@ -255,48 +277,48 @@ class Files:
         while joined := [file for file in others if file[1] & ids]:
             ids.update(*(file[1] for file in joined))
             others = [file for file in others if not file[1] & ids]
-        # Other logs know some members only.
+        # The remaining logs mention only some of the members.
         others += [(log.source, log.own_ids | log.other_ids) for log in self.logs]
         for path, members in others:
             if members and not members & ids:
-                problem = f"has no member in common with {first}; must be of the same cluster"
+                problem = f"has no member in common with {first}; must be from the same cluster"
                 raise InputError(problem, source=path)
 
 
 def _unread(log: EtcdLog) -> str:
-    """Say that lines could not be read, with an example and the way out."""
+    """Return a message about the unreadable lines of a log, with an example and a remedy."""
     example = in_line(log.example)
     shown = example if len(example) < _EXAMPLE else f"{example[:_EXAMPLE]}..."
-    reason = "are cut off, lack the time or its seconds, or have another form than etcd's"
+    reason = "are cut off, lack a timestamp with seconds, or are not in etcd's format"
     if _SLASHES.search(example):
         reason = "have dates in which the day or the month could be first"
     return (
         f"{log.unread} lines about stalls or elections {reason}, such as {shown!r}; give them as "
-        "etcd wrote them, or with times: journalctl -u etcd -o short-iso > etcd.log"
+        "etcd wrote them, or with timestamps: journalctl -u etcd -o short-iso > etcd.log"
     )
 
 
 def _other(path: str, block: bytes) -> str:
-    """Return the problem of a file of another kind, and what to do."""
+    """Return the error message for a file that contains no cluster data."""
     if path.endswith(".toml"):
         return "a scenario must be the only file"
     if re.match(rb"\s*<[!a-zA-Z]", block):
         return f"is a web page, perhaps a login or an error; {_WANTED}"
-    return f"has no lines of etcd; {_WANTED}"
+    return f"has no etcd log lines; {_WANTED}"
 
 
 _JSON = re.compile(rb'\s*(?:\{|\[\s*[\[{"])')
 _END = re.compile(rb"^[\]}][ \t\r]*,?[ \t\r]*$", re.MULTILINE)
 
 _HARD_SPACE = "\u00a0".encode()
-"""Web pages and mail programs put it between words."""
+"""The no-break space, which web pages and mail programs insert between words."""
 _TOP = 2048
 _HEADING = re.compile(rb"^[^{}=:\n]*exceeded[-_]duration[^{}=:\n]*$", re.MULTILINE)
-"""Matches the heading of a table that has the fields of etcd's messages in columns."""
+"""Matches the header row of a table that has one column for each field of etcd's log messages."""
 _ROWS = 10_000
 _JOURNAL = re.compile(rb"\s*(?:__CURSOR=|\S+ \d{4}-\d\d-\d\d [\d:.]+ \S+ \[s=)")
-# A field of the journal, or the line with which `journalctl -o verbose` begins a message. Text with
-# control characters has its length in eight bytes before it.
+# Matches a field of the systemd journal, or the line with which `journalctl -o verbose` begins a
+# message. A value with control characters is preceded by its length in eight bytes.
 _FIELD = re.compile(
     rb"^[ \t]*(?:(?P<next>__CURSOR)=[^\n]*"
     rb"|(?P<name>__REALTIME_TIMESTAMP|_HOSTNAME|SYSLOG_IDENTIFIER|MESSAGE)"
@@ -307,11 +329,13 @@ _FIELD = re.compile(
 
 
 def line_for_each(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
-    """Yield the same messages in blocks of whole lines.
+    """Convert blocks of a log so that each message is on a single line.
 
-    JSON over several lines becomes one line for each value, and so do messages of the journal in
-    the formats "export" and "verbose". Raises InputError, with the source, for a value of over
-    64 MiB.
+    The conversion applies to multi-line JSON values, to tables of log fields, and to the journal
+    formats "export" and "verbose".
+
+    Raises:
+        InputError: A JSON value is larger than 64 MiB. The error names `source`.
     """
     first = next(blocks, b"")
     blocks = chain([first], blocks)
@@ -333,7 +357,7 @@ def _plain(block: bytes) -> bytes:
 
 
 def _rows(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[bytes]:
-    """Write each row of a table as JSON, with the headings as names."""
+    """Convert each row of a table to a JSON object whose keys are the column headings."""
     separator = max(",;\t", key=lambda mark: heading.count(mark.encode()))
     lines = (line for block in blocks for line in block.decode(errors="replace").splitlines(True))
     rows = csv.DictReader(lines, delimiter=separator)
@@ -346,7 +370,7 @@ def _rows(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[byte
 
 
 def _is_json(line: bytes) -> bool:
-    """Whether a line is a whole value; one that is cut off has fields, at least."""
+    """Return whether a line is a complete JSON value, or a truncated one with several fields."""
     try:
         json.loads(line)
     except (ValueError, RecursionError):
@@ -355,7 +379,7 @@ def _is_json(line: bytes) -> bool:
 
 
 def _values(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
-    """Join the lines of each value: the last one has no indentation."""
+    """Join the lines of each JSON value. A value ends at a closing bracket that is not indented."""
     rest: list[bytes] = []
     for block in blocks:
         start = 0
@@ -367,13 +391,13 @@ def _values(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
         rest.append(block[start:])
         yield b"\n".join([*lines, b""])
         if sum(map(len, rest)) > LINE_MAX:
-            problem = f"has a value of over {LINE_MAX >> 20} MiB; export a shorter time"
+            problem = f"has a JSON value of over {LINE_MAX >> 20} MiB; export a shorter period"
             raise InputError(problem, source=source)
     yield b"".join(rest).replace(b"\n", b" ")
 
 
 def _journal(blocks: Iterator[bytes]) -> Iterator[bytes]:
-    """Write each message as `journalctl -o json` does."""
+    """Convert each journal message to the format of `journalctl -o json`."""
     fields: dict[str, str] = {}
     for block in blocks:
         lines = []

@@ -1,4 +1,4 @@
-"""Reads the logs of etcd: text of 2.3 to 3.4, JSON and console format of 3.4 to 3.7."""
+"""Reads etcd logs in text format (2.3 to 3.4), and in JSON or console format (3.4 to 3.7)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from .log_lines import LogEntry, entries
 from .log_times import LogClock
 
 _HEX = rb"([0-9a-f]{1,16})"
-# What an interesting line contains. To look for these is much faster than to parse every line.
+# Every relevant line contains one of these strings. Searching for them is much faster than parsing
+# every line.
 _MARKS = (
     b"raft.node: ",
     b" became leader at term ",
@@ -40,18 +41,20 @@ _MARKS = (
     b"fast-forwarding ",
     b"{Name:",
     b"switched to configuration voters=",
-    # The journal writes a message with control characters as its bytes.
+    # The journal stores a message with control characters as a list of byte values.
     b'"MESSAGE":[',
     b'"MESSAGE": [',
     b'"MESSAGE" : [',
 )
 _LINE_MAX = 8192
-"""Only this many bytes of a line are read. The longest line, at the start of a member, has about 3
-kB."""
+"""The number of bytes that are read from each line. The longest line of etcd, which a member logs
+at startup, is about 3 kB."""
 _SAMPLE = 32 * _LINE_MAX
-"""One line in each part of this size tells the time, also if there are no interesting ones."""
+"""The distance in bytes between the lines whose timestamps are sampled. The samples show which
+period a log covers, even if the log has no relevant lines."""
 
-# Components of etcd, as its lines name them, without those that other programs have, too.
+# The component names that appear in etcd's log lines, except for names that other programs also
+# use.
 _COMPONENT = (
     rb"(?:embed|etcdmain|etcdserver|etcdhttp|raft|rafthttp|membership|mvcc|wal|lessor|v3compactor|"
     rb"v3rpc|v3_server|osutil|netutil)"
@@ -76,7 +79,8 @@ _CAMPAIGN = re.compile(
     rb"\b%(id)s became (pre-)?candidate at term (\d{1,19})"
     rb"|Resp message with higher term from %(id)s \[term: (\d{1,19})\]" % {b"id": _HEX}
 )
-# Programs that embed etcd, as the journal names them or by lines of their own.
+# Patterns that identify programs that embed etcd, by their name in the journal or by their own log
+# lines.
 _SYSTEMS = {
     "rke2": re.compile(rb" rke2\[\d+\]: |/rancher/rke2/|_IDENTIFIER\W+rke2"),
     "k3s": re.compile(rb" k3s\[\d+\]: |/rancher/k3s/|_IDENTIFIER\W+k3s"),
@@ -90,8 +94,8 @@ _OLD_FORMAT = re.compile(rb"\d [A-Z] \| " + _COMPONENT + rb"[/:]")
 """Matches lines of the logger that etcd 3.5 removed."""
 _HOST = re.compile(rb"\d (\w[\w.-]*) [\w.@-]+\[\d+\]: ")
 _OWN_NAME = re.compile(rb'etcdserver: name = (\S+)|"name":"([^"]+)"|\[name=([^\]]+)\]')
-# BigQuery writes names with underscores.
-# The micro sign is the only character of a duration that encodings and escapes change.
+# The patterns below accept underscores in field names, because BigQuery writes them that way. The
+# micro sign is the only character of a duration that an encoding or escaping can change.
 _ESCAPED = rb"[\x80-\xff?]|\\+(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[0-7]{3})|&#?\w{1,6};|%[\dA-F]{2}"
 _VALUE = rb"\W{1,8}([\d.]+(?:(?:" + _ESCAPED + rb"){1,8}s|[a-z][\w.]*))"
 _EXCEEDED = re.compile(rb"exceeded[-_]duration" + _VALUE + rb"|(?:timeout|exceeded) for ([^,)]+)")
@@ -110,38 +114,42 @@ _VERSION = re.compile(
 _PRE_VOTE = re.compile(rb"pre-vote\W{1,8}(true|false)")
 _VOTERS = re.compile(rb"(?:\b" + _HEX + rb" )?switched to configuration voters=\(([0-9a-f ]*)\)")
 _NAME = re.compile(rb"\{Name:(\S+) ClientURLs")
-# What must not be left out: late heartbeats, slow writes to the disk, and elections.
+# Matches the messages that must not be skipped silently: late heartbeats, slow disk writes and
+# elections.
 _TELLING = re.compile(
     rb"heartbeat on time|slow fdatasync|sync duration of|"
     rb"(?:elected|lost|changed) leader [^\"]{,60}at term|became leader at term"
 )
-# What is left of a late heartbeat in lines that were wrapped, as by a mail program.
+# Matches fragments of a late-heartbeat message whose line was wrapped, for example by a mail
+# program.
 _PART = re.compile(rb"failed to send out|exceeded-duration|exceeded the \w+ timeout")
-# Pagers cut lines off at the width of the terminal, with this sign. They could tell anything.
+# Matches lines that a pager truncated at the terminal width and marked with ">". The missing part
+# could be about a stall or an election.
 _CUT_OFF = re.compile(rb"^[^<>\n]*\betcd[^<>\n]*>$", re.MULTILINE)
 
 _ETCD_2_S = datetime(2015, 1, 1, tzinfo=UTC).timestamp()
-"""Earlier times are of a clock that was not set yet."""
+"""The earliest plausible Unix time in a log. An earlier time comes from a clock that was not yet
+set."""
 _MICRO = re.compile(rb"(?<=\d)(?:" + _ESCAPED + rb")+(?=s)")
 
 
 @dataclass(frozen=True)
 class RaftEvent:
-    """A log line of a member about its term and its leader."""
+    """A log line in which a member reports its term or its leader."""
 
     kind: Literal["elected", "lost", "led", "started", "transfer"]
-    """The kind "led" means that the member itself became leader."""
+    """The type of the event. "led" means that the member itself became leader."""
     at_s: float
     member: str
     term: int
     leader: str | None = None
-    """The current leader, or for the kind "lost", the previous one."""
+    """The id of the current leader or, if the kind is "lost", of the leader that was lost."""
     old_leader: str | None = None
 
 
 @dataclass(frozen=True)
 class LoggedCampaign:
-    """A member's campaign for a term, from its own log or from a response that it sent."""
+    """A member's campaign for a term, known from its own log or from a response that it sent."""
 
     kind: Literal["pre-vote", "vote", "response"]
     member: str
@@ -150,30 +158,33 @@ class LoggedCampaign:
 
 @dataclass(frozen=True)
 class Pause(Stall):
-    """A late heartbeat, or a slow write to the disk, of a member that is taken to be the leader."""
+    """A member's late heartbeat or slow disk write, which is a stall if the member was leader."""
 
     exact: bool = True
-    """Whether the end is known to more than the second."""
+    """Whether the end time of the pause includes fractions of a second."""
 
     def overlaps(self, other: Pause) -> bool:
-        """Whether both are the same stall: their times share more than half of the shorter."""
+        """Return whether two pauses overlap by more than half of the shorter pause.
+
+        Pauses that overlap this much are treated as the same stall.
+        """
         shared_ms = 1000 * (min(self.end_s, other.end_s) - max(self.start_s, other.start_s))
         if self.exact != other.exact or (self.known_from != other.known_from and not self.exact):
-            # The write that held up the heartbeats, or the same line in a journal, can be in the
-            # second before.
+            # Allow for timestamps in whole seconds. The write that delayed the heartbeats, or the
+            # journal's copy of the same line, can be dated one second earlier.
             shared_ms += 1000
         return shared_ms > min(self.length_ms, other.length_ms) / 2
 
 
 @dataclass
 class EtcdLog:
-    """The facts in one log file of etcd. Lines are read in order with `add`."""
+    """The facts in one etcd log file. Pass the lines of the file to `add` in order."""
 
     source: str
     _clock: LogClock
     is_etcd: bool = False
     span: tuple[float, float] | None = None
-    """Unix times of the earliest and the latest line."""
+    """The Unix times of the earliest and the latest line in the file."""
     own_ids: set[str] = field(default_factory=set)
     """The ids of the members that wrote the file."""
     other_ids: set[str] = field(default_factory=set)
@@ -181,24 +192,25 @@ class EtcdLog:
     campaigns: set[LoggedCampaign] = field(default_factory=set)
     pauses: list[Pause] = field(default_factory=list)
     lost_peers: list[tuple[float, str]] = field(default_factory=list)
-    """Times at which connections to a member broke, with its id."""
+    """The Unix time and the peer's id for each broken connection to another member."""
     voters: tuple[float, frozenset[str]] | None = None
-    """The latest members of the cluster that can vote, and since when."""
+    """The Unix time of the latest membership configuration, and the ids of its voting members."""
     all_voters: set[str] = field(default_factory=set)
     """The ids of all members that were voters at any time."""
     names: dict[str, str] = field(default_factory=dict)
     settings: dict[str, list[tuple[float, Any]]] = field(default_factory=dict)
-    """version, pre_vote, heartbeat_ms, election_ms: the values, each with the time of a line."""
+    """The logged values of "version", "pre_vote", "heartbeat_ms" and "election_ms". Each value is
+    paired with the Unix time of its log line."""
     system: str | None = None
-    """The preset of a program that embeds etcd and has written this log."""
+    """The preset of the program that wrote this log, if that program embeds etcd."""
     platform: str | None = None
     has_old_format: bool = False
     host: str | None = None
-    """The host that wrote the file, if its lines name exactly one."""
+    """The host that wrote the file, if the lines of the file name exactly one host."""
     own_name: str | None = None
-    """The name with which its member has started."""
+    """The name that the member logged for itself at startup."""
     unread: int = 0
-    """Lines about stalls or elections that could not be read, and those that may be about them."""
+    """The number of unreadable lines that are, or might be, about stalls or elections."""
     read: int = 0
     """The number of lines about stalls or elections that were read."""
     example: str = ""
@@ -208,14 +220,14 @@ class EtcdLog:
 
     @property
     def of_leader(self) -> bool:
-        """Whether its member led at some time: only leaders send heartbeats, late or not."""
+        """Whether the log reports late heartbeats, which proves that its member was once leader."""
         return any(pause.known_from == "heartbeats" for pause in self.pauses)
 
     def add(self, block: bytes) -> None:
         """Read a block of whole lines."""
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE])
-        # PD writes the lines of its etcd in its own format, without the name of a component.
+        # PD logs the messages of its embedded etcd in its own format, without a component name.
         own_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
         for at in range(0, len(block), _SAMPLE):
             self._add_sample(block, own_line.search(block, at, at + _LINE_MAX))
@@ -235,7 +247,7 @@ class EtcdLog:
                     self._leave_out(match[0])
 
     def finish(self) -> None:
-        """Find out the order of lines, and the year of times without one, when all are read."""
+        """Correct the order of events and add missing years. Call this after the last block."""
         if self.raft and self.raft[0].term > self.raft[-1].term:
             self.raft.reverse()  # Log collectors export the latest line first.
         if self._undated is None:
@@ -252,7 +264,7 @@ class EtcdLog:
             self.settings[name] = [(settled(at_s), value) for at_s, value in values]
 
     def _recognise(self, start: bytes) -> None:
-        """Find out from the start of a block which program wrote it, and where."""
+        """Detect the program, platform and host that wrote the log from the start of a block."""
         systems = (name for name, pattern in _SYSTEMS.items() if pattern.search(start))
         self.system = self.system or next(systems, None)
         platforms = (name for name, marks in _PLATFORMS.items() if any(x in start for x in marks))
@@ -262,11 +274,11 @@ class EtcdLog:
             self.host = hosts.pop().decode()
 
     def _add_sample(self, block: bytes, match: re.Match[bytes] | None) -> None:
-        """Note the time of a line of etcd."""
+        """Extend the period that the log covers to include the time of the matched line."""
         if match:
             self.is_etcd = self.is_etcd or match.re is _ETCD
             line = _line_at(block, match.start())
-            if len(line) < _SAMPLE:  # Longer ones have many messages, which are all read.
+            if len(line) < _SAMPLE:  # A longer line holds many messages, which `add` reads anyway.
                 for entry in entries(line, self._clock):
                     if entry.time:
                         self._cover(entry.time.at_s)
@@ -287,7 +299,8 @@ class EtcdLog:
             understood = self._add_line(entry, entry.text[:_LINE_MAX], entry.time.at_s)
         if told := _TELLING.findall(entry.text) or _PART.findall(entry.text)[:1]:
             self.read += understood
-            if unread := len(told) - understood:  # Several in a line, if it is of an unknown form.
+            # A line in an unknown format can contain several messages.
+            if unread := len(told) - understood:
                 self._leave_out(entry.text, unread)
 
     def _leave_out(self, line: bytes, messages: int = 1) -> None:
@@ -295,7 +308,7 @@ class EtcdLog:
         self.example = line[:_LINE_MAX].decode(errors="replace")
 
     def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
-        """Read a message; return whether it was understood."""
+        """Read a message, and return whether it was understood."""
         if b"heartbeat on time" in line:
             return self._add_late_heartbeat(entry, line, at_s)
         if event := _raft_event(line, at_s):
@@ -324,11 +337,11 @@ class EtcdLog:
             return False
         if heartbeat_ms:
             self._set("heartbeat_ms", at_s, heartbeat_ms)
-        elif known := self.settings.get("heartbeat_ms"):  # etcd 2 only writes it at its start.
+        elif known := self.settings.get("heartbeat_ms"):  # etcd 2 logs it only at startup.
             heartbeat_ms = known[-1][1]
         if peer := _PEER.search(line):
             self.other_ids.add(_id(peer))
-        # etcd complains from two intervals on, and writes by how much these were exceeded.
+        # etcd warns if two heartbeats are more than two intervals apart, and logs only the excess.
         length_ms = 2 * (heartbeat_ms or HEARTBEAT_MS) + exceeded_ms
         self._add_pause("heartbeats", entry, at_s, length_ms)
         return True
@@ -336,7 +349,7 @@ class EtcdLog:
     def _add_pause(
         self, kind: Literal["heartbeats", "fsync"], entry: LogEntry, at_s: float, length_ms: float
     ) -> None:
-        """Add a stall, unless it is the latest one, which has a line for each peer."""
+        """Add a pause unless it repeats the previous one. etcd logs a stall once for each peer."""
         exact = entry.time is None or entry.time.exact
         pause = Pause(at_s, length_ms, self._writers.get(entry.writer), kind, exact)
         if self.pauses:
@@ -370,14 +383,14 @@ class EtcdLog:
             self.own_name = own[own.lastindex or 1].decode(errors="replace")
 
     def _set(self, name: str, at_s: float, value: str | float | bool) -> None:
-        """Note a setting, unless it is the same as in the line before."""
+        """Record the value of a setting unless it equals the previously recorded value."""
         values = self.settings.setdefault(name, [])
         if not values or values[-1][1] != value:
             values.append((at_s, value))
 
 
 def _voters(match: re.Match[bytes]) -> frozenset[str]:
-    """Return ids in hexadecimal, as etcd writes them since 3.7; before, they were decimal."""
+    """Return the voters' ids in hexadecimal. etcd logged them in decimal before version 3.7."""
     own, ids = match[1], match[2].split()
     if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
         return frozenset(id_.decode() for id_ in ids)
@@ -405,8 +418,10 @@ def _id(match: re.Match[bytes]) -> str:
 
 
 def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
-    """Return the duration that the pattern finds in a line, in ms; 0 if there is none, or if it is
-    over a day. Go writes it as "1m2.5s"."""
+    """Return the duration in ms that a pattern finds in a line, written as in Go ("1m2.5s").
+
+    The result is 0 if the line has no duration, or if the duration is a day or longer.
+    """
     if not (match := pattern.search(line)):
         return 0.0
     text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")
@@ -415,7 +430,7 @@ def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
 
 
 def _marked_lines(block: bytes) -> Iterator[bytes]:
-    """Yield the lines that contain one of the marks, in order."""
+    """Yield the lines that contain any string of `_MARKS`, in their original order."""
     starts = set()
     for mark in _MARKS:
         at = block.find(mark)

@@ -1,4 +1,4 @@
-"""Reads metrics of etcd members: their /metrics pages, and what a Prometheus has kept of them."""
+"""Reads the metrics of etcd members from their /metrics pages and from Prometheus."""
 
 from __future__ import annotations
 
@@ -23,31 +23,34 @@ FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 _RTT = "etcd_network_peer_round_trip_time_seconds"
 MEMBER = "etcd_server_id"
 LATE = "etcd_server_heartbeat_send_failures_total"
-"""Grows by one for each peer when the leader is late by over a heartbeat interval."""
+"""The counter that grows by one per peer whenever the leader sends its heartbeats more than one
+interval late."""
 LEADERS = "etcd_server_leader_changes_seen_total"
 IS_LEADER = "etcd_server_is_leader"
 STARTED = "process_start_time_seconds"
 READ = "scrape_duration_seconds"
-"""The time that Prometheus waited for a page. A member that stalls responds late."""
+"""The metric for the time that Prometheus waited for a /metrics page. A stalled member responds
+late."""
 _KEPT = (LATE, LEADERS, IS_LEADER, STARTED, READ)
 _SLOW_S = 0.25
-"""Only the buckets of writes above this time are kept."""
+"""The limit in seconds above which the history of a bucket of disk syncs is kept."""
 _SLOW_PING_S = 0.05
-"""Only the buckets of pings above this time are kept."""
+"""The limit in seconds above which the history of a bucket of round trips is kept."""
 _VERSION = re.compile(r"\d{1,3}\.\d{1,3}\.")
 _VALUE_MAX = 1e15
 _LIMIT_MAX_S = 1e5
 _PROBE_S = 15
-"""Members measure each round trip this often, on average: twice in half a minute."""
+"""The average time in seconds between two round-trip measurements. A member probes each peer twice
+every 30 seconds."""
 _PROBES_LEAST = 4
 _WARNINGS_MAX = 3
 _MS = 1e11
-"""Unix times above this are in milliseconds."""
+"""The threshold above which a Unix time is read as milliseconds rather than seconds."""
 _PREFIXES = (b"etcd_", b"process_start", b"go_memstats_last_gc", b"scrape_duration")
 _NAMES = (FSYNC, _RTT, MEMBER, "etcd_server_version", "go_memstats_last_gc", *_KEPT)
 _OWN_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
-"""The labels that etcd gives these metrics. Prometheus adds all others, which tell members and jobs
-apart."""
+"""The labels that etcd itself puts on these metrics. All other labels are added by Prometheus, and
+identify the member and the job."""
 
 _NAMING_LABELS = ("pod", "host", "hostname", "instance")
 
@@ -56,7 +59,7 @@ TimedValue = tuple[float, float]
 
 
 class MetricSeries(NamedTuple):
-    """The values of one metric with its labels; without a time, that is NaN."""
+    """The values of one metric with one set of labels. A missing timestamp is stored as NaN."""
 
     name: str
     labels: dict[str, str]
@@ -65,19 +68,19 @@ class MetricSeries(NamedTuple):
 
 @dataclass
 class Cumulative:
-    """A histogram as Prometheus writes it: each count includes those of all lower limits."""
+    """A Prometheus histogram, in which the count of each bucket includes all lower buckets."""
 
     counts: dict[float, int] = field(default_factory=dict)
-    """The counts by upper limit, in seconds."""
+    """The cumulative count of each bucket, keyed by the bucket's upper limit in seconds."""
     sum_s: float = math.nan
 
     @property
     def total(self) -> int:
-        """How many values there are."""
+        """The total number of values in the histogram."""
         return max(self.counts.values(), default=0)
 
     def histogram(self) -> Histogram | None:
-        """The same with a count for each bucket; None if it is empty or was cut off."""
+        """Convert to non-cumulative counts. Return None if the histogram is empty or truncated."""
         if not self.counts.get(math.inf):
             return None
         limits = sorted(self.counts)
@@ -86,9 +89,11 @@ class Cumulative:
         return Histogram(tuple(1000 * limit for limit in limits), counts)
 
     def median_ms(self) -> float | None:
-        """The mean if the median has the same bucket, otherwise a value between its limits.
+        """Estimate the median in ms. Return None if the histogram is empty or truncated.
 
-        The mean is exact where all values are alike, and useless where some are very long.
+        If the mean lies in the same bucket as the median, the mean is returned, because it is exact
+        when all values are similar. Otherwise, a few long values have distorted the mean, and the
+        median is interpolated within its bucket.
         """
         if (histogram := self.histogram()) is None:
             return None
@@ -108,11 +113,11 @@ class Cumulative:
 
 @dataclass
 class Page:
-    """The metrics of one member: a single page, or the history that a Prometheus has kept."""
+    """The metrics of one member, from a single /metrics page or from the history in Prometheus."""
 
     member: str | None = None
     has_id: bool = False
-    """Whether it names its member itself."""
+    """Whether the metrics include the member's own id."""
     name: str | None = None
     """The name of the member in Prometheus."""
     labels: dict[str, str] = field(default_factory=dict)
@@ -122,29 +127,31 @@ class Page:
     started_s: float | None = None
     """The Unix time at which the member started."""
     taken_s: float | None = None
-    """Unix time of the last value, or of the latest garbage collection. There is one every two
-    minutes at least."""
+    """The Unix time at which the metrics were read. It is the time of the last value or of the
+    latest garbage collection, which Go runs at least every two minutes."""
     fsyncs: Cumulative = field(default_factory=Cumulative)
     round_trips: dict[str, Cumulative] = field(default_factory=dict)
-    """The round trips to each other member, by its id."""
+    """A histogram of the round-trip times to each peer, keyed by the peer's id."""
     kept: dict[str, list[TimedValue]] = field(default_factory=dict)
-    """The values over time of what tells about stalls, by name."""
+    """The history of each metric that gives evidence of stalls, keyed by the metric's name."""
     slow: dict[float, list[TimedValue]] = field(default_factory=dict)
-    """For each limit in seconds, the number of writes that took at most that long."""
+    """The history of the number of disk syncs that took at most a limit, keyed by that limit in
+    seconds."""
     pings: dict[tuple[str, float], list[TimedValue]] = field(default_factory=dict)
-    """For each member and limit in seconds, how often the average ping was at most that long."""
+    """The history of how often the average round trip to a peer was at most a limit, keyed by the
+    peer's id and the limit in seconds."""
     file: str | None = None
-    """The file that has it, if no other member's page is there."""
+    """The file that contains this page, unless the file also contains pages of other members."""
     values: int = 0
     """The number of metric values that were used."""
 
     @property
     def ids(self) -> set[str]:
-        """All members that it mentions."""
+        """The ids of all members that the page mentions."""
         return {*self.round_trips, *([self.member] if self.member else [])}
 
     def add(self, series: MetricSeries) -> None:
-        """Note the values of one metric."""
+        """Record the values of one metric."""
         name, labels, points = series
         at_s, value = points[-1]
         self.values += len(points)
@@ -174,9 +181,10 @@ class Page:
 
 
 class PageReader:
-    """Reads the pages in a file: one or several of a member, or of all as Prometheus joins them.
+    """Reads the /metrics pages in a file.
 
-    Lines that are not of this format, or cut off, are skipped.
+    The file may contain one or more pages of a single member, or the metrics of all members as
+    Prometheus exports them. Lines that are truncated or in another format are skipped.
     """
 
     def __init__(self) -> None:
@@ -184,26 +192,26 @@ class PageReader:
         self._series: dict[bytes, MetricSeries] = {}
 
     def add(self, lines: Iterable[bytes]) -> None:
-        """Read some lines."""
+        """Read more lines of the file."""
         for series, key in _parsed(lines):
             same = self._series.get(key)
             if same is None:
                 self._series[key] = series
-            elif series.points[0][0] > 0:  # Each value has its time.
+            elif series.points[0][0] > 0:  # The values have timestamps.
                 same.points.extend(series.points)
             else:
                 self._pages += pages_of(self._series.values())
                 self._series = {key: series}
 
     def pages(self) -> list[Page]:
-        """Return the pages of all lines so far."""
+        """Return the pages in all lines that have been read so far."""
         return [*self._pages, *pages_of(self._series.values())]
 
 
 def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
     for line in lines:
         if match := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
-            with suppress(ValueError):  # Something like a number, but none.
+            with suppress(ValueError):  # The value only resembles a number.
                 if points := _points([(match[4] or "nan", match[3])]):
                     name, labels = match[1].decode(), dict(_labels(match[2] or b""))
                     key = line[: match.end(2) if match[2] else match.end(1)]
@@ -216,10 +224,16 @@ def _labels(text: bytes) -> list[tuple[str, str]]:
 
 
 def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
-    """Return the series in a response of the Prometheus API to an instant or a range query.
+    """Return the series in a Prometheus API response to an instant query or a range query.
 
-    The warnings of the answer, which mean that it may be incomplete, are added to `notes`.
-    Raises ValueError for anything else, with the reason that Prometheus gives, or an empty text.
+    Args:
+        text: The body of the response.
+        notes: A list to which the warnings in the response are appended. A warning means that the
+            response may be incomplete.
+
+    Raises:
+        ValueError: The text is not a successful response. The message is the reason that Prometheus
+            gives, or is empty if there is no reason.
     """
     try:
         answer = json.loads(text)
@@ -240,10 +254,14 @@ def _series(result: dict[str, Any]) -> MetricSeries:
 
 
 def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
-    """A page for each set of labels that Prometheus has added. A member can have several."""
+    """Group series into one page for each set of labels that Prometheus has added.
+
+    A member has several pages if its labels changed or if several jobs scrape it.
+    """
     pages: dict[frozenset[tuple[str, str]], Page] = {}
     used = [sery for sery in series if sery.points and sery.name.startswith(_NAMES)]
-    # If a member was replaced at the same address, the latest id stands for both.
+    # Add the newest series last. If a member was replaced at the same address, the page then gets
+    # the id of the new member.
     for metric in sorted(used, key=lambda metric: max(0.0, metric.points[-1][0])):
         labels = {key: value for key, value in metric.labels.items() if key not in _OWN_LABELS}
         name = next(filter(None, map(labels.get, _NAMING_LABELS)), None)
@@ -256,13 +274,16 @@ def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
 
 
 def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:
-    """Return the valid values. OpenMetrics has times in seconds, the older format in ms."""
+    """Return the valid values, each with its Unix time in seconds.
+
+    OpenMetrics writes timestamps in seconds, and the older Prometheus format writes them in ms.
+    """
     points = ((float(at), float(value)) for at, value in written)
     return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]
 
 
 def _add_part(to: Cumulative, name: str, labels: dict[str, str], value: float) -> float | None:
-    """Add a part of a histogram; return the limit of its bucket, if it has one."""
+    """Add a bucket or the sum to a histogram. Return the bucket's limit in seconds, or None."""
     if name.endswith("_bucket") and "le" in labels:
         try:
             limit_s = float(labels["le"])

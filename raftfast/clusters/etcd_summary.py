@@ -1,4 +1,4 @@
-"""Puts together what the files of a cluster tell."""
+"""Combines the facts from all files of an etcd cluster."""
 
 from __future__ import annotations
 
@@ -25,20 +25,27 @@ from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
 _INTERVALS = 10
-"""If the heartbeat interval is not the default, an unknown timeout is taken to be this many."""
+"""The assumed election timeout, in heartbeat intervals, if the timeout is unknown and the heartbeat
+interval is not the default."""
 _BEFORE_START_S = 3600
-"""A log that begins this much earlier than its first start has a time with unknown settings."""
+"""A time in seconds. If a log begins at least this long before its first startup message, the
+settings before that startup are treated as unknown."""
 _UNNAMED = "leader"
-"""The id of a leader whose own is not known."""
+"""The placeholder id for a leader whose real id is unknown."""
 
 
 class EtcdSummary:
     """Combines the logs, metrics and pings of one etcd cluster.
 
-    pings_ms: round trips between members, without telling between which ones.
-    present: heartbeat-interval and election-timeout in ms, as far as they are known otherwise.
-    system: the preset of a program that embeds etcd, whose defaults apply; None for etcd itself.
-    disk: the durations of syncs that fio has measured.
+    Args:
+        logs: The parsed log files.
+        pages: The parsed metrics.
+        pings_ms: Round-trip times between members. It is unknown which members each time refers to.
+        present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known
+            from another source.
+        system: The preset of the program that embeds etcd, or None for plain etcd. The defaults of
+            this preset apply.
+        disk: The durations of disk syncs that fio measured.
     """
 
     def __init__(
@@ -69,18 +76,23 @@ class EtcdSummary:
         voters = max(logged_voters, default=None, key=lambda pair: pair[0])
         self.ids = voters[1] if voters and voters[1] else frozenset(mentioned)
         for log in self.logs:
-            # The leader complains about late heartbeats to all members but itself.
+            # A leader logs late heartbeats to every member but itself, so the only member that a
+            # log never mentions wrote that log.
             if not log.own_ids and len(rest := self.ids - log.other_ids) == 1:
                 log.own_ids |= rest
             elif log.of_leader and not log.own_ids and self.ids == log.other_ids:
-                # Only these lines were kept, and no other log names their writer.
+                # The log contains only late heartbeats, and no other log names its writer.
                 log.own_ids.add(_UNNAMED)
                 self.ids |= log.own_ids
         self._name_writers()
         self.covered = self._covered()
 
     def _name_writers(self) -> None:
-        """If no line names any member, take hosts for members, or else logs of the same time."""
+        """Make up member ids if no log line names a member.
+
+        Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
+        different members.
+        """
         if self.ids:
             return
         ends_s: dict[str, float] = {}
@@ -93,7 +105,7 @@ class EtcdSummary:
         self.ids = frozenset(ends_s)
 
     def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
-        """Return the last page of each process, in the order of their starts."""
+        """Return the last metrics page of each process, sorted by the start time of the process."""
         last: dict[tuple[str | None, float | None], Page] = {}
         for page in sorted(pages, key=lambda page: page.fsyncs.total):
             if not page.member and len(rest := mentioned - page.ids) == 1:
@@ -102,7 +114,10 @@ class EtcdSummary:
         return sorted(last.values(), key=lambda page: page.started_s or 0.0)
 
     def _covered(self) -> dict[str, list[tuple[float, float]]]:
-        """Return the times of each member's logs; "" is an unknown leader, "?" another member."""
+        """Return the periods that each member's logs cover, keyed by the member's id.
+
+        The key "" stands for an unidentified leader, and "?" for any other unidentified member.
+        """
         times = defaultdict(list)
         for log in self.logs:
             if log.span:
@@ -110,18 +125,19 @@ class EtcdSummary:
                     times[member].append(log.span)
         for page in self.pages:
             last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
-            # A member that is well writes little. What it did not write until then is no gap.
+            # A healthy member logs little, so extend its log to the time at which its metrics were
+            # read.
             if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
                 times[page.member or ""].append((last_s, page.taken_s or 0.0))
         return {member: Spans(spans).spans for member, spans in times.items()}
 
     def data(self) -> ClusterData:
-        """Return the summary."""
+        """Return the combined facts about the cluster."""
         version = self._logged("version", "version")
         version = version or max((page.version or "" for page in self.pages), default="") or None
         pre_vote = self._pre_vote(version)
         heartbeat_ms, election_ms = self._timeouts()
-        # What logs count as late depends on the interval with which they were written.
+        # Prefer the logged interval, because it determined which heartbeats were logged as late.
         interval_ms = self._logged("heartbeat_ms") or heartbeat_ms or self.default_heartbeat_ms
         current_ms = election_ms or self._assumed_ms(interval_ms)
         timeline = self._timeline()
@@ -175,13 +191,16 @@ class EtcdSummary:
         return self.default_election_ms if is_default else _INTERVALS * heartbeat_ms
 
     def _pre_vote(self, version: str | None) -> bool | None:
-        """Return whether members ask for pre-votes. None, with a note, if nothing shows that."""
+        """Return whether the members ask for pre-votes, or None if the data do not show it.
+
+        A note is added if the result is inferred from the logs or if the etcd version is assumed.
+        """
         if (logged := self._logged("pre_vote", "pre-vote")) is not None:
             return bool(logged)
         campaigns = [campaign for log in self.logs for campaign in log.campaigns]
         if any(campaign.kind == "pre-vote" for campaign in campaigns):
             return True
-        # After a transfer of leadership, a member campaigns without a pre-vote in any case.
+        # Ignore campaigns after a leadership transfer, because they always skip the pre-vote.
         transfers = {x.term + 1 for log in self.logs for x in log.raft if x.kind == "transfer"}
         if version is not None:
             return None if self.system else _minor(version) >= (3, 5)
@@ -192,13 +211,17 @@ class EtcdSummary:
             self.notes.append("Members campaigned without pre-votes, as in etcd 3.4.")
             return False
         if self.system is None:
-            self.notes.append("No log has the start of a member. Assumed: etcd 3.5.")
+            self.notes.append("No log shows a member starting, so etcd 3.5 is assumed.")
         return None
 
     def _elections(
         self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
     ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
-        """Return the election timeouts, each with its first time, and the elections under them."""
+        """Return the history of election timeouts, and the elections.
+
+        The history consists of pairs of a Unix time and the timeout in ms that applied from then
+        on.
+        """
         logged = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
         first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
         timeouts = logged or [(first_s, current_ms)]
@@ -206,7 +229,8 @@ class EtcdSummary:
         default_ms = self._assumed_ms(interval_ms)
         if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
             return timeouts, elections
-        # No line shows the timeout at the beginning. Whoever has changed it had the default before.
+        # No line shows the timeout at the start of the logs. Try the default, which the cluster
+        # probably had before the timeout was changed.
         earlier = [(first_s, default_ms), *logged]
         by_default = timeline.elections(stalls, interval_ms, earlier, self.covered)
         if not logged and needless(by_default)[0] <= needless(elections)[0]:
@@ -220,7 +244,11 @@ class EtcdSummary:
     def _history(
         self, logged_days: float, heartbeat_ms: float, election_ms: float
     ) -> MetricHistory | None:
-        """Return what metrics tell of stalls if logs tell nothing, or of a much shorter time."""
+        """Return the stalls and elections that the metrics show, or None to use the logs instead.
+
+        The metrics are used if there are no logs of a leader, or if the logs cover a much shorter
+        time.
+        """
         kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
         if logged_days and not kept:
             return None
@@ -232,7 +260,7 @@ class EtcdSummary:
             self._check_series()
         if history is None or history.days < LONGER * logged_days:
             return None
-        self.notes.append("Metrics count stalls, but their lengths are estimated; logs tell these.")
+        self.notes.append("Stall lengths are estimated from metrics; only logs show them exactly.")
         if history.changed_s is not None:
             day = datetime.fromtimestamp(history.changed_s, UTC).date()
             self.notes.append(
@@ -240,30 +268,30 @@ class EtcdSummary:
                 f"before that; {default_ms:g} ms is assumed."
             )
         if history.missing:
-            missing = f"Those of {history.missing} of {len(self.ids)} members are missing"
-            self.notes.append(f"{missing}, with the stalls in which these led.")
+            missing = f"The metrics of {history.missing} of {len(self.ids)} members are missing"
+            self.notes.append(f"{missing}, so their stalls as leader are unknown.")
         if history.silent:
             names = {page.member: page.name for page in self.pages}
             silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
-            self.notes.append(f"Bring back {silent} first: its metrics have ended.")
+            self.notes.append(f"Bring back {silent} first: the metrics have stopped.")
         return history
 
     def _check_series(self) -> None:
-        """Note if the metrics lack a series without which they tell of no stalls."""
+        """Set `lack` if the metrics are missing a series that is needed to count stalls."""
         known = {name for page in self.all_pages for name in page.kept}
         known |= {MEMBER for page in self.all_pages if page.has_id}
         if missing := [name for name in (MEMBER, LATE, STARTED) if name not in known]:
-            problem = f"the metrics lack {joined(missing)}, which tell how often leaders stall"
+            problem = f"the metrics lack {joined(missing)}, so stalls cannot be counted"
             self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
 
     def _missing(self, data: ClusterData) -> Iterator[str]:
-        """Yield notes about the files that would have told more."""
+        """Yield a note for each kind of file that is missing and would improve the result."""
         missing = self.ids - set(self.covered)
         if not data.leader_days:
             yield "Without a log of the leader, its stalls are unknown."
         elif missing and data.stalls_from == "logs":
             logs = f"Logs of {len(missing)} of {len(self.ids)} members"
-            yield f"{logs} are missing, or do not tell whose they are."
+            yield f"{logs} are missing or do not name their member."
         assumed = ["fast disks"] if data.fsyncs is None else []
         if any(None in row for row in data.rtt_ms):
             assumed.append("short round trips")
@@ -271,7 +299,10 @@ class EtcdSummary:
             yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
 
     def _logged(self, name: str, what: str = "") -> Any:
-        """Return the latest value of a setting in logs, or None; a note says if members differ."""
+        """Return the latest logged value of a setting, or None if the setting was never logged.
+
+        If `what` is given and the members disagree, add a note that calls the setting `what`.
+        """
         values: dict[frozenset[str], list[tuple[float, Any]]] = defaultdict(list)
         for log in self.logs:
             if name in log.settings:
@@ -287,12 +318,13 @@ class EtcdSummary:
         return value
 
     def _timeouts(self) -> tuple[float | None, float | None]:
-        """Return the heartbeat interval and the election timeout, in ms; None is unknown."""
+        """Return the heartbeat interval and the election timeout in ms, each None if unknown."""
         heartbeat_ms = self.present.get("heartbeat-interval")
         heartbeat_ms = heartbeat_ms or self._logged("heartbeat_ms", "heartbeat interval (ms)")
         election_ms = self.present.get("election-timeout")
         election_ms = election_ms or self._logged("election_ms", "election timeout (ms)")
-        # etcd refuses less than five intervals: then, one of the values is an old one.
+        # etcd rejects a timeout below five heartbeat intervals, so one of the two values must be
+        # outdated. Treat the timeout as unknown.
         if election_ms and election_ms < 5 * (heartbeat_ms or 0.0):
             election_ms = None
         return heartbeat_ms, election_ms
@@ -315,8 +347,9 @@ class EtcdSummary:
             if len(log.own_ids) == 1 and log.of_leader:
                 leaders += log.own_ids
         return TermHistory(
-            # A file can be there twice, once under the name that it had before it was rotated.
-            # Its parts can be in any order. Terms only rise, but clocks are set.
+            # Remove duplicates, because a file may also be given under its name from before
+            # rotation. Sort by term first, because the files can be in any order and clocks can be
+            # adjusted, while terms only increase.
             [
                 sorted(dict.fromkeys(events), key=lambda event: (event.term, event.at_s))
                 for events in histories.values()
@@ -327,14 +360,14 @@ class EtcdSummary:
         )
 
     def _pauses(self) -> Iterator[Pause]:
-        """Yield all pauses. Some lines do not tell their member, but another one in the file."""
+        """Yield all pauses. A pause without a member is attributed to the writer of its file."""
         for log in self.logs:
             member = next(iter(log.own_ids)) if len(log.own_ids) == 1 else None
             for pause in log.pauses:
                 yield replace(pause, leader=pause.leader or member)
 
     def _fsyncs(self) -> tuple[Histogram | None, float | None]:
-        """Return the durations on all members, and how many a member has each second."""
+        """Return the disk sync durations of all members, and the syncs per second and member."""
         last_s = max((log.span[1] for log in self.logs if log.span), default=None)
         histograms = []
         count, seconds = 0, 0.0
@@ -354,13 +387,14 @@ class EtcdSummary:
         return fsyncs, count / seconds if seconds else None
 
     def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
-        """Return the median round trips between members; a ping stands for what has no metrics."""
+        """Return the median round trips between members, using ping where metrics are missing."""
         known: dict[frozenset[str | None], float] = {}
         for page in self.pages:
             for other, round_trips in page.round_trips.items():
                 if (median_ms := round_trips.median_ms()) is not None:
                     ends = frozenset((page.member, other))
-                    # Both ends measure the same. A stall of one can only make that longer.
+                    # Both ends measure the same link. Take the shorter time, because a stall at one
+                    # end can only lengthen the measurement.
                     known[ends] = min(median_ms, known.get(ends, math.inf))
         ping_ms = max(self.pings_ms, default=None)
         return tuple(
@@ -374,7 +408,7 @@ def _minor(version: str) -> tuple[int, ...]:
 
 
 def _preset(version: str | None, pre_vote: bool | None) -> str:
-    """Return the preset for a version of etcd. That of 3.4 stands for any without pre-vote."""
+    """Return the preset for an etcd version. Every cluster without pre-vote gets "etcd-3.4"."""
     if pre_vote is False:
         return "etcd-3.4"
     name = "etcd-{}.{}".format(*_minor(version)) if version else _ETCD
@@ -394,5 +428,5 @@ def _show(value: float | bool | str) -> str:
 
 
 def _days(spans: list[tuple[float, float]]) -> float | None:
-    """Return how long the times are together; None if there are none."""
+    """Return the total length of some periods in days, or None if there are no periods."""
     return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

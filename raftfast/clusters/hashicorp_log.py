@@ -1,9 +1,12 @@
-"""Reads the logs of Consul, Nomad, Vault and OpenBao, which are those of hashicorp/raft.
+"""Reads the logs of Consul, Nomad, Vault and OpenBao, which all use hashicorp/raft.
 
-A leader checks at least once in each lease when it last heard from each follower. It logs that time
-if it is longer than the lease, but at the default level only up to three leases (`checkLeaderLease`
-in raft.go). A leader that has stalled checks late, so the logged time is the length of its stall. A
-leader that is cut off checks on time, and logs about one lease however long the cut lasts.
+At least once per leader lease, a leader checks how long ago it last heard from each follower. It
+logs that time if the time exceeds the lease. At the default log level, it logs only times of up to
+three leases (see `checkLeaderLease` in raft.go).
+
+A leader that has stalled runs the check late, so the logged time is the length of the stall. A
+leader that is cut off from the network runs the check on time, so it logs about one lease no matter
+how long the outage lasts.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Stall
 from .log_times import LogClock
 from .member_series import Spans
 
-# By the names of their loggers, or by their ports in older versions.
+# Identifies the system by the name of its logger or, in older versions, by its port.
 _SYSTEM = re.compile(
     rb"\b(?:(?P<consul>server\.raft\b|raft: .{,200}:8300\b)|(?P<vault>storage\.raft\b)"
     rb"|(?P<nomad>nomad\.raft\b|raft: .{,200}:4647\b))"
@@ -38,11 +41,11 @@ _CONTACT = re.compile(
 )
 _NS_PER_MS = 1e6
 _AT_ONCE_S = 0.05
-"""The lines of one check are at most this far apart."""
+"""The longest time in seconds between log lines that belong to the same lease check."""
 _LATE = 1.05
-"""A check that finds less than this many leases without contact was on time."""
+"""The time without contact, in leases, above which a lease check is considered to have run late."""
 _FOLLOWS_S = 120.0
-"""A new leader that comes within this time of an event is taken to be its consequence."""
+"""The longest time in seconds between a new leader and an event that counts as its cause."""
 _MEMBERS_MIN = 3
 
 
@@ -55,16 +58,16 @@ class _Event(NamedTuple):
 
 @dataclass
 class HashicorpLog:
-    """The facts in one server's log. Blocks of whole lines are read in order with `add`."""
+    """The facts in one member's log. Pass blocks of whole lines to `add` in order."""
 
     source: str
     _clock: LogClock
     system: str | None = None
     events: list[_Event] = field(default_factory=list)
     times_s: list[float] = field(default_factory=list)
-    """The times of some lines, among them the first and the last one."""
+    """The Unix times of a sample of the lines, including the first and the last line."""
     unread: int = 0
-    """Lines about contacts or leaders without a time or a length that can be read."""
+    """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
 
     def add(self, block: bytes) -> None:
         """Read a block of whole lines."""
@@ -81,7 +84,7 @@ class HashicorpLog:
                 self._add_event(match.lastgroup or "", line)
 
     def finish(self) -> None:
-        """Settle the times that had no year, when all lines are read."""
+        """Add the year to timestamps that lack it. Call this after the last block."""
         settled = self._clock.settled
         self.events = sorted({x._replace(at_s=settled(x.at_s)) for x in self.events})
         self.times_s = [*map(settled, self.times_s), *(event.at_s for event in self.events)]
@@ -95,13 +98,13 @@ class HashicorpLog:
             self.events.append(_Event(time.at_s, kind, peer, silent_ms))
 
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
-        """Return the stalls of known length, and the times at which the server stepped down."""
+        """Return the stalls of known length, and the times at which the member stepped down."""
         stalls = []
         warned_s: dict[str, float] = {}
         contacts = [event for event in self.events if event.kind == "contact"]
         for check in _checks(contacts):
-            # A follower that is down gets a line at every check, and only the first one tells how
-            # late the check was.
+            # Use only the first line about each follower. A follower that is down is logged at
+            # every check, and its later lines do not show how late the check ran.
             first = [
                 x for x in check if x.at_s - warned_s.get(x.peer, -math.inf) > x.silent_ms / 1000
             ]
@@ -113,7 +116,10 @@ class HashicorpLog:
 
 
 def _contact(line: bytes) -> tuple[str, float]:
-    """Return the follower in a line about a failed contact, and its silence in ms; 0 without."""
+    """Return the follower's id and the time without contact in ms from a "failed to contact" line.
+
+    The time is 0 if it cannot be read.
+    """
     if match := _CONTACT.search(line):
         peer, text = (part.decode(errors="replace") for part in match.groups() if part)
         return peer, compound_ms(text) or 0.0
@@ -127,7 +133,7 @@ def _contact(line: bytes) -> tuple[str, float]:
 
 
 def _checks(contacts: Sequence[_Event]) -> list[list[_Event]]:
-    """Return the lines of each check of the lease."""
+    """Group "failed to contact" events by the lease check that logged them."""
     checks: list[list[_Event]] = []
     for event in contacts:
         if checks and event.at_s - checks[-1][0].at_s <= _AT_ONCE_S:
@@ -144,16 +150,21 @@ def summarise(
     rtt_ms: float | None,
     disk: Histogram | None,
 ) -> ClusterData:
-    """Return what the logs of some servers of one cluster tell.
+    """Return the facts that the logs of one cluster show.
 
-    election_ms: the current election timeout, if the user has given its multiplier.
-    rtt_ms, disk: the round trip and the syncs, if they were measured.
+    Args:
+        logs: The logs of some or all members.
+        preset: The name of the system's preset.
+        election_ms: The current election timeout, if the user has given the timeout multiplier.
+        rtt_ms: The round-trip time between members, if it was measured.
+        disk: The durations of disk syncs, if they were measured.
 
-    Raises InputError if no line has a time.
+    Raises:
+        InputError: No line has a timestamp.
     """
     logged = Spans((min(log.times_s), max(log.times_s)) for log in logs if log.times_s)
     if not logged.spans:
-        raise InputError("has no lines with times", source=logs[0].source)
+        raise InputError("has no lines with timestamps", source=logs[0].source)
     defaults = Scenario.preset(preset)
     default_ms = defaults.timeouts.election_ms[0]
     leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
@@ -173,7 +184,7 @@ def summarise(
     peers = max(len({x.peer for x in log.events if x.peer}) for log in logs)
     nodes = max(_MEMBERS_MIN, peers + 1) | 1
     if len(logs) < nodes:
-        notes.append("A log shows only the stalls in which its own server led; give those of all.")
+        notes.append("A log shows only its own member's stalls; give the logs of all members.")
     days = logged.seconds / DAY_S
     measured = sum(election.cause == "stall" for election in elections)
     return ClusterData(
@@ -190,8 +201,12 @@ def summarise(
 def _logged_timeout_ms(
     silences_ms: Sequence[float], current_ms: float, leases_per_timeout: float
 ) -> tuple[float, list[str]]:
-    """Return the election timeout with which the logs were written, and a note if that is not the
-    current one. No silence below the lease is logged, so the shortest one limits the multiplier."""
+    """Return the election timeout that applied when the logs were written, and a list of notes.
+
+    A leader never logs a silence that is shorter than its lease, so the shortest logged silence
+    gives an upper bound on the timeout multiplier. There is a note only if the result differs from
+    the current timeout.
+    """
     longest_ms = min(silences_ms, default=math.inf) * leases_per_timeout
     if longest_ms >= current_ms:
         return current_ms, []
@@ -206,7 +221,7 @@ def _logged_timeout_ms(
 def _elections(
     logs: Sequence[HashicorpLog], stalls: Sequence[Stall], downs_s: list[float], timeout_ms: float
 ) -> tuple[Election, ...]:
-    """Return an election for each step-down, and for each new leader that follows none."""
+    """Return an election for each step-down, and for each new leader without a nearby step-down."""
     ends_s = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
     causes: list[tuple[float, Cause]] = [
         (at_s, "stall" if ends_s.has(at_s) else "unknown") for at_s in downs_s

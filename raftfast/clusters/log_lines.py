@@ -1,7 +1,8 @@
-"""Takes the messages of etcd out of the lines in which other programs keep them.
+"""Extracts etcd's messages from log lines that other programs have wrapped around them.
 
-Journals, containers and log collectors add the time and who wrote a message: before it, or as
-fields of JSON around it, where one line can hold many messages.
+Journals, container runtimes and log collectors add a timestamp and the name of the writer to each
+message. They put these either in front of the message or in JSON fields around it. One line of JSON
+can hold many messages.
 """
 
 from __future__ import annotations
@@ -20,10 +21,11 @@ _RFC5424 = re.compile(
 _QUOTES = re.compile(rb"&quot;|\xe2\x80[\x9c-\x9f]")
 """Matches quotation marks as web pages and word processors write them."""
 _CALLER = re.compile(rb"\.go:\d+[)\s]")
-"""Matches the caller before the message in etcd's "console" format, where the fields follow as
-JSON."""
+"""Matches the source location that precedes the message in etcd's "console" format. In that format,
+the fields follow the message as JSON."""
 _PRIORITY = re.compile(rb"^<\d{1,3}>")
-# Messages that were joined when they were pasted, or that had another end than a line.
+# Matches the boundary between two messages on one line. Pasting can join messages, and some tools
+# separate them with something other than a line break.
 _JOINED = re.compile(
     rb'(?<=\})[\s,]*(?=\{"level":)|(?<=[^\s\]])(?=\d{4}-\d\d-\d\d [\d:]{8}\.\d{6} [A-Z] \| )'
 )
@@ -34,13 +36,13 @@ _MESSAGE = re.compile(
 _NOISE = re.compile(rb"\[\d+\]|\bstd(?:err|out)(?: [FP]\b)?|\b(?:info|warn|error|debug)\b|\s+")
 _TIME_KEY = re.compile(r"time|date|^@?ts?$", re.IGNORECASE)
 _WRITER_KEY = re.compile(r"^_?(?:host.*|pod.*|instance|node.*|log_?stream.*|file.*|member)$", re.I)
-# Messages that have their fields beside them, where a log collector decoded them.
+# Matches the bare text of a message whose fields a log collector has moved into separate JSON keys.
 _BARE = re.compile(r'heartbeat on time[^("]*|slow fdatasync|starting an etcd server')
 _NESTED_MAX = 50
 
 
 class LogEntry(NamedTuple):
-    """One message."""
+    """One log message."""
 
     text: bytes
     time: Time | None
@@ -49,7 +51,7 @@ class LogEntry(NamedTuple):
 
 
 def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
-    """Yield the messages in a line, with their times as `clock` reads them."""
+    """Yield the messages in a line, using `clock` to read their timestamps."""
     if b"\x1b" in line or b"u001b" in line:
         line = COLOURS.sub(b"", line)
     if line.startswith(b"<"):
@@ -67,7 +69,8 @@ def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
             for value in decoded:
                 yield from _in_json(value, time, line[:at], clock)
             return
-        # Spreadsheets double the quotes; without its end, JSON is text with escapes.
+        # Restore the quotes. Spreadsheets double them, and truncated JSON still has its backslash
+        # escapes.
         line = line.replace(b'\\"', b'"').replace(b'""', b'"')
     start = 0
     for joined in _JOINED.finditer(line):
@@ -78,12 +81,12 @@ def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
 
 def _entry(text: bytes, clock: LogClock) -> LogEntry:
     time = clock.read(text)
-    # Without a time, nothing precedes the message.
+    # A message without a timestamp has no prefix that could name a writer.
     return LogEntry(text, time, _writer(text) if time else b"")
 
 
 def _writer(text: bytes) -> bytes:
-    """Return what precedes a message, without its time."""
+    """Return the prefix of a message without the timestamp. The prefix identifies the writer."""
     match = _MESSAGE.search(text)
     prefix = text[: match.start()] if match else b""
     return _NOISE.sub(b"", without_times(prefix + b" ")) if prefix else b""
@@ -109,7 +112,7 @@ def _decoded(text: bytes) -> list[Any]:
 def _in_json(
     value: Any, time: Time | None, writer: bytes, clock: LogClock, depth: int = 0
 ) -> Iterator[LogEntry]:
-    """Yield the messages in a value of JSON; `time` and `writer` are of what it is in."""
+    """Yield the messages in a JSON value. `time` and `writer` come from the enclosing value."""
     if depth > _NESTED_MAX:
         return
     if isinstance(value, dict):
@@ -124,9 +127,9 @@ def _in_json(
             # CloudWatch writes the fields of a message as a list.
             value = [{str(part["field"]): part.get("value") for part in value}]
         elif value and all(isinstance(part, int) and 0 <= part < 256 for part in value):
-            # The journal writes a message with control characters as its bytes.
+            # The journal stores a message with control characters as a list of byte values.
             value = [bytes(value).decode(errors="replace")]
-        elif value and isinstance(value[0], str):  # Loki: the time, and the line.
+        elif value and isinstance(value[0], str):  # Loki stores pairs of a time and a line.
             time = unix_time(value[0]) or time
         for part in value:
             yield from _in_json(part, time, writer, clock, depth + 1)
@@ -141,16 +144,16 @@ def _in_json(
 
 
 def _is_bare(name: str, value: Any) -> bool:
-    """Whether a field is a part of a message, whose other parts are beside it."""
+    """Return whether a JSON field is part of a message that is spread over several fields."""
     match = _BARE.search(value) if isinstance(value, str) else None
     is_whole = match is not None and match.end() == len(match.string)
     return is_whole or name.endswith(("exceeded-duration", "exceeded_duration"))
 
 
 def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[Time | None, bytes]:
-    """Return the time and the writer that fields tell, or else those of what they are in."""
+    """Return the time and the writer from JSON fields, with the given values as defaults."""
     values = (value for key, value in fields.items() if _TIME_KEY.search(key))
-    # Elasticsearch has lists of one value.
+    # Elasticsearch wraps each value in a list.
     times = (unix_time(x[0] if isinstance(x, list) and x else x) for x in values)
     for key, value in fields.items():
         if _WRITER_KEY.match(key):

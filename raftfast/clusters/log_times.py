@@ -1,4 +1,4 @@
-"""Finds the time of a line in a log, whoever wrote it there."""
+"""Reads the timestamp of a log line, regardless of which program added the timestamp."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .._util.units import DAY_S
 
 _CLOCK = rb"(\d\d:\d\d:\d\d(?:[.,]\d+)?)"
 _DATED = rb"(\d{4}[-/.]\d\d[-/.]\d\d)[ T]" + _CLOCK + rb" ?(Z|[+-]\d\d:?\d\d)?"
-# The time that etcd wrote itself: as JSON, or as text with a fraction.
+# These patterns match etcd's own timestamp, either in JSON or as text with fractions of a second.
 _TS = re.compile(
     rb'"?\bts"?[:=]\s?"?(?:(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?'
     rb"(?:Z| ?[+-]\d\d(?::?\d\d)?)?)|(\d{9,10}(?:\.\d+)?))"
@@ -19,7 +19,7 @@ _OWN = re.compile(_DATED + rb" (?:\[[\w.:]+\] )?[A-Z] \| ")
 # In 3.4, lines of the raft library begin with "raft2021/09/11 14:44:50 INFO: ".
 _RAFT = re.compile(rb"\braft" + _DATED)
 _ANY = re.compile(rb"(?<!\d)(?<!raft)" + _DATED)
-# With dots, the day always comes first.
+# In dates with dots, the day always comes first.
 _DOTS = re.compile(rb"(?<!\d)(\d\d)\.(\d\d)\.(\d{4}),? " + _CLOCK)
 _DAY_OR_MONTH = re.compile(rb"(?<![\d/])(\d{1,2})/(\d{1,2})/\d{4},? \d")
 _SLASHES = re.compile(rb"(?<![\d/])(\d{1,2})/(\d{1,2})/(\d{4}),? " + _CLOCK)
@@ -36,19 +36,20 @@ _SYSLOG = re.compile(
     + _CLOCK
     + rb"[ ,\"]"
 )
-# With a fraction, in milliseconds or microseconds. Longer numbers can be ids of members.
+# Matches a Unix time in seconds with a fraction, in milliseconds or in microseconds. Longer numbers
+# are excluded because they can be member ids.
 _UNIX = re.compile(rb"(?<![\w.])(1\d{9}(?:\.\d+|\d{3}|\d{6}))(?![\w.])")
 _SINCE_BOOT = re.compile(rb"^\[ *(\d+\.\d{6})(?: *<[^>]*>)?\]")
 
 _START = 2**16
 _UNDATED_S = 1e11
-"""Times without a year are kept above this until the year is known."""
+"""The offset in seconds that marks a timestamp whose year is not yet known."""
 _UPTIME_S = 2e11
-"""Times in seconds since the machine started are kept above this until they can be dated."""
+"""The offset in seconds that marks a timestamp that is still relative to the machine's boot."""
 
 
 class Time(NamedTuple):
-    """When a line was written."""
+    """The time at which a log line was written."""
 
     at_s: float
     exact: bool
@@ -56,14 +57,17 @@ class Time(NamedTuple):
 
 
 class LogClock:
-    """Reads the times of the lines of one file.
+    """Reads the timestamps of the lines in one file.
 
-    Lines may have no year, or only the time since the machine started. What that means is known
-    when all lines were read: only then, `settled` returns the Unix time.
+    A timestamp may lack the year, or give only the time since the machine booted. Such a timestamp
+    can be dated only after all lines have been read. Call `settled` then to get its Unix time.
     """
 
     def __init__(self, written_until_s: float) -> None:
-        """written_until_s: the file has no later lines. Only times without a year need it."""
+        """Create a clock for a file that was last written at the Unix time `written_until_s`.
+
+        That time is needed only to date timestamps that have no year.
+        """
         self._until_s = written_until_s
         self._until = datetime.fromtimestamp(written_until_s, UTC) + timedelta(days=1)
         self._months = MonthNames(datetime.fromtimestamp(written_until_s, UTC).month)
@@ -72,10 +76,13 @@ class LogClock:
         self._years_ahead: int | None = None
         self._uptime_s = 0.0
         self._day: int | None = None
-        """The position of the day in dates with slashes."""
+        """The position (1 or 2) of the day in dates with slashes, or None if it is unknown."""
 
     def look_at(self, block: bytes) -> None:
-        """Find out from many lines whether days or months come first: days change more often."""
+        """Detect from a block of lines whether dates with slashes begin with the day or the month.
+
+        The day is the number that exceeds 12 or takes more different values.
+        """
         if self._day is None and _DAY_OR_MONTH.search(block, 0, _START):
             dates = {*_DAY_OR_MONTH.findall(block)}
             first, second = ({int(date[i]) for date in dates} for i in (0, 1))
@@ -101,7 +108,7 @@ class LogClock:
         return self._in_prefix(line) or ((match := _RAFT.search(line)) and _dated(match)) or None
 
     def _in_prefix(self, line: bytes) -> Time | None:
-        """Return a time that is only one at the start of a line."""
+        """Return the time from a syslog prefix, from the time since boot, or from a Unix time."""
         if match := _SYSLOG.match(line):
             return self._without_year(match, line)
         if match := _SINCE_BOOT.match(line):
@@ -110,11 +117,11 @@ class LogClock:
         return next(filter(None, map(unix_time, _UNIX.findall(line))), None)
 
     def is_settled(self, at_s: float) -> bool:
-        """Return whether a time is a Unix time already."""
+        """Return whether a value from `read` is already a Unix time."""
         return at_s < _UNDATED_S
 
     def settled(self, at_s: float) -> float:
-        """Return the Unix time of what `read` returned."""
+        """Convert a value from `read` to a Unix time."""
         if at_s > _UPTIME_S:
             return self._until_s - self._uptime_s + at_s - _UPTIME_S
         if self.is_settled(at_s):
@@ -134,10 +141,10 @@ class LogClock:
         return _parsed(b"%s-%02d-%02dT%s" % (match["year"], month, day, clock))
 
     def _without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
-        """Return a time with the year in which it is nearest to the line before."""
+        """Return a time that lacks a year, using the year closest to the previous line."""
         month, day = self._months.number(_text(match[1])), int(match[2])
         before = self._before or self._until
-        years = range(before.year - 4, before.year + 2)  # February 29th is only in some.
+        years = range(before.year - 4, before.year + 2)  # The range must include a leap year.
         times = [_parsed(b"%d-%02d-%02dT%s" % (year, month, day, match[3])) for year in years]
         known = [datetime.fromtimestamp(time.at_s, UTC) for time in times if time]
         if self._before is None:
@@ -148,13 +155,17 @@ class LogClock:
         self._before = time
         self._latest = max(time, self._latest or time)
         if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
-            # The raft library writes the year, too.
+            # Lines of the raft library include the year, which dates the whole file.
             self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
         return Time(_UNDATED_S + time.timestamp(), b"." in match[3])
 
 
 def unix_time(value: object) -> Time | None:
-    """Return the time in a field, if it is one after 2013; numbers can be in any unit."""
+    """Return the time in a JSON field, or None if the field holds no time.
+
+    A number must be a Unix time after about 2013, in seconds, milliseconds, microseconds or
+    nanoseconds.
+    """
     try:
         number = float(value) if isinstance(value, str | bytes | int | float) else 0.0
     except ValueError:
@@ -167,14 +178,14 @@ def unix_time(value: object) -> Time | None:
 
 
 def without_times(text: bytes) -> bytes:
-    """Return the start of a line without its time."""
+    """Remove timestamps from the prefix of a line."""
     for pattern in (_TS, _ANY, _DOTS, _WORDS, _SYSLOG, _UNIX, _SINCE_BOOT):
         text = pattern.sub(b"", text, 1)
     return text
 
 
 def _in_24(match: re.Match[bytes]) -> bytes:
-    """Return the time of a clock with AM and PM in 24 hours."""
+    """Convert a time with AM or PM to the 24-hour clock."""
     return b"%02d%s" % (int(match[1]) % 12 + 12 * (match[3] in b"pP"), match[2])
 
 
@@ -184,7 +195,7 @@ def _dated(match: re.Match[bytes]) -> Time | None:
 
 
 def _parsed(text: bytes) -> Time | None:
-    """Return an ISO time; without a zone, it is UTC."""
+    """Parse an ISO timestamp, or return None if it is invalid. The default time zone is UTC."""
     try:
         time = datetime.fromisoformat(re.sub(r" (?=[+-])", "", text.decode("ascii", "replace")))
     except ValueError:
@@ -196,7 +207,7 @@ def _parsed(text: bytes) -> Time | None:
 def _in_year(time: datetime, year: int) -> datetime:
     try:
         return time.replace(year=year)
-    except ValueError:  # February 29th.
+    except ValueError:  # The date is February 29th, and the year is not a leap year.
         return time.replace(year=year, day=28)
 
 
@@ -207,7 +218,8 @@ def _text(name: bytes) -> str:
         return name.decode("cp1252", "replace")
 
 
-# From the locales of the GNU C library. Languages that number the months need none.
+# The month names come from the locales of the GNU C library. Languages that number their months
+# need no entry.
 _LANGUAGES = tuple(
     tuple(names.split())
     for names in (
@@ -242,23 +254,27 @@ _LANGUAGES = tuple(
 
 
 class MonthNames:
-    """Finds the numbers of months in one file, which is in one language."""
+    """Converts the month names in one file to numbers, assuming that the file uses one language."""
 
     def __init__(self, latest: int) -> None:
-        """latest: the month in which the file was written, for names that are not known."""
+        """Create a converter for a file that was written in the month `latest`.
+
+        The first unknown month name is assumed to mean that month.
+        """
         self._latest = latest
         self._language: tuple[str, ...] = ()
         self._unknown: dict[str, int] = {}
 
     def number(self, name: str) -> int:
-        """Return the number of a month, from 1.
+        """Return the number of a month, from 1 to 12.
 
-        Names of other languages are numbered as they occur, so that times between lines are right.
+        Names in an unknown language get consecutive numbers in the order in which they appear, so
+        that the intervals between lines are still about right.
         """
         name = name.strip(" .").lower()
         if digits := "".join(filter(str.isdecimal, name)):  # "12月"
             return (int(digits) - 1) % 12 + 1
-        name = name.rpartition(" ")[2]  # Not the day of the week, or "de".
+        name = name.rpartition(" ")[2]  # Drop a leading weekday or "de".
         for language in (self._language, *_LANGUAGES):
             if name in language:
                 self._language = language

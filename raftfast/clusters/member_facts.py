@@ -1,5 +1,4 @@
-"""Collects the facts about each member: its time as leader, its stalls, its disk and its lost
-leaders."""
+"""Collects each member's time as leader, stalls, disk latency and number of lost leaders."""
 
 from __future__ import annotations
 
@@ -16,11 +15,11 @@ from .member_series import MemberSeries, Spans
 from .term_history import TermHistory
 
 _BURST = 1 / 1000
-"""Stalls that are closer than this share of the logs' time are one incident."""
+"""The gap, as a share of the logged period, below which two stalls count as one incident."""
 
 
 def described(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) -> Member:
-    """Return a member with its host or file, and with the durations of its syncs."""
+    """Return a copy of a member with its host or file name and its disk sync durations added."""
     own_logs = [log for log in logs if log.own_ids == {member.id}]
     own_pages = [page for page in pages if page.member == member.id]
     hints = [
@@ -39,7 +38,10 @@ def with_logs(
     pauses: Iterable[Pause],
     stalls: Sequence[Stall],
 ) -> Member:
-    """Return a member with what its log tells. `stalls` are those of all leaders, by their ends."""
+    """Return a copy of a member with the facts from its log added.
+
+    `stalls` must contain the stalls of all leaders, sorted by end time.
+    """
     if member.days is None:
         return member
     leader_s = timeline.leader_seconds({member.id: covered[member.id]})
@@ -47,7 +49,7 @@ def with_logs(
     for stall in (stall for stall in stalls if stall.leader == member.id):
         incidents += stall.end_s - last_s > _BURST * member.days * DAY_S
         last_s = stall.end_s
-    # A file can be there twice.
+    # Remove duplicates, because the same file may have been given twice.
     syncs = (x for x in pauses if x.leader == member.id and x.known_from == "fsync")
     distinct = sorted({(sync.end_s, sync.length_ms) for sync in syncs})
     return replace(
@@ -63,7 +65,11 @@ def with_logs(
 def with_metrics(
     member: Member, series: Mapping[str, MemberSeries], peers: int, *, counts_stalls: bool
 ) -> Member:
-    """Return a member with what its counters tell, and if `counts_stalls`, with its stalls."""
+    """Return a copy of a member with the facts from its metrics added.
+
+    The member's stalls and time as leader are taken from the metrics only if `counts_stalls` is
+    true.
+    """
     if (own := series.get(member.id)) is None:
         return member
     if counts_stalls and own.is_leader:
@@ -72,8 +78,8 @@ def with_metrics(
         member = replace(member, leader_days=led.seconds / DAY_S, stalls=stalls)
     if not own.leaders:
         return member
-    # A member also counts the leader that it finds at its start, and after each stall that it was
-    # the first to notice.
+    # Subtract the leader changes that are not losses. A member also counts the leader that it finds
+    # at startup, and counts the leader again after each stall that it noticed first.
     others = (peer for id_, peer in series.items() if id_ != member.id)
     late = sum(step.growth for other in others for step in other.late) / max(1, peers)
     losses = sum(step.growth for step in own.leaders) - len(own.starts) - late

@@ -1,4 +1,4 @@
-"""Joins the series of one member, whose labels may change and which several jobs may scrape."""
+"""Merges the metric series of a member whose labels change or that several jobs scrape."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ from typing import NamedTuple, TypeVar
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, TimedValue
 
 _GAPS = 10
-"""Values that are further apart than this many usual distances have nothing between them."""
+"""The distance between two values, in typical sampling intervals, above which the time between them
+counts as a gap in the data."""
 _CURRENT_S = 3600
-"""A page that is this much older than the latest one does not show that its member is there."""
+"""The age in seconds, relative to the newest page, from which a page no longer proves that its
+member is still in the cluster."""
 
 _Key = TypeVar("_Key")
 
@@ -30,12 +32,13 @@ class Step(NamedTuple):
 
     @property
     def growth(self) -> float:
-        """By how much a counter grew; it begins again with its process."""
+        """The increase of a counter during this step. A counter resets when its process
+        restarts."""
         return self.after - self.before if self.after >= self.before else self.after
 
 
 class Spans:
-    """The union of some spans of time."""
+    """The union of several time spans."""
 
     def __init__(self, spans: Iterable[tuple[float, ...]]) -> None:
         self.spans: list[tuple[float, float]] = []
@@ -47,12 +50,12 @@ class Spans:
         self.seconds = sum(end_s - start_s for start_s, end_s in self.spans)
 
     def between(self, start_s: float, end_s: float) -> Spans:
-        """Return the part of the spans between two times."""
+        """Return the parts of the spans that lie between two times."""
         parts = ((max(first, start_s), min(last, end_s)) for first, last in self.spans)
         return Spans((first, last) for first, last in parts if first < last)
 
     def covers(self, step: Step) -> bool:
-        """Return whether the middle of a step is in one of the spans."""
+        """Return whether the midpoint of a step lies in one of the spans."""
         return self.has((step.start_s + step.end_s) / 2)
 
     def has(self, at_s: float) -> bool:
@@ -62,9 +65,12 @@ class Spans:
 
 
 class MemberSeries:
-    """The metrics of one member over time, with at most one step for any moment.
+    """The metrics of one member over time, as steps between consecutive values.
 
-    The steps leave out the gaps in which nothing was kept. pages: the preferred ones first.
+    At most one step of a metric covers any moment, and no step covers a gap in the data.
+
+    Args:
+        pages: The member's pages, in order of preference.
     """
 
     def __init__(self, pages: Sequence[Page]) -> None:
@@ -82,7 +88,7 @@ class MemberSeries:
         self.step_s = median_high([x.end_s - x.start_s for x in self.late] or [0.0])
 
     def is_silent(self, now_s: float) -> bool:
-        """Return whether it was watched, but is not any more."""
+        """Return whether the member's metrics ended well before the Unix time `now_s`."""
         return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAPS * self.step_s
 
     def _histogram(self, parts: Sequence[dict[_Key, list[TimedValue]]]) -> dict[_Key, list[Step]]:
@@ -90,9 +96,10 @@ class MemberSeries:
         return {key: self._steps([part.get(key, []) for part in parts]) for key in keys}
 
     def _steps(self, parts: Sequence[list[TimedValue]], *, is_counter: bool = True) -> list[Step]:
-        """Return the steps of the first page, and those of the others where it has none."""
+        """Return the steps of the first page, with its gaps filled from the other pages."""
         series = [[*_without_gaps(points)] for points in parts]
-        # Single values of a counter are what was counted since the process started.
+        # A counter with a single value still gives a step, because the counter was 0 when the
+        # process started.
         processes: dict[float, list[TimedValue]] = defaultdict(list)
         for page, points in zip(self._pages, parts, strict=True):
             if is_counter and len(points) == 1 and page.started_s and page.taken_s:
@@ -106,7 +113,7 @@ class MemberSeries:
 
 
 def _has(step: Step, known: Spans) -> bool:
-    """Return whether a whole span lies inside a step."""
+    """Return whether one of the known spans lies entirely inside a step."""
     i = bisect_right(known.spans, (step.start_s, -math.inf))
     return i < len(known.spans) and known.spans[i][1] <= step.end_s
 
@@ -124,9 +131,10 @@ def _without_gaps(points: Sequence[TimedValue]) -> Iterator[Step]:
 
 
 def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
-    """Return the series of each member that counts late heartbeats, by its id."""
+    """Return the series of each member that has a late-heartbeat counter, keyed by member id."""
     of_member: dict[str, list[Page]] = defaultdict(list)
-    # Jobs see a change at different times, so all members should be seen through the same job.
+    # Prefer the same job for all members, because different jobs record a change at different
+    # times.
     sizes: Counter[str] = Counter()
     for page in pages:
         sizes[page.labels.get("job", "")] += page.values
@@ -143,10 +151,11 @@ def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
 
 
 def removed_members(pages: Sequence[Page]) -> set[str]:
-    """Return the ids of members that pages mention, but that have left the cluster.
+    """Return the ids of members that the pages mention but that have left the cluster.
 
-    etcd keeps the round trips to a removed member until it restarts, but measures no more of them.
-    It goes on measuring those to a member that is only down.
+    etcd stops measuring round trips to a removed member, although it reports the old measurements
+    until it restarts. In contrast, etcd keeps measuring round trips to a member that is merely
+    down.
     """
     known = [page for page in pages if page.member and page.started_s]
     now_s = max((page.taken_s or 0.0 for page in known), default=0.0)
@@ -161,7 +170,8 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
             if series and not any(points[-1][1] > points[-3][1] for points in recent):
                 removed.add(id_)
         return removed
-    # Without round trips, a member is taken to be replaced if another one has begun after it.
+    # Without round-trip metrics, assume that each member that appeared later replaced one of the
+    # absent members.
     times = {
         member: (own.late[0].start_s, own.late[-1].end_s, own.step_s)
         for member, own in by_member(pages).items()

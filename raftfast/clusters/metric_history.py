@@ -1,6 +1,7 @@
-"""Finds stalls and elections in metrics, which are kept for months.
+"""Finds stalls and elections in metrics, which are often retained for months.
 
-How often a leader was late is counted exactly, but for how long is estimated.
+The metrics give the exact number of times that a leader was late, but the length of each stall must
+be estimated.
 """
 
 from __future__ import annotations
@@ -19,19 +20,21 @@ from .member_series import MemberSeries, Spans, Step, by_member
 from .stall_lengths import Counts, lengths_ms
 
 LONGER = 2
-"""Stalls are taken from metrics if these cover this many times as many days as the logs."""
+"""The factor by which the metrics must cover more days than the logs before stalls are taken from
+the metrics."""
 _WHOLE = 0.9
-"""A member that was watched for this share of the time has seen about all elections."""
+"""The share of the time for which a member must have metrics to have seen nearly all elections."""
 _REMEMBERED_S = 300
-"""Stalls that are closer blur in the average of pings."""
+"""The time in seconds for which a stall affects etcd's average round trip. Stalls that are closer
+together cannot be told apart in that average."""
 _RESTART_S = DAY_S
-"""Members that all restart within this time have probably got new settings."""
+"""A time in seconds. If all members restart within this time, their settings probably changed."""
 _UNCHANGED = 0.7
 _UNCHANGED_MIN = 3
-"""If this many elections followed such a restart, at this share of the earlier rate or more, the
-timeout has not been raised."""
+"""The number of needless elections after a restart of all members that shows that the timeout was
+not raised. The elections must also continue at `_UNCHANGED` times the earlier rate or more."""
 _CLEAR = 4
-"""An average ping that is this many times the usual one indicates a stall."""
+"""The factor by which the average round trip must exceed its usual value to indicate a stall."""
 
 
 @dataclass(frozen=True)
@@ -42,16 +45,17 @@ class MetricHistory:
     missing: int
     """The number of members without metrics. Their stalls as leader are unknown."""
     leader: str | None
-    """Id of the member that led in the end."""
+    """The id of the member that was leader when the metrics end."""
     silent: tuple[str, ...]
-    """Ids of members that answered once, and do not any more, but were not removed."""
+    """The ids of members whose metrics have ended although the members were not removed."""
     stalls: tuple[Stall, ...]
     elections: tuple[Election, ...]
-    """Their terms are not known: they are numbered."""
+    """The elections. Metrics do not show terms, so each election has a serial number as its
+    term."""
     changed_s: float | None = None
     """The Unix time at which the election timeout is assumed to have changed from the default."""
     share_since: float = 1.0
-    """The share of `days` that follows `changed_s`."""
+    """The share of `days` that lies after `changed_s`."""
 
 
 Members = Mapping[str, MemberSeries]
@@ -65,11 +69,19 @@ def history_of(
     removed: Collection[str] = (),
     default_ms: float | None = None,
 ) -> MetricHistory | None:
-    """Return the stalls of leaders and the elections in the time in which a leader was watched.
+    """Return the stalls and elections during the time for which a leader's metrics are available.
 
-    members: how many there are, without the `removed` ones. If most have no metrics, or none that
-    led has, or if these do not tell for how long they were counted, the result is None.
-    default_ms: the election timeout that the members may have had before their last restart.
+    Args:
+        pages: The metrics of all members.
+        members: The number of members, not counting removed members.
+        heartbeat_ms: The heartbeat interval.
+        election_ms: The current election timeout.
+        removed: The ids of members that have left the cluster.
+        default_ms: The election timeout that the members may have had before their last restart.
+
+    Returns:
+        The history, or None if the metrics are insufficient. They must cover a majority of the
+        members, include a member that was leader, and show over which period they were counted.
     """
     series = by_member(pages)
     present = series.keys() - removed
@@ -78,7 +90,8 @@ def history_of(
     last_s = max(sery.late[-1].end_s for sery in series.values())
     silent = tuple(id_ for id_ in series if id_ in present and series[id_].is_silent(last_s))
     leader = next((x for x in sorted(present - {*silent}) if series[x].last.leads), None)
-    # Only a leader can be late. So both sides of the rate leave out the time without a known one.
+    # Only a leader can send late heartbeats. So leave the time without a known leader out of both
+    # the number of stalls and the observed time.
     watched = Spans(
         step
         for sery in series.values()
@@ -110,7 +123,11 @@ def history_of(
 def _changed_at(
     members: Sequence[MemberSeries], watched: Spans, elections: Sequence[Election]
 ) -> float | None:
-    """Return when all members last restarted, unless needless elections went on as before."""
+    """Return the Unix time of the last restart of all members, when the timeout probably changed.
+
+    Return None if the members did not restart together, or if needless elections continued at about
+    the same rate afterwards.
+    """
     starts = [member.starts[-1] for member in members]
     at_s = max(starts)
     before_s = watched.between(-math.inf, min(starts)).seconds
@@ -130,7 +147,8 @@ def _counts(
     heartbeat_ms: float,
     election_ms: float,
 ) -> Counts:
-    """Return the traces of the stalls in a time with one election timeout."""
+    """Return the evidence of stalls during a period in which the election timeout did not
+    change."""
     late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
@@ -151,9 +169,10 @@ def _growth_by_time(steps: Iterable[Step]) -> dict[float, float]:
 
 
 def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
-    """Return how many writes of leaders took longer than each limit in ms.
+    """Return the number of the leaders' disk syncs that took longer than each limit in ms.
 
-    Where it is not known who led, a leader had its share of them.
+    If it is unknown which member was leader, the leader is assumed to have had an equal share of
+    all slow syncs.
     """
     by_limit: dict[float, float] = defaultdict(float)
     for sery in series.values():
@@ -167,12 +186,12 @@ def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
 
 
 def _slow_reads(series: Members) -> list[float]:
-    """Return how many ms it took to read the metrics of leaders, also of those just replaced."""
+    """Return the scrape durations in ms of leaders, including leaders that were just replaced."""
     return [
         1000 * sery.reads[step.end_s]
         for sery in series.values()
         for step in sery.is_leader
-        # A member that is down takes long, too.
+        # Skip restarts, because scraping a member that is down is also slow.
         if (step.before or step.after)
         and step.end_s in sery.reads
         and not any(step.start_s < at_s <= step.end_s for at_s in sery.starts)
@@ -180,9 +199,10 @@ def _slow_reads(series: Members) -> list[float]:
 
 
 def _slow_pings(series: Members, late: int) -> dict[float, float]:
-    """Return how often an average of pings was above each limit in ms.
+    """Return how often the average round trip to a peer exceeded each limit in ms.
 
-    It stays the same while a member is down, so it counts once between two values that were kept.
+    The average does not change while the peer is down, so it is counted at most once between two
+    consecutive values of the metric.
     """
     by_limit: dict[float, float] = defaultdict(float)
     usual_ms = max(sery.usual_ping_ms for sery in series.values())
@@ -199,10 +219,11 @@ def _slow_pings(series: Members, late: int) -> dict[float, float]:
 def _elections(
     series: Members, watched: Spans, failures: float, election_ms: float
 ) -> tuple[Election, ...]:
-    """Return the changes of leader that were seen, and at the end those that were only counted.
+    """Return the observed leader changes, followed by the changes that only a counter shows.
 
-    Members are scraped at different moments, so two of them can seem to lead at once. But each one
-    shows by itself when its leadership ended.
+    Members are scraped at different moments, so two members can appear to be leader at once. A
+    change is therefore detected from the old leader's own metrics, which show when its leadership
+    ended.
     """
     steps = [(step, member) for member, own in series.items() for step in own.is_leader]
     ends = sorted((step.end_s, member) for step, member in steps if step.before > step.after)
@@ -223,9 +244,10 @@ def _elections(
 
 
 def _counted(series: Members, watched: Spans) -> int:
-    """Return how often a leader was elected, as the members count it that were there all along."""
-    # A paused member loses its leader, and counts the same one again. So the least is right. The
-    # leader that a member finds when it starts was not elected then.
+    """Return the number of elections according to the members that have metrics throughout."""
+    # Take the lowest count, because a paused member loses its leader and then counts the same
+    # leader again. Subtract restarts, because a member also counts the leader that it finds at
+    # startup.
     counts = []
     for sery in series.values():
         steps = [*filter(watched.covers, sery.leaders)]
@@ -236,7 +258,7 @@ def _counted(series: Members, watched: Spans) -> int:
 
 
 def _cause(at_s: float, old: MemberSeries, election_ms: float) -> Cause:
-    """Return why a leader was replaced, from what its counters did at that time."""
+    """Return why a leader was replaced, judging by its counters around that time."""
     near_s = 2 * old.step_s + election_ms / 1000
     if any(abs(start_s - at_s) <= near_s for start_s in old.starts[1:]):
         return "restart"

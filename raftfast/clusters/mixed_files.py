@@ -1,4 +1,4 @@
-"""Sorts the lines of a file into those of metrics, of ping and of a log, which it may all have."""
+"""Separates the lines of a file that may mix metrics, ping output and log messages."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from ..readers import pings
 _START = 2**16
 _NULS = re.compile(rb"\0+")
 _NULS_MAX = 8
-"""A text may have this many runs of NUL bytes at its start, as a crash or logrotate leaves them."""
+"""The number of runs of NUL bytes that a text file may have in its first 64 KiB. A crash or
+logrotate can leave such runs."""
 _JOURNAL = b"__CURSOR="
 _METRIC_MARKS = (b"\netcd_", b"\nprocess_", b"\n# HELP ", b"\n# TYPE ")
 _METRIC = re.compile(
@@ -22,10 +23,14 @@ _PING_MARKS = (b" ttl=", b" TTL=", b" hlim=", b" avg, ")
 
 
 class MixedFile:
-    """The blocks of a file without NUL bytes.
+    """The contents of a file in blocks, with NUL bytes removed.
 
-    start: its first text. nuls: how many runs of NUL bytes have been removed. is_ping: whether it
-    begins as output of ping. The other attributes are complete after `log_blocks`.
+    The counts and `ping_lines` are complete only after `log_blocks` has been consumed.
+
+    Attributes:
+        start: The first 64 KiB of text in the file.
+        nuls: The number of runs of NUL bytes that were removed.
+        is_ping: Whether the file begins like the output of ping.
     """
 
     def __init__(self, blocks: Iterator[bytes]) -> None:
@@ -40,7 +45,7 @@ class MixedFile:
 
     def _without_nuls(self, blocks: Iterator[bytes]) -> Iterator[bytes]:
         first = next(blocks, b"").removeprefix(b"\xef\xbb\xbf")
-        is_journal = first.startswith(_JOURNAL)  # Its export has lengths in binary.
+        is_journal = first.startswith(_JOURNAL)  # A journal export has binary length fields.
         self.is_binary = not is_journal and len(_NULS.findall(first, 0, _START)) > _NULS_MAX
         for block in chain([first], blocks):
             has_nuls = b"\0" in block and not is_journal
@@ -49,7 +54,7 @@ class MixedFile:
             yield text
 
     def log_blocks(self, add_metrics: Callable[[list[bytes]], None]) -> Iterator[bytes]:
-        """Yield what is neither metrics nor output of ping, in blocks that are not empty."""
+        """Yield non-empty blocks of the lines that are neither metrics nor ping output."""
         for block in self.blocks:
             rest = block
             if any(mark in rest or rest.startswith(mark[1:]) for mark in _METRIC_MARKS):
@@ -69,7 +74,7 @@ def _is_of_ping(line: bytes) -> bool:
 
 
 def _divided(block: bytes, is_wanted: Callable[[bytes], object]) -> tuple[list[bytes], bytes]:
-    """Return the wanted lines of a block, and a block of the others."""
+    """Return the wanted lines of a block, and a block that contains the remaining lines."""
     wanted: list[bytes] = []
     others: list[bytes] = []
     for line in block.splitlines():

@@ -1,4 +1,4 @@
-"""Writes what is known of a cluster as a scenario file."""
+"""Converts the facts about a cluster to a scenario file."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from .cluster_data import HEARTBEAT_MS, ClusterData
 
 _GROUPS_MAX = 20
 _HEARTBEATS_MIN = 5
-"""etcd refuses an election timeout of fewer heartbeat intervals."""
+"""The shortest election timeout that etcd accepts, in heartbeat intervals."""
 _SAME = 0.1
-"""Latencies that differ by a smaller share are written as one."""
+"""The relative difference below which two latencies are written as the same value."""
 
 
 def to_scenario(data: ClusterData) -> str:
-    """Return a scenario file, in TOML with comments, that simulates the cluster as it is now.
+    """Return a commented TOML scenario that simulates the cluster in its current state.
 
-    What is unknown is left to the preset.
+    Values that the data do not show are omitted, so the preset's defaults apply to them.
     """
     return file_text([_head(data), _settings(data), _network(data), _node(data), _scenario(data)])
 
@@ -43,7 +43,7 @@ def _head(data: ClusterData) -> list[str]:
 
 
 def _settings(data: ClusterData) -> list[str]:
-    """Return the settings that the data tell, by the names that their system has for them."""
+    """Return the TOML lines for the known settings, under the names that the system uses."""
     declared = settings.declared(data.preset)
     default_ms = Scenario.preset(data.preset).timeouts.election_ms[0]
     election_ms, comment = data.election_ms, ""
@@ -51,7 +51,7 @@ def _settings(data: ClusterData) -> list[str]:
         election_ms, comment = 10 * data.interval_ms, "    # unknown"
     heartbeat_ms = data.heartbeat_ms
     if heartbeat_ms is None and election_ms and election_ms < _HEARTBEATS_MIN * data.interval_ms:
-        heartbeat_ms = HEARTBEAT_MS  # A distribution's default would be refused.
+        heartbeat_ms = HEARTBEAT_MS  # etcd would reject the distribution's default.
     lines = []
     if heartbeat_ms and (name := settings.heartbeat_setting(declared)):
         lines.append(f"{name} = {heartbeat_ms:g}")
@@ -61,7 +61,7 @@ def _settings(data: ClusterData) -> list[str]:
 
 
 def _network(data: ClusterData) -> list[str]:
-    """Return the one-way latency of most links, and a table for each link that differs."""
+    """Return the TOML lines for the typical one-way latency and for each link that differs."""
     ids = range(len(data.members))
     one_way_ms = {(a, b): ms / 2 for b in ids for a in range(b) if (ms := data.rtt_ms[a][b])}
     if not one_way_ms:
@@ -78,7 +78,7 @@ def _network(data: ClusterData) -> list[str]:
 def _node(data: ClusterData) -> list[str]:
     if data.fsyncs is None:
         return []
-    # Longer writes are among the stalls, if these are known.
+    # If stalls are known, leave out longer writes, because the stalls already include them.
     longest_ms = data.stall_threshold_ms if data.leader_days else None
     parts = [part for part in data.fsyncs.buckets() if longest_ms is None or part[1] < longest_ms]
     return ["[node.persist_ms]    # writes to the log", *_mixture(parts)] if parts else []
@@ -101,14 +101,17 @@ def _scenario(data: ClusterData) -> list[str]:
 
 
 def _groups(lengths_ms: Sequence[float]) -> list[tuple[int, float, float]]:
-    """Return the parts of a mixture: stalls sorted by length, in groups of about equal size."""
+    """Split sorted stall lengths into similar-sized groups of (count, shortest, longest)."""
     groups = min(_GROUPS_MAX, len(lengths_ms))
     bounds = pairwise(len(lengths_ms) * i // groups for i in range(groups + 1))
     return [(end - start, lengths_ms[start], lengths_ms[end - 1]) for start, end in bounds]
 
 
 def _mixture(parts: Sequence[tuple[int, float, float]]) -> list[str]:
-    """Return the lines of a mixture of uniform distributions: count, lowest and highest value."""
+    """Return the TOML lines for a mixture of uniform distributions.
+
+    Each part consists of a count, the lowest value and the highest value.
+    """
     total = sum(count for count, _, _ in parts)
     lines = []
     for count, low_ms, high_ms in parts:

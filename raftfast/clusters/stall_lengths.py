@@ -1,9 +1,10 @@
-"""Estimates how long stalls were that etcd has only counted.
+"""Estimates the lengths of stalls that etcd's metrics have only counted.
 
-A stall leaves traces that depend on its length. While a leader stands still, Prometheus waits for
-its metrics, and other members wait for the answers to their pings. If its disk hangs, a write is
-slow. The traces show how the lengths are distributed: whether they end sharply, or have a heavy
-tail. How many there are is not used, as not every stall leaves one of each kind.
+A stall leaves indirect evidence that depends on its length. While a leader is paused, Prometheus
+waits for the leader's metrics, and other members wait for replies to their pings. If the leader's
+disk hangs, a write is slow. This evidence shows whether the distribution of lengths ends sharply or
+has a heavy tail. The amount of evidence is ignored, because not every stall leaves evidence of each
+kind.
 """
 
 from __future__ import annotations
@@ -15,33 +16,40 @@ import numpy as np
 
 from .._util.array_types import Floats
 
-# In the shortest stall that is counted:
+# The next three arrays are in multiples of the shortest stall that etcd counts.
 _GRID = np.geomspace(1, 400, 300)
 _READS = np.geomspace(1.5, 100, 30)
 _SCALES = np.geomspace(0.15, 300, 40)[:, None, None]
 _SHAPES = np.array([-5, -2, -1, -0.4, 1e-6, 0.2, 0.4, 0.6, 0.8, 1])[:, None]
-"""The shapes of generalised Pareto distributions, which fit the largest values of nearly any
-distribution. A negative shape has a sharp end, a shape near 0 is exponential, and a positive shape
-has a heavy tail."""
+"""The candidate shape parameters of a generalised Pareto distribution, which can fit the tail of
+nearly any distribution. A negative shape gives a sharp end, a shape near 0 gives an exponential
+tail, and a positive shape gives a heavy tail."""
 _NEWEST = 1 / 8
-"""The share of the latest ping in the average that etcd keeps. Later ones shrink it as much."""
+"""The weight of the newest ping in etcd's moving average of round trips. Each later ping reduces
+the weight of the earlier pings by the same share."""
 _PINGS = _NEWEST * (1 - _NEWEST) ** np.arange(20)
 _NEAR = 0.9
-"""Slow disks can cause other lengths than the rest does. So if stalls cost elections, slow writes
-only count from this part of the shortest one that can."""
+"""The shortest slow write that counts as evidence, as a share of the shortest stall that can cause
+an election. Shorter writes are ignored if stalls caused elections, because stalls from slow disks
+can have different lengths than other stalls."""
 _LEAST = 1e-99
 
 
 @dataclass(frozen=True)
 class Counts:
-    """The traces that the stalls of leaders have left in metrics. Times are in ms.
+    """The evidence that the stalls of leaders have left in the metrics. Times are in ms.
 
-    late: how many delayed a heartbeat, by more than an interval.
-    explained: how many of these cost an election.
-    hidden: how many others did, and delayed none, as another member led before they ended.
-    reads_ms: how long it took to read the metrics of leaders, again and again.
-    pings: how often the average of pings was above each limit.
-    syncs: how many writes of leaders took longer than each limit.
+    Attributes:
+        late: The number of stalls that delayed a heartbeat by more than one interval.
+        explained: The number of stalls in `late` that caused an election.
+        hidden: The number of further stalls that caused an election. They delayed no heartbeat,
+            because another member became leader before they ended.
+        members: The number of members.
+        heartbeat_ms: The heartbeat interval.
+        election_ms: The election timeout.
+        reads_ms: The duration of each scrape of a leader's metrics.
+        pings: The number of times that the average round trip exceeded each limit.
+        syncs: The number of the leaders' disk syncs that took longer than each limit.
     """
 
     late: int
@@ -56,7 +64,7 @@ class Counts:
 
 
 def lengths_ms(counts: Counts) -> list[float]:
-    """Return the time between two heartbeats for each stall that delayed one, longest first."""
+    """Estimate the gap between heartbeats in ms for each counted stall, longest first."""
     if not counts.late:
         return []
     # A stall begins half an interval after a heartbeat, on average.
@@ -64,7 +72,7 @@ def lengths_ms(counts: Counts) -> list[float]:
     grid = 3 * half_ms * _GRID
     costly_ms = counts.election_ms - half_ms if counts.explained else grid[0]
     laws, likelihoods = _laws(counts, grid, costly_ms)
-    # So often is more than a length left of a stall at a random time.
+    # Compute how often, at a random moment, the remaining time of a stall exceeds each length.
     areas = np.diff(grid) * (laws[:, 1:] + laws[:, :-1]) / 2
     rests = np.pad(np.cumsum(areas[:, ::-1], axis=1)[:, ::-1], ((0, 0), (0, 1)))
 
@@ -77,7 +85,8 @@ def lengths_ms(counts: Counts) -> list[float]:
     weights = np.exp(likelihoods - likelihoods.max())
     law = np.maximum(weights @ laws / weights.sum(), _slow_writes(counts.syncs, grid))
 
-    # Whoever reads the result adds the hidden ones, with lengths like those of the explained.
+    # Leave out the hidden stalls. The user of the result adds them later, with lengths similar to
+    # the explained stalls.
     costly = counts.explained + counts.hidden
     ranks = (np.arange(counts.explained) + 0.5) * costly / max(1, counts.explained)
     others = costly + np.arange(counts.late - counts.explained) + 0.5
@@ -86,10 +95,12 @@ def lengths_ms(counts: Counts) -> list[float]:
 
 
 def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Floats]:
-    """Return how many stalls are longer than each length, by many laws, and their log-likelihoods.
+    """Return candidate distributions of stall lengths, and the log-likelihood of each candidate.
 
-    All agree with the number of stalls, and with that of elections. If there were any, the laws are
-    for stalls that can cost one, and the number of shorter ones falls exponentially.
+    A candidate gives the number of stalls that are longer than each length in `grid`. Every
+    candidate is fitted to the numbers of stalls and elections. If there were elections, the
+    candidates differ in the stalls that are long enough to cause an election, and the number of
+    shorter stalls falls exponentially with their length.
     """
     total, costly = counts.late + counts.hidden, counts.explained + counts.hidden
     # Each follower waits for one to two timeouts, and the first one starts the election.
@@ -98,7 +109,8 @@ def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Float
     scales_ms = grid[0] * _SCALES
     beyond = np.maximum(grid - costly_ms, 0) / scales_ms
     shares = np.maximum(1 + _SHAPES * beyond, 0) ** (-1 / _SHAPES)
-    # Without a trace, an exponential law from all stalls to those that cost an election is best.
+    # Without other evidence, prefer an exponential distribution that falls from the number of all
+    # stalls to the number of stalls that caused an election.
     fall = np.log(total / max(0.5, costly)) / (4 / 3 * counts.election_ms - grid[0])
     usual = scales_ms * max(fall, 0.5 / counts.election_ms)
     prior = (-np.log1p(_SHAPES**2) - np.log1p(np.log(usual) ** 2)).reshape(-1)
@@ -116,9 +128,13 @@ def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Float
 def _likelihoods(
     longer: Mapping[float, float], grid: Floats, laws: Floats, factors: Floats | float = 1.0
 ) -> Floats:
-    """Return the log-likelihood of each law, given how many traces are longer than each limit.
+    """Return the log-likelihood of each candidate distribution, given one kind of evidence.
 
-    factors: a trace is shorter than what it is of by any of these.
+    Args:
+        longer: The number of observations that exceeded each limit in ms.
+        grid: The stall lengths in ms at which the candidates are evaluated.
+        laws: The candidate distributions.
+        factors: The possible ratios between the length of a stall and the value observed for it.
     """
     limits = sorted(longer)
     if not limits or not longer[limits[0]]:
@@ -131,7 +147,7 @@ def _likelihoods(
 
 
 def _slow_writes(syncs: Mapping[float, float], grid: Floats) -> Floats:
-    """Return how many writes were longer than each length: there were at least as many stalls."""
+    """Return the number of writes longer than each length, which is a lower bound on the stalls."""
     limits = sorted(syncs)
     none = (i for i, limit in enumerate(limits, 1) if syncs[limit] < 0.5)
     known = limits[: next(none, None)]

@@ -1,6 +1,7 @@
-"""Finds out from the events in logs who led when, which stalls there were, and why leaders changed.
+"""Reconstructs from log events who was leader when, when leaders stalled, and why they changed.
 
-Clocks of members differ. Terms tell the order of events, and times only what is close together.
+The clocks of members can differ. So events are ordered by their terms, and timestamps are used only
+to decide which events happened close together.
 """
 
 from __future__ import annotations
@@ -16,11 +17,12 @@ from .cluster_data import Cause, Election, Stall
 from .etcd_log import LoggedCampaign, Pause, RaftEvent
 
 _CLOCKS_S = 1.0
-"""The largest assumed difference between the clocks of two members."""
+"""The largest assumed difference between the clocks of two members, in seconds."""
 _AFTER_STALL_S = 5.0
-"""A follower that finds its leader again this close to the end of a stall lost it in the stall."""
+"""A time in seconds. If a follower regains its leader within this time of the end of a stall, the
+stall is assumed to be the reason why the follower lost the leader."""
 _FIRST_TERM = 2
-"""Members of a new cluster begin in term 1."""
+"""The term of a new cluster's first election. The members of a new cluster begin in term 1."""
 _end_s, _term = attrgetter("end_s"), attrgetter("term")
 
 
@@ -31,10 +33,11 @@ class _Term:
     leader: str
     at_s: float
     seen: bool = False
-    """It began while a log was written. Otherwise, a member heard of it after its start."""
+    """Whether the term began during a logged period. Otherwise, a member only learned of the term
+    after starting up."""
     old_leader: str | None = None
     after_start: bool = False
-    """The new leader had not known any other since its start."""
+    """Whether the new leader had seen no other leader since it started up."""
 
     def merge(self, other: _Term) -> _Term:
         """Combine the facts that two members have logged about the same term."""
@@ -45,12 +48,13 @@ class _Term:
 
 
 class TermHistory:
-    """The terms of a cluster.
+    """The sequence of terms in a cluster.
 
-    histories: for each member, its events in the order in which they happened.
-    lost_peers: when a connection to a member broke, and its id.
-    leader: who led in the end, if no log tells.
-    campaigns: those of all members.
+    Args:
+        histories: The events of each member, in the order in which they happened.
+        lost_peers: The Unix time and the peer's id for each broken connection to a member.
+        leader: The id of the last leader, which is used if the logs show no term.
+        campaigns: The campaigns of all members.
     """
 
     def __init__(
@@ -62,13 +66,13 @@ class TermHistory:
     ) -> None:
         self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
         self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
-        """The times at which each member found the leader again that it had lost."""
+        """The Unix times at which each member regained a leader that it had lost."""
         self._terms: dict[int, _Term] = {}
         self._starts_s: list[float] = []
         self._started_in: set[tuple[str | None, int]] = set()
-        """Each member with the terms that it knew when it started."""
+        """Pairs of a member's id and the term that the member had at a startup."""
         self._transfers_s: defaultdict[int, list[float]] = defaultdict(list)
-        """The times of leadership transfers, by term."""
+        """The Unix times of leadership transfers, keyed by term."""
         self._lost_peers = lost_peers
         self._noticed = {
             (event.member, event.term): event.at_s
@@ -76,20 +80,21 @@ class TermHistory:
             for event in reversed(events)
             if event.leader
         }
-        """The time at which a member noticed a term, by its own clock."""
+        """The time at which each member learned of each term, by that member's own clock."""
         for events in histories:
             self._read(events)
         terms = sorted(self._terms.items())
         self._starts_s.sort()
         self._is_new = any(term == 0 for _, term in self._started_in)
-        # Who led before the first known term, and from which time on each other member did.
+        # List the leader before the first known term, and then each later leader with its start
+        # time.
         first = self._old_leader(terms[0][0]) if terms else leader
         self._reigns = [(-math.inf, first), *((term.at_s, term.leader) for _, term in terms)]
         self._reigns.sort(key=lambda reign: reign[0])
 
     def _read(self, events: Sequence[RaftEvent]) -> None:
         leader: str | None = None
-        fresh = False  # It started, and has not known a leader since.
+        fresh = False  # Whether the member has seen no leader since it started up.
         has_lost = False
         known_term = -1  # The same line can be in a journal and in a file.
         for event in events:
@@ -111,20 +116,22 @@ class TermHistory:
                 term = _Term(event.leader, event.at_s, led or not fresh, old_leader, led and fresh)
                 known = self._terms.get(event.term)
                 self._terms[event.term] = known.merge(term) if known else term
-                if not led:  # It logs "elected", too.
+                if not led:  # A new leader also logs an "elected" event, which sets these values.
                     leader, fresh, known_term = event.leader, False, event.term
 
     def _old_leader(self, number: int) -> str | None:
-        """Return who led before a term."""
+        """Return the id of the member that was leader before a term, or None if it is unknown."""
         before = self._terms.get(number - 1)
         return before.leader if before else self._terms[number].old_leader
 
     def _returned(self, before: int, number: int, logged: Collection[str]) -> str | None:
-        """Return the follower that raised the term alone between two terms that had leaders.
+        """Return the follower that raised the term on its own between two terms that had leaders.
 
-        The other members refused the higher term until its responses deposed their leader. Either
-        the leader has logged such a response, or the follower its campaigns. In the second case,
-        another member must be among the `logged` ones, or this could be a split vote.
+        The other members ignored the follower's higher term until one of the follower's responses
+        deposed their leader. The evidence is either such a response in the leader's log, or
+        repeated campaigns in the follower's log. Campaigns count only if `logged` also contains
+        another member, because they could otherwise be part of a split vote. The result is None if
+        there is no such follower.
         """
         first = bisect_right(self._campaigns, before, key=_term)
         lost = self._campaigns[first : bisect_left(self._campaigns, number, key=_term)]
@@ -135,9 +142,9 @@ class TermHistory:
         return members.pop() if has_response or is_alone else None
 
     def lone_losses(self, member: str, stalls: Sequence[Stall]) -> int:
-        """Return how often a member lost its leader and found it again, but not after a stall.
+        """Return how often a member lost and regained its leader without a stall at that time.
 
-        stalls: sorted by their ends.
+        `stalls` must be sorted by end time.
         """
         return sum(
             bisect_left(stalls, at_s - _AFTER_STALL_S, key=_end_s)
@@ -146,11 +153,14 @@ class TermHistory:
         )
 
     def leader_at(self, at_s: float) -> str | None:
-        """Return who led at a time, or None if unknown."""
+        """Return the id of the leader at a Unix time, or None if it is unknown."""
         return self._reigns[bisect_right(self._reigns, at_s, key=lambda reign: reign[0]) - 1][1]
 
     def leader_seconds(self, covered: dict[str, list[tuple[float, float]]]) -> float:
-        """Return how long members led while they wrote a log; `covered` has the times of these."""
+        """Return the number of seconds for which the leader's own log is available.
+
+        `covered` gives the periods that each member's logs cover.
+        """
         ends = [at_s for at_s, _ in self._reigns[1:]] + [math.inf]
         return sum(
             max(0.0, min(end_s, last_s) - max(start_s, first_s))
@@ -159,11 +169,11 @@ class TermHistory:
         )
 
     def stalls(self, pauses: Iterable[Pause]) -> tuple[Stall, ...]:
-        """Return the stalls of leaders, each once. Slow writes of other members are none."""
+        """Return the stalls of leaders without duplicates. Slow writes of followers are ignored."""
         distinct: list[Pause] = []
         for pause in pauses:
             leader = self.leader_at(pause.start_s)
-            if pause.known_from == "heartbeats":  # Only leaders send them.
+            if pause.known_from == "heartbeats":  # Only leaders send heartbeats.
                 distinct.append(replace(pause, leader=pause.leader or leader))
             elif leader and pause.leader == leader:
                 distinct.append(pause)
@@ -184,29 +194,37 @@ class TermHistory:
         timeouts: Sequence[tuple[float, float]],
         covered: Mapping[str, Sequence[tuple[float, float]]],
     ) -> tuple[Election, ...]:
-        """Return the terms that began while logs were written, and why they did.
+        """Return the elections during the logged period, each with its cause.
 
-        stalls: sorted by their ends.
-        timeouts: the election timeouts in ms, each with its first time, in this order.
-        covered: the times of each member's log.
+        Args:
+            stalls: The stalls of leaders, sorted by end time.
+            heartbeat_ms: The heartbeat interval.
+            timeouts: Pairs of a Unix time and the election timeout in ms that applied from then on,
+                sorted by time.
+            covered: The periods that each member's logs cover.
         """
-        # All is looked up, not searched: a flapping cluster has thousands of elections a day.
+        # Use binary searches rather than scans, because a flapping cluster has thousands of
+        # elections a day.
         lost_s: defaultdict[str | None, list[float]] = defaultdict(list)
         stopped_s: defaultdict[str | None, list[float]] = defaultdict(list)
         for at_s, peer in sorted(self._lost_peers):
             lost_s[peer].append(at_s)
-            # A broken connection alone is no restart: the log of a stopped member has its start.
+            # A broken connection counts as a stop only if the peer's log does not continue. If the
+            # log continues, it shows any restart itself.
             if not any(start <= at_s < end - _CLOCKS_S for start, end in covered.get(peer, ())):
                 stopped_s[peer].append(at_s)
         longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
         last_term: dict[str | None, int] = {}
 
         def cause(number: int, old: str | None, timeout_ms: float) -> Cause:
-            """Return why a term began, in which `old` lost the leadership."""
+            """Return why the leader `old` was replaced in the term `number`."""
             term, wait_s = self._terms[number], 2 * timeout_ms / 1000 + _CLOCKS_S
 
             def follows(times_s: Sequence[float]) -> bool:
-                """Whether the term began within two timeouts after one of these ascending times."""
+                """Return whether the term began within two timeouts after any of `times_s`.
+
+                `times_s` must be sorted.
+                """
                 before = bisect_right(times_s, term.at_s + _CLOCKS_S)
                 return before > 0 and term.at_s <= times_s[before - 1] + wait_s
 
@@ -214,12 +232,14 @@ class TermHistory:
                 return "first"
             if follows(sorted(self._transfers_s[number - 1])):
                 return "transfer"
-            # A member starts with the latest term that it knew. If it led in that, it had stopped.
+            # A member starts up in the last term that it knew. If the old leader started up in its
+            # own term, it must have stopped while it was leader.
             had_stopped = (old, last_term.get(old, number - 1)) in self._started_in
             follows_restart = follows(self._starts_s) or follows(stopped_s[old])
             if term.after_start or had_stopped or follows_restart:
                 return "restart"
-            # The old leader tells the time of the term by its own clock, as that of its stalls.
+            # Use the time at which the old leader noticed the term, because its stalls were timed
+            # by the same clock.
             noticed_s = self._noticed.get((old or "", number), term.at_s)
             first = bisect_left(stalls, noticed_s - wait_s, key=_end_s)
             last = bisect_right(stalls, noticed_s + _CLOCKS_S + longest_s, key=_end_s)

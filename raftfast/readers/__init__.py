@@ -1,1 +1,1 @@
-"""Reads the files that users bring: tables of times, output of ping, and output of benchmarks."""
+"""Reads the files that users provide: tables of times, ping output and benchmark results."""

@@ -1,4 +1,4 @@
-"""Reads the output of benchmark tools, each by its own rules."""
+"""Reads the output formats of several benchmark tools."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from .._util.units import TIMES_MS
 from .cells import unit_words
 from .text_files import LINES_MAX, TextFile
 
-# What a benchmark logs can stand between its name and its results.
+# The name and the results are matched separately, because a Go benchmark can print log messages
+# between them.
 _GO_NAME = re.compile(r"(Benchmark(?![a-z])[^\s:]*)(?=\s|$)")
 _GO_RESULT = re.compile(r"(?:^|\s)(\d{1,12})((?:\s+[+-]?\d[\d.]*(?:e[+-]?\d+)?\s+[^\s\d]\S*)+)\s*$")
 _GO_FAILED = re.compile(r"--- FAIL: (Benchmark\S*)")
@@ -27,7 +28,7 @@ _LINES_SEEN = 200
 
 _STATISTICS_ONLY = {
     re.compile(r"Value\W+Percentile\W+TotalCount|StartTimestamp\W+Interval_Length"): (
-        "is a table of HdrHistogram, which has percentiles instead of single times; write the "
+        "is a table of HdrHistogram, which has percentiles instead of individual times; write the "
         "time of each election to a file"
     ),
     re.compile(r'time:\s+\[[\d.]+ \S+ [\d.]+ \S+ [\d.]+ \S+\]|"point_estimate"'): (
@@ -52,9 +53,13 @@ _STATISTICS_ONLY = {
 class Benchmark:
     """The runs of one benchmark.
 
-    values: by metric, the first of which is the default one; inf stands for a run that failed.
-    units_ms: the unit of each metric that is a time. are_means: whether a value is the mean of
-    several iterations.
+    Attributes:
+        name: The name of the benchmark.
+        values: The measured values of each metric. The first metric is the default. A failed run
+            may be recorded as inf.
+        units_ms: The length in ms of the unit of each metric that is a time.
+        are_means: Whether any value is the mean of several iterations.
+        failures: The number of failed runs that are not recorded in `values`.
     """
 
     name: str
@@ -64,7 +69,7 @@ class Benchmark:
     failures: int = 0
 
     def add(self, metric: str, value: float, unit: str | None, iterations: float = 1) -> None:
-        """Record a value. Without a `unit`, the name of the metric may have one."""
+        """Record a value. If `unit` is None, look for a unit in the name of the metric."""
         self.values[metric].append(float(value))
         named = [word for word in re.split(r"[\W_]+", metric) if word.lower() in _TIME_UNITS]
         words = [unit] if unit else [] if metric.endswith("/s") else named or unit_words(metric)
@@ -78,7 +83,7 @@ _TIME_UNITS = {name for name, unit_ms in TIMES_MS.items() if unit_ms <= 1e3}
 
 @dataclass
 class Output:
-    """The benchmarks in a file of a tool, and the parts of the file that were left out."""
+    """The benchmarks in a tool's output file, and the parts of the file that were left out."""
 
     file: TextFile
     tool: str
@@ -86,14 +91,18 @@ class Output:
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
 
     def benchmark(self, name: str) -> Benchmark:
-        """Return the benchmark with a name, which is added if it is new."""
+        """Return the benchmark with the given name, creating it if necessary."""
         return self.benchmarks.setdefault(name, Benchmark(name))
 
 
 def of_text(file: TextFile) -> Output | None:
-    """Return the output of `go test -bench`, or CSV of Google Benchmark or criterion; else None.
+    """Read the output of `go test -bench`, or a CSV file from Google Benchmark or criterion.
 
-    Raises InputError, which names the tool, for other output that has only statistics.
+    Returns:
+        The benchmarks, or None if the file is in another format.
+
+    Raises:
+        InputError: The file is the output of a known tool but contains only summary statistics.
     """
     for i, line in enumerate(file.lines[:_LINES_SEEN]):
         heading = line.replace('"', "")
@@ -109,7 +118,7 @@ def of_text(file: TextFile) -> Output | None:
 
 
 def refuse_statistics(file: TextFile) -> None:
-    """Raise InputError, which names the tool, for output that has no single times."""
+    """Raise InputError, naming the tool, if a file has only summary statistics of a benchmark."""
     for line in file.lines[:_LINES_SEEN]:
         for pattern, problem in _STATISTICS_ONLY.items():
             if pattern.search(line[:1000]):
@@ -117,9 +126,9 @@ def refuse_statistics(file: TextFile) -> None:
 
 
 def of_json(file: TextFile, document: Any) -> Output | None:
-    """Return the benchmarks in the JSON of a known tool; None for other documents.
+    """Return the benchmarks in a known tool's JSON report, or None for any other document.
 
-    Raises InputError for a report that is damaged, or has only statistics.
+    Raises InputError if the report is damaged or contains only summary statistics.
     """
     records = document if isinstance(document, list) else [document]
     if isinstance(document, dict):
@@ -160,7 +169,7 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
         if match := _GO_NAME.match(line):
             name, failed = match[1], ""
         if match := _GO_FAILED.search(line):
-            # Go reports a failed run twice: without and with the number of processors.
+            # Go reports a failed run twice, once without and once with the number of processors.
             is_repeated = failed and failed in (match[1], _GO_PROCESSORS.sub("", match[1]))
             is_own = _GO_PROCESSORS.sub("", name) == match[1]
             results += [] if is_repeated else [(package, name if is_own else match[1], None)]
@@ -188,10 +197,13 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
 
 
 def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str], str]:
-    """Return the shortest names that tell benchmarks apart, without those of failed parents."""
+    """Return the shortest unique name of each benchmark.
+
+    A parent benchmark that appears only because a sub-benchmark failed is left out.
+    """
     keys = dict.fromkeys((package, name) for package, name, _ in results)
     timed = {name for _, name, result in results if result}
-    # The suffix is the number of processors only if all names have the same.
+    # Treat a numeric suffix as the number of processors only if all names share it.
     suffixes = {match[0] if (match := _GO_PROCESSORS.search(name)) else "" for name in timed}
     suffix = suffixes.pop() if len(suffixes) == 1 else ""
     parents = {name[: match.start()] for _, name in keys for match in re.finditer("/", name)}
@@ -206,7 +218,7 @@ def _pytest(output: Output, records: _Records) -> None:
     for record in records:
         stats = record["stats"]
         if not stats.get("data"):
-            problem = "has no single times; run pytest with --benchmark-save-data, too"
+            problem = "has no individual times; run pytest with --benchmark-save-data, too"
             raise output.file.fail(problem)
         benchmark = output.benchmark(record.get("fullname") or record["name"])
         for time_s in stats["data"]:
@@ -261,7 +273,7 @@ def _jmh(output: Output, records: _Records) -> None:
         above, _, below = metric["scoreUnit"].partition("/")
         scores = _histogram(output.file, metric) if mode == "sample" else chain(*metric["rawData"])
         for score in scores:
-            if above == "ops":  # The operations of all threads together.
+            if above == "ops":  # The score is the throughput of all threads together.
                 benchmark.add("score", record.get("threads", 1) / score / batch, below, math.inf)
             else:  # A score is the time of a whole batch.
                 iterations = batch if mode in ("ss", "sample") else math.inf
@@ -284,7 +296,10 @@ def _criterion_rows(output: Output, rows: _Records) -> None:
 
 
 def _criterion(output: Output, records: _Records) -> None:
-    """Read sample.json, or the messages of cargo-criterion. Both have the totals of iterations."""
+    """Read criterion's sample.json or the messages of cargo-criterion.
+
+    Both formats give the total time of several iterations.
+    """
     for record in (x for x in records if "iters" in x or "measured_values" in x):
         benchmark = output.benchmark(record.get("id", ""))
         totals = record.get("times") or record["measured_values"]
@@ -301,4 +316,4 @@ _READERS = {
     ("iters", "times"): ("criterion", _criterion),
     ("measured_values", "iteration_count"): ("criterion", _criterion),
 }
-"""By the keys that the records of a tool have."""
+"""The name and the reader of each tool, keyed by the fields that identify the tool's records."""

@@ -14,13 +14,13 @@ from .._util.wording import joined
 from .text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}
-"""The texts of cells that have no value, in lower case."""
+"""The lower-case strings that mean that a cell has no value."""
 NEVER = re.compile(
     r"\+?inf(?:inity)?|∞|never|dnf|no (?:leader|election|quorum).*|not elected"
     r"|timed? ?out(?![_.(\[]|\s*[(\[][^\W\d]+[)\]]|ms$|s$).*|failed|failure|error|[>≥].*",
     re.IGNORECASE,
 )
-"""Matches the words that stand for an election without a leader."""
+"""Matches the words that mean that an election produced no leader."""
 STATISTIC = re.compile(
     r"(?:grand |column )?(?:totals?|totale|sum|average|avg|mean|median|geomean|count|variance|var"
     r"|s\.?d|st(?:d|andard)?\.?[ _]?(?:dev\w*|err\w*)|stdev\.[ps]|std|sem?|iqr|summe|mittelwert"
@@ -29,16 +29,16 @@ STATISTIC = re.compile(
     r"[.:]?(?: (?:of |[(\[]|time|result|latency|rtt|failover|election|value).*)?",
     re.IGNORECASE,
 )
-"""The label of a row or a column that summarises the others."""
+"""Matches the label of a row or column that summarises the other rows or columns."""
 STATISTIC_OR_NAME = re.compile(
     r"(?:min|max|minimum|maximum|m[eé]dia|n|p(?:25|50|75|90|95|99|99\.?9+))[.:]?", re.IGNORECASE
 )
-"""Such a label that could also be the name of a server."""
+"""Matches labels, such as "max" or "p50", that could name either a statistic or a server."""
 ROUND_TRIP = re.compile(r"rtt|round.?trip|\bping", re.IGNORECASE)
 ONE_WAY = re.compile(r"one.?way", re.IGNORECASE)
 
 _LATENCY_MAX_MS = 5000
-"""A network whose latencies are all above this limit is implausible."""
+"""A latency in ms. It is implausible that all latencies of a network exceed this value."""
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
 _CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")
@@ -53,7 +53,8 @@ _AT_END = re.compile(r"(?:^|(?<!\d)[\s_/,.-])([^\W\d_]+)[.:*]?$")
 _IN_TITLES = re.compile(r"(?:^|_)([^\W\d_]+)$")
 _NO_UNITS = {"m", "h", "d", "w", "y", "day", "days", "week", "weeks", "month", "months", "year",
              "years", "hour", "minute", "mins"}  # fmt: skip
-"""In headings, these are dates or abbreviations rather than units."""
+"""The unit names that are ignored in headings, where they usually refer to dates or are
+abbreviations of other words."""
 _ALSO_WORDS = {"s", "us", "ns", "second", "min", "с"}  # noqa: RUF001
 _DOUBTFUL = {
     "US": "microseconds or a region",
@@ -64,19 +65,19 @@ _DOUBTFUL = {
 
 
 class Unit(NamedTuple):
-    """A unit of time, and what has named it: "the heading", "the title" or an option."""
+    """The length of a time unit in ms, and its source: "the heading", "the title" or an option."""
 
     ms: float
     source: str
 
 
 def words_of(heading: str) -> list[str]:
-    """Return the words of a heading in lower case, also those of camelCase."""
+    """Split a heading into lower-case words. Words in camelCase are split as well."""
     return _WORD.findall(_CAMEL_CASE.sub(" ", heading).lower())
 
 
 def is_unit(cell: str) -> bool:
-    """Return whether a cell has only a unit of time, such as "ms" or "[s]"."""
+    """Return whether a cell contains nothing but a unit of time, such as "ms" or "[s]"."""
     return _factor(cell.strip("()[] ").removeprefix("in ")) is not None
 
 
@@ -86,10 +87,11 @@ def _factor(word: str) -> float | None:
 
 @lru_cache(maxsize=256)
 def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
-    """Return the words with which a heading names units, such as "µs" for "RTT (µs)".
+    """Return the units that a heading names, such as "µs" for "RTT (µs)".
 
-    A unit stands in brackets, after "in", or at the end. Only if there is none of these does a unit
-    elsewhere count. In a title, which is a sentence, the end counts only as in "time_s".
+    A unit is expected in brackets, after the word "in", or at the end of the heading. A unit in
+    another position counts only if these positions have no unit. A title is a sentence, so its last
+    word counts only if it stands alone or follows an underscore, as in "time_s".
     """
     text = _CAMEL_CASE.sub("_", heading.strip()) if not is_title else heading.strip()
     places = (_IN_BRACKETS, _AFTER_IN, _IN_TITLES if is_title else _AT_END)
@@ -106,9 +108,10 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
 
 
 def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str) -> Unit | None:
-    """Return the unit that a heading names, or else the text above it; None if neither does.
+    """Return the unit that a heading names, or else the unit that the titles name, or else None.
 
-    Raises InputError, with the remedy, if they name several units, or a word that may be none.
+    Raises InputError if several units are named, or if a word might not be a unit. The error
+    message ends with `remedy`.
     """
     in_titles = [word for title in titles for word in unit_words(title, is_title=True)]
     for words, source in ((unit_words(heading), "the heading"), (in_titles, "the title")):
@@ -126,13 +129,13 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
 
 @lru_cache(maxsize=2**16)
 def _parts(cell: str) -> tuple[str, str]:
-    """Return the number and the unit as they are written; both are empty for other cells."""
+    """Split a cell into its number and its unit. Both strings are empty if it is not a number."""
     if _SIMPLE.fullmatch(cell):
         return cell, ""
     text = cell.strip(_DECORATION)
     if "_" in text or _ADDRESS.fullmatch(text):
         return "", ""
-    if match := _CLOCK.fullmatch(text):  # As Python and spreadsheets write a duration.
+    if match := _CLOCK.fullmatch(text):  # Python and spreadsheets write durations this way.
         text = f"{match[1]}h{match[2]}m{match[3].replace(',', '.')}s"
     if (parts := units.split(text)) and (not parts[1] or parts[1].lower() in TIMES_MS):
         return parts
@@ -141,12 +144,18 @@ def _parts(cell: str) -> tuple[str, str]:
 
 
 def is_number(cell: str) -> bool:
-    """Return whether a cell is a number, also with a unit of time; 10.0.0.1 and 1a are names."""
+    """Return whether a cell is a number, with or without a unit of time.
+
+    Cells such as "10.0.0.1" and "1a" are names rather than numbers.
+    """
     return cell.isdecimal() or bool(_parts(cell)[0])
 
 
 def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
-    """Return the number in each cell, without its unit, and its decimals; None for other cells."""
+    """Return the value and the number of decimal places of each cell, ignoring any unit.
+
+    The entry is None for a cell that is not a number.
+    """
     numbers = [_parts(cell)[0] for cell in cells]
     marks = {*map(units.decimal_mark, numbers)} - {None}
     parsed = []
@@ -165,10 +174,16 @@ def has_unit(cell: str) -> bool:
 class TimeReader:
     """Reads the cells of a table as milliseconds.
 
-    Each cell is read by itself, unless it is a number such as 1,180. For that, the other cells must
-    show which mark is the decimal one. unit: that of cells without one, by default milliseconds.
-    is_latency: whether "1.180" ms can only be a little over 1. others: cells that are not read, but
-    may show the decimal mark.
+    Most cells can be read on their own. A number such as 1,180 is ambiguous, so the other cells
+    must show which character is the decimal separator.
+
+    Args:
+        file: The file that contains the table, for error messages.
+        cells: The cells that will be read.
+        unit: The unit of cells that have no unit of their own. None means milliseconds.
+        is_latency: Whether the cells are latencies. A latency of "1.180" ms is usually read as
+            slightly more than 1 ms, not as 1180 ms.
+        others: Further cells that are not read but may reveal the decimal separator.
     """
 
     def __init__(
@@ -193,24 +208,26 @@ class TimeReader:
 
     @property
     def unit(self) -> str:
-        """The units of the cells, for a report."""
+        """The units of the cells, as a string for a report."""
         factors = {self._unit_ms if factor is None else factor for factor in self._factors}
         return joined([units.time_symbol(factor) for factor in sorted(factors)] or ["ms"])
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """Where the unit of plain numbers comes from, unless the heading names it."""
+        """A note on how the unit of plain numbers was chosen, unless the heading names the unit."""
         if None not in self._factors or (self._unit and self._unit.source == "the heading"):
             return ()
         if self._unit is None:
             return ("numbers without a unit are taken as ms",)
-        return (f"the unit is that of {self._unit.source}",)
+        return (f"the unit comes from {self._unit.source}",)
 
     def _decimal_mark(
         self, parts: Sequence[tuple[str, str]], others: Iterable[str], is_latency: bool
     ) -> str:
-        """Return the decimal separator for ambiguous numbers such as 1,234. Raises InputError if
-        nothing tells it."""
+        """Return the decimal separator to use for ambiguous numbers such as 1,234.
+
+        Raises InputError if the cells do not reveal the separator.
+        """
         doubtful = [(number, unit) for number, unit in parts if units.readings(number)]
         if not doubtful:
             return "."
@@ -221,7 +238,8 @@ class TimeReader:
         factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in doubtful]
         commas = [number for number, _ in doubtful if "," in number]
         if not marks and not commas:
-            # A point is a decimal one if thousands would make times far too long.
+            # Read a point as a decimal point if a thousands separator would give implausibly long
+            # times.
             pairs = zip(doubtful, factors, strict=True)
             longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
             is_mixed = any(x.isdecimal() and len(x) == 3 for x, _ in parts) and longest_ms < 2000
@@ -230,11 +248,11 @@ class TimeReader:
                 return "."
         number = (commas or doubtful[0])[0]
         low, high = units.readings(number) or ("", "")
-        problem = f"{number} could be {low} or {high}, like all numbers of its kind here"
-        raise self._file.fail(f"{problem}; write {low} or {high} without a separator of thousands")
+        problem = f"{number} could be {low} or {high}, and no other number shows which"
+        raise self._file.fail(f"{problem}; write {low} or {high} without a thousands separator")
 
     def ms(self, cell: str) -> float | None:
-        """Return the time in a cell; None for anything but a number from 0 to 1e9 ms."""
+        """Return the time in a cell in ms, or None unless it is a number from 0 to 1e9 ms."""
         number, unit = _parts(cell)
         value = units.value_of(number, self._decimal) if number else None
         if value is None:
@@ -243,13 +261,13 @@ class TimeReader:
         return value_ms if 0.0 <= value_ms <= MS_MAX else None
 
     def check_latencies(self, latencies_ms: Sequence[float]) -> None:
-        """Raise InputError for latencies without a unit that cannot be in milliseconds."""
+        """Raise InputError if latencies without a unit are too large to be milliseconds."""
         if not self.has_units and latencies_ms and min(latencies_ms) > _LATENCY_MAX_MS:
             problem = "the latencies look like microseconds; name their unit in a heading"
             raise self._file.fail(f"{problem}, such as RTT (us) or RTT (ms)")
 
     def needed(self, cell: str, line: int, where: str = "") -> float:
-        """Return the time in a cell. Raises InputError, with the line, if there is none."""
+        """Return the time in a cell in ms. Raises InputError, naming the line, if it is invalid."""
         value_ms = self.ms(cell)
         if value_ms is None:
             problem = f"value {show(cell, 40)}: must be a number from 0 to 1e9 (ms)"

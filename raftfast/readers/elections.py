@@ -1,4 +1,4 @@
-"""Reads measured elections: those of each benchmark in a file, or of each setting in a table."""
+"""Reads measured election times, grouped by benchmark or by the settings in a table."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from .recognition import contents_of
 from .samples import Samples, samples_in
 
 POOLED = "none"
-"""The value of --per that takes all rows together."""
+"""The value of --per that puts all rows into one group."""
 
 _OF_RESULTS = re.compile(
     r"#|n|no|i|id|index|run|trial|test|iter\w*|attempt|rounds?|step|seed|(?:\w+_)?(?:terms?|leader"
     r"|node|server|host)|date|day|time\w*p|when|note|status|result|ok|success|unit",
     re.IGNORECASE,
 )
-"""Headings of columns that describe a run, rather than the setting under which it ran."""
+"""Matches headings of columns that describe a single run rather than a setting of the run."""
 _OF_SETTINGS = re.compile(
     r"timeout|heartbeat|interval|nodes|servers|size|config|setting|scenario|bench|variant|version"
     r"|strategy|mode|name|case|param|loss",
@@ -36,9 +36,12 @@ _OF_SETTINGS = re.compile(
 
 
 class ElectionTimes(NamedTuple):
-    """The times of some elections in ms: inf if nobody was elected, and nan for an empty cell.
+    """The measured times of a group of elections.
 
-    are_means: whether each time is the mean of several elections.
+    Attributes:
+        times_ms: The time of each election in ms. It is inf if no leader was elected, and nan if
+            the cell was empty.
+        are_means: Whether each time is the mean of several elections.
     """
 
     times_ms: Sequence[float]
@@ -46,18 +49,27 @@ class ElectionTimes(NamedTuple):
 
     @property
     def has_times(self) -> bool:
-        """Whether any election has a time."""
+        """Whether at least one election has a finite time."""
         return any(map(math.isfinite, self.times_ms))
 
 
 def read_elections(
     path: object, at: Origin, wanted: Wanted, per: str | None = None
 ) -> dict[str, ElectionTimes]:
-    """Return the elections in a file by the name of their benchmark or group, and announce them.
+    """Read the election times in a file, and report what was read.
 
-    per: the headings, separated by commas, by which the rows of a table are grouped, or POOLED. A
-    table without groups has the name "". Raises InputError for a file that cannot be read, if the
-    column or the unit is ambiguous, and for a table whose rows seem to be of several settings.
+    Args:
+        path: The name of the file.
+        at: The option or key that named the file, for error messages.
+        wanted: The column and the unit to read.
+        per: The comma-separated headings of the columns by which to group the rows, or POOLED.
+
+    Returns:
+        The times, keyed by the name of their benchmark or group. An ungrouped table has the key "".
+
+    Raises:
+        InputError: The file cannot be read, the column or the unit is ambiguous, or the rows seem
+            to come from different settings.
     """
     contents = contents_of(path, at, Path(), spaces=False)
     if isinstance(contents, Output):
@@ -73,7 +85,7 @@ def read_elections(
 
 
 def default_name(names: Sequence[str]) -> str | None:
-    """Return the only name, or the only one that speaks of elections; None if there is none."""
+    """Return the only name, or the only name that mentions elections, or else None."""
     words = [heading.removesuffix("_ms") for heading in ELECTIONS]
     fitting = [name for name in names if len(names) == 1 or any(x in name.lower() for x in words)]
     return fitting[0] if len(fitting) == 1 else None
@@ -97,7 +109,10 @@ def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
 
 
 def _pooled(samples: Samples) -> list[str]:
-    """Return a note for each column of settings. Raises InputError if the times depend on one."""
+    """Return a note that lists the columns of settings whose rows are pooled, if there are any.
+
+    Raises InputError if the times depend on one of these columns.
+    """
     notes = []
     for i, name in enumerate(samples.names):
         if i == samples.column or _OF_RESULTS.fullmatch(name):
@@ -106,19 +121,19 @@ def _pooled(samples: Samples) -> list[str]:
         count = len({*cells})
         if not 1 < count <= len(cells) / 3:
             continue
-        # A harness runs its settings one after another, or in turns.
+        # A test harness runs its settings either in consecutive blocks or in rotation.
         is_regular = sum(1 for _ in groupby(cells)) == count or cells[count:] == cells[:-count]
         if is_regular or _OF_SETTINGS.search(name):
             if _differ(cells, samples.times_ms):
-                problem = f"its rows could be of {count} settings, as the times depend on {name}"
+                problem = f"seems to mix {count} settings, because the times depend on {name}"
                 remedy = f"compare each with --per {name}, or pool them with --per {POOLED}"
                 raise samples.file.fail(f"{problem}; {remedy}")
             notes.append(name)
-    return [f"all values of {joined(notes)} are pooled, which --per separates"] if notes else []
+    return [f"all values of {joined(notes)} are pooled (separate them with --per)"] if notes else []
 
 
 def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
-    """Return whether the times differ between groups, by Kruskal and Wallis at p of about 0.001."""
+    """Return whether the times differ between groups (Kruskal-Wallis test, p of about 0.001)."""
     comparable_ms = (math.inf if math.isnan(time_ms) else time_ms for time_ms in times_ms)
     pairs = sorted(zip(comparable_ms, cells, strict=True))
     ranks = defaultdict(list)
@@ -145,7 +160,7 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
             series[benchmark.name] = ElectionTimes([math.inf] * benchmark.failures)
             continue
         if unit_ms is None:
-            raise output.file.fail(f"the metric {name} names no unit of time; give it with --unit")
+            raise output.file.fail(f"the metric {name} names no unit of time; set one with --unit")
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
         if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
@@ -172,7 +187,10 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
 
 
 def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | None]:
-    """Return the benchmarks and the metric that --column names: either, or both as NAME.METRIC."""
+    """Return the benchmarks and the metric that --column selects.
+
+    The option can name a benchmark, a metric, or both in the form NAME.METRIC.
+    """
     benchmarks = [*output.benchmarks.values()]
     if column is None:
         return benchmarks, None

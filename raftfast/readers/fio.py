@@ -1,4 +1,4 @@
-"""Reads the durations of syncs from the output of fio, as text or as JSON."""
+"""Reads the durations of disk syncs from fio's text or JSON output."""
 
 from __future__ import annotations
 
@@ -20,18 +20,19 @@ _UNITS_MS = {"n": 1e-6, "u": 1e-3, "m": 1.0}
 _SAMPLES = 10_000
 
 Percentiles = list[tuple[float, float]]
-"""Shares from 0 to 1, ascending, each with the time in ms that this share of the syncs took."""
+"""Pairs of a share from 0 to 1 and a time in ms, in ascending order. That share of the disk syncs
+took at most that time."""
 
 
 def is_fio(start: str) -> bool:
-    """Return whether a text begins as output of fio."""
+    """Return whether a string looks like the beginning of fio's output."""
     return _FIO.search(start) is not None
 
 
 def sync_percentiles(text: str, source: str) -> Percentiles:
-    """Return the percentiles of syncs in the output of fio, and announce what was read.
+    """Return the percentiles of disk sync durations in fio's output, and report what was read.
 
-    Raises InputError if it has none, or has them for several jobs.
+    Raises InputError if the output has no sync percentiles, or has percentiles for several jobs.
     """
     tables = [(_CELL.findall(cells), _UNITS_MS[unit]) for unit, cells in _TABLE.findall(text)]
     tables += [(_JSON_CELL.findall(cells), _UNITS_MS["n"]) for cells in _JSON.findall(text)]
@@ -46,13 +47,13 @@ def sync_percentiles(text: str, source: str) -> Percentiles:
     percentiles = sorted((float(share) / 100, int(time) * unit_ms) for share, time in cells)
     times_ms = [time_ms for _, time_ms in percentiles]
     if times_ms != sorted(times_ms) or percentiles[-1][0] > 1:
-        raise InputError("has sync percentiles that do not ascend", source=source)
+        raise InputError("has sync percentiles that are not in ascending order", source=source)
     announce(Reading(source, {"percentile of syncs": len(percentiles)}))
     return percentiles
 
 
 def as_samples(percentiles: Percentiles) -> tuple[float, ...]:
-    """Return times in ms that have these percentiles, and are spread evenly between them."""
+    """Return sample times in ms that match the percentiles and are evenly spaced between them."""
     points = [(0.0, percentiles[0][1]), *percentiles, (1.0, percentiles[-1][1])]
     samples = []
     for share in ((i + 0.5) / _SAMPLES for i in range(_SAMPLES)):

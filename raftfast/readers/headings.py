@@ -1,4 +1,4 @@
-"""Finds the heading of a table of samples, and the column that has them."""
+"""Finds the heading of a table and the column that contains the samples."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
 LATENCIES = ("one_way_ms", "latency_ms")
-"""The documented headings. They may have any unit."""
+"""The documented column headings for latencies. A heading may name another unit instead of ms."""
 
 _TITLES_MAX = 20
 _NOT_FINITE = re.compile(r"[+-]?(?:nan|inf|infinity)", re.IGNORECASE)
@@ -32,15 +32,17 @@ _OF_SETTINGS = {
     "setting", "threshold", "budget", "min", "max", "low", "high", "start", "started", "end", "at",
     "ts", "timestamp",
 }  # fmt: skip
-"""Words for settings and points in time, which are no measured durations."""
+"""The words that mark a column as a setting or a timestamp rather than a measured duration."""
 _OF_NETWORKS = {"latency", "rtt", "ping", "delay", "jitter"}
 
 
 class Wanted(NamedTuple):
-    """Which samples a file must have, and what the user has said about them.
+    """The kind of samples to read from a file, and the user's options for reading them.
 
-    names: ELECTIONS or LATENCIES. column: a heading, or a number from 1. unit_ms: the unit of
-    numbers for which the file names none.
+    Attributes:
+        names: The documented column headings, either ELECTIONS or LATENCIES.
+        column: The heading of the column to read, or its number counted from 1.
+        unit_ms: The length in ms of the unit to use if the file names no unit.
     """
 
     names: tuple[str, ...]
@@ -49,16 +51,22 @@ class Wanted(NamedTuple):
 
     @property
     def is_latency(self) -> bool:
-        """Whether the samples are latencies, which a scenario names, rather than elections."""
+        """Whether the samples are latencies for a scenario rather than election times."""
         return self.names is LATENCIES
 
     def option(self, name: str) -> str:
-        """Return how the user gives the "column" or the "unit"."""
+        """Return the option or scenario key with which the user sets "column" or "unit"."""
         return f"the key {name}" if self.is_latency else f"--{name}"
 
 
 class ChosenColumn(NamedTuple):
-    """A column, from 0. is_named: whether the user or a documented heading has chosen it."""
+    """The column that contains the samples.
+
+    Attributes:
+        at: The index of the column, counted from 0.
+        heading: The table's header row, or None if there is none.
+        is_named: Whether the user selected the column or the column has a documented heading.
+    """
 
     at: int
     heading: Row | None
@@ -66,21 +74,22 @@ class ChosenColumn(NamedTuple):
 
     @property
     def name(self) -> str:
-        """Its heading; empty if it has none."""
+        """The heading of the column, or an empty string if it has no heading."""
         return self.heading.cell(self.at) if self.heading else ""
 
 
 def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
-    """Return the column with the samples, after removing the heading and the titles from the rows.
+    """Return the column that contains the samples, and remove the heading and titles from the rows.
 
-    Raises InputError if the table has none, or if several columns could be meant.
+    Raises InputError if no column fits, or if several columns fit.
     """
     heading = _take_heading(table, wanted)
     if not table.rows:
         raise table.file.fail("has a heading but no samples")
     names = heading.cells if heading else [""] * table.width
     named = _named(names, wanted)
-    if len(names) == 1:  # One of the files that are compared may have only the times.
+    # Ignore --column here, because one of several compared files may have only one column.
+    if len(names) == 1:
         return ChosenColumn(0, heading, bool(named))
     line = heading.line or None if heading else table.rows[0].line
     documented, option = " or ".join(wanted.names), wanted.option("column")
@@ -114,11 +123,11 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
 
 
 def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
-    """Remove the heading, if there is one, and what stands above it."""
+    """Remove the header row and the titles above it. Return the header row, or None."""
     rows = table.rows
     if len(rows) > 2 and rows[0].cells == ["", "0"] and rows[1].cell(0) == "0":  # From pandas.
         return Row(rows[0].line, [cell and f"column {cell}" for cell in rows.pop(0).cells])
-    if table.file.counts == "item" and rows[0].line == 0:  # The keys of JSON.
+    if table.file.counts == "item" and rows[0].line == 0:  # The first row holds JSON keys.
         return rows.pop(0)
     above = [*takewhile(lambda row: row.is_text, rows[:_TITLES_MAX])]
     while above and not _is_heading(above[-1], wanted):
@@ -127,7 +136,8 @@ def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
     by_name = (i for i, row in enumerate(labelled) if row.is_text and _is_named(row, wanted))
     at = next(by_name, None)
     if at is None:
-        # There may be titles above a single column. But "about 5" is no heading.
+        # A single column may have titles above its heading. A line such as "about 5" is not a
+        # heading.
         plain = [i for i, row in enumerate(above) if not re.search(r" \d|^-$", row.text)]
         plain = [i for i in plain if not (i and is_unit(above[i].text))]
         at = (plain[-1] if plain and table.width == 1 else 0) if above else None
@@ -143,7 +153,7 @@ def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
 
 
 def _is_heading(row: Row, wanted: Wanted) -> bool:
-    """Return whether a line has words, and neither numbers nor what stands in place of one."""
+    """Return whether a row contains words, but no numbers and no placeholders for numbers."""
     if not wanted.is_latency and row.filled == 1 and NEVER.fullmatch(row.text):
         return False
     has_words = any(re.match(r"[(\[_]*[^\W\d]", x) for x in row.cells if x.lower() != "n/a")
@@ -162,7 +172,7 @@ def _kind(name: str) -> str:
 
 
 def _named(names: Sequence[str], wanted: Wanted) -> list[int]:
-    """Return the columns that the user has chosen, or else those with a documented heading."""
+    """Return the columns that the user selected, or else the columns with a documented heading."""
     sought = wanted.names if wanted.column is None else (wanted.column.lower(),)
     lower = [name.lower() for name in names]
     kinds = {*map(_kind, sought)} - {""}
@@ -188,12 +198,12 @@ def _counts_rows(rows: Sequence[Row]) -> bool:
 
 
 def _candidates(table: TextTable, names: Sequence[str]) -> list[int]:
-    """Return the columns of numbers that count nothing."""
+    """Return the numeric columns that are not counters or ids."""
     candidates = []
     for i, name in enumerate(names):
         cells = _cells(table, i)
         numbers = [cell for cell in cells if is_number(cell)]
-        # A few other cells may be mistakes, which are errors later.
+        # Tolerate a few non-numeric cells here. They are reported as errors later.
         if 2 * len(numbers) > len(cells) and not COUNTER.fullmatch(name) and not counts_up(numbers):
             candidates.append(i)
     return candidates
@@ -211,19 +221,19 @@ def _check_named(table: TextTable, wanted: Wanted, names: Sequence[str], column:
         of_pings = [name for name in names if _OF_PINGS.fullmatch(name)]
         if _kind(names[column]) == "latency" and len(of_pings) > 1:
             problem = "is a log of pings, whose latency is a round trip"
-            remedy = "rename the column to rtt_ms, or to one_way_ms if it is not"
+            remedy = "rename the column to rtt_ms, or to one_way_ms if the times are one-way"
             raise table.file.fail(f"{problem}; {remedy}")
         return
     candidates = _candidates(table, names) if _is_constant(table, column) else []
     varying = [i for i in candidates if not _is_constant(table, i) and _is_time(table, names, i)]
     if varying:
         others = joined([names[i] for i in varying], "or")
-        problem = f"{names[column]} is the same in all rows, as a setting would be"
-        raise table.file.fail(f"{problem}; choose it, or {others}, with --column")
+        problem = f"{names[column]} is the same in all rows, so it may be a setting"
+        raise table.file.fail(f"{problem}; use --column to choose it or {others}")
 
 
 def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:
-    """Return whether the heading or the cells of a column say that it has durations."""
+    """Return whether the heading or the cells of a column show that it contains durations."""
     words = words_of(names[column])
     if any(word in _OF_DURATIONS or _OF_ELECTIONS.fullmatch(word) for word in words):
         return True
@@ -231,7 +241,7 @@ def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:
 
 
 def _likely(table: TextTable, names: Sequence[str], candidates: Sequence[int]) -> list[int]:
-    """Return the columns that could have the times of elections. Settings have none."""
+    """Return the columns that could contain election times, excluding columns of settings."""
     words = {i: {*words_of(names[i])} for i in candidates}
     measured = [i for i in candidates if not (words[i] & _OF_SETTINGS or _is_constant(table, i))]
     if len(candidates) == 1 and not words[candidates[0]] & _OF_SETTINGS:

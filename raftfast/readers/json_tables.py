@@ -22,10 +22,16 @@ _DEPTH_MAX = 8
 
 
 def decode(file: TextFile) -> tuple[Any, list[str]] | None:
-    """Return the value of a JSON file, and its last line if that is cut off; None for other files.
+    """Parse a JSON file, or return None if the file is not JSON.
 
-    Several values become a list. Comments, the fences of Markdown and commas after last items are
-    allowed. Raises InputError, with the line, for a file that begins with an object but is invalid.
+    Comments, Markdown code fences and trailing commas are allowed.
+
+    Returns:
+        The parsed value, and a list that contains the last line if that line is truncated. If the
+        file has several values, the parsed value is a list of them.
+
+    Raises:
+        InputError: The file begins with a JSON object but is invalid. The error names the line.
     """
     lines = ("" if line.lstrip().startswith(("#", "`", "//")) else line for line in file.lines)
     text = "\n".join(lines).rstrip()
@@ -40,7 +46,7 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
             value, at = decoder.raw_decode(text, at)
         except (ValueError, RecursionError) as error:
             if not _OF_OBJECTS.match(text):
-                return None  # It may be a list of Python or NumPy.
+                return None  # The file may be a list that Python or NumPy printed.
             if len(values) > 1 and "\n" not in text[at:]:
                 return values, [text[at:]]
             reason = getattr(error, "msg", "a value is too large or too deeply nested")
@@ -52,10 +58,10 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
 
 
 def json_tables(file: TextFile, document: Any) -> list[TextTable]:
-    """Return a table for each list in a document, and for each object that is arranged like one.
+    """Return a table for each list in a document, and for each object with a tabular structure.
 
-    The other keys of the objects around a table are counted as left out. Raises InputError if there
-    is no table, or if one has too many cells.
+    The other keys of the objects that enclose a table are reported as left out. Raises InputError
+    if the document has no table, or if a table has too many cells.
     """
     file = replace(file, counts="item", lines=())
     tables = [*_tables(file, document, (), [])]
@@ -65,10 +71,11 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
 
 
 def cell_of(value: Any) -> str:
-    """Return the text of a cell for a value of JSON or of a workbook."""
+    """Convert a value from JSON or from a workbook to the string of a table cell."""
     if isinstance(value, float):
         text = str(int(value)) if value.is_integer() and abs(value) < 1e15 else repr(value)
-        return f"{text}0" if readings(text) else text  # 1.125 is known to be no thousand.
+        # Append a zero so that 1.125 cannot be misread as 1125.
+        return f"{text}0" if readings(text) else text
     return "" if value is None else plain(str(value))
 
 
@@ -91,12 +98,13 @@ def _tables(
 
 
 def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> TextTable | None:
-    """Return a value as a table; None if tables can only be found inside it."""
+    """Convert a JSON value to a table, or return None if the value can only contain tables."""
     parts = [*value.values()] if isinstance(value, dict) else value
     if all(isinstance(part, dict) for part in parts):
         if isinstance(value, dict):
             return _of_named_records(file, value, name)
-        # A few records that only wrap long lists, such as one for each benchmark, are no table.
+        # A few records that merely wrap long lists, such as one record per benchmark, are not a
+        # table.
         longest = max((len(x) for part in parts for x in part.values() if _is_times(x)), default=0)
         return None if longest > max(len(parts), 7) else _of_records(file, parts, name)
     if isinstance(value, list):
@@ -107,7 +115,7 @@ def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Text
 
 
 def _of_list(file: TextFile, value: list[Any], name: str) -> TextTable | None:
-    """Return a list of rows, or a list of times, as a table."""
+    """Convert a list of rows or a list of times to a table."""
     if all(map(_is_flat, value)) and len(value) > 1:
         table = _of_rows(file, value, 1)
         table.titles += [name] if name else []
@@ -132,7 +140,7 @@ def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> TextT
 
 
 def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> TextTable | None:
-    """Return objects with similar keys as a table: a matrix, or what pandas writes."""
+    """Convert objects with similar keys, such as a matrix or a pandas export, to a table."""
     first, *others = named.values()
     if any(isinstance(x, list | dict) for part in named.values() for x in part.values()):
         return None
@@ -152,7 +160,8 @@ def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> Te
 def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) -> TextTable:
     records = [dict(_fields(record, "", 0)) for record in nested]
     usual = set(Counter(map(tuple, records)).most_common(1)[0][0])
-    # A log may begin with its settings and end with a summary.
+    # Skip an unusual first or last record. A log may begin with its settings and end with a
+    # summary.
     others = {i for i in (0, len(records) - 1) if len(records) > 2 and _is_other(records[i], usual)}
     kept = [(i + 1, record) for i, record in enumerate(records) if i not in others]
     names = [*dict.fromkeys(key for _, record in kept for key in record)]
@@ -164,7 +173,7 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
 
 
 def _is_other(record: Mapping[str, Any], usual: set[str]) -> bool:
-    """Return whether a record is of another kind than the usual ones, and reports no failure."""
+    """Return whether a record differs in kind from the usual records and reports no failure."""
     texts = [*record, *(value for value in record.values() if isinstance(value, str))]
     is_unusual = 2 * len(record.keys() & usual) <= len(record) and not usual <= record.keys()
     return is_unusual and not any(NEVER.fullmatch(text) for text in texts)

@@ -1,4 +1,4 @@
-"""Reads tables of latencies between servers or regions: matrices, and lists of pairs."""
+"""Reads latencies between servers or regions from a matrix or from a list of pairs."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from .text_files import CELLS_MAX
 
 _WITHIN_MS = 0.5
 _ROUNDED_MS = 2.0
-"""A round trip of 0 can be a rounded one if the way back is at most this long."""
+"""The longest round trip in ms for which a 0 in the opposite direction can be due to rounding."""
 _FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
 _TO = re.compile(r"(?:to|dst|dest|destination|target|nach)(?:[ _]\w+|region|node)?", re.IGNORECASE)
 _LATENCY = re.compile(r"rtt|round.?trip|ping|latency|one.?way|delay", re.IGNORECASE)
@@ -38,16 +38,21 @@ _NO_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
 
 
 class Latencies(NamedTuple):
-    """One-way latencies in milliseconds; entry [i][j] is from i to j."""
+    """A matrix of one-way latencies in ms. Entry [i][j] is the latency from place i to place j."""
 
     matrix: tuple[tuple[float, ...], ...]
     names: tuple[str, ...]
-    """The names of the rows and columns; empty if the table has none."""
+    """The names of the places in the rows and columns, or an empty tuple if the table has no
+    names."""
     within_ms: tuple[float, ...]
-    """The diagonal, between two servers at the same place: half a millisecond if it is empty."""
+    """The latency in ms between two servers at the same place, for each place. It comes from the
+    diagonal of the table, and is 0.5 ms if that cell is empty or 0."""
 
     def between(self, places: Sequence[str]) -> tuple[tuple[float, ...], ...]:
-        """Return the matrix of servers at these places. Raises ValueError for an unknown one."""
+        """Return the latency matrix for servers at the given places.
+
+        Raises ValueError if a place is not in the table.
+        """
         names = [*map(_folded, self.names)]
         at = []
         for place in places:
@@ -64,15 +69,21 @@ class Latencies(NamedTuple):
 
 
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
-    """Return a table of latencies between servers or regions, and announce what was read.
+    """Read a table of latencies between servers or regions, and report what was read.
 
-    Names of rows and columns are optional. Cells on the diagonal may be empty. With
-    `round_trip` the entries are round trips and are halved; one that is missing is that of the way
-    back.
+    The names of rows and columns are optional. Cells on the diagonal may be empty.
 
-    Raises InputError with the name of the file and the line, or row and column, of a problem: a
-    table that is not square, a latency that is missing or none, rows and columns with different
-    names, and a heading that says that these are not the latencies that are asked for.
+    Args:
+        path: The name of the file.
+        at: The key that named the file, for error messages.
+        folder: The folder to which `path` is relative.
+        round_trip: Whether the entries are round-trip times. Round-trip times are halved, and a
+            missing entry is taken from the opposite direction.
+
+    Raises:
+        InputError: The table is not square, a latency is missing or invalid, the rows and columns
+            have different names, or the heading contradicts `round_trip`. The error names the file,
+            and the line or the row and column.
     """
     tables = tables_in(path, at, folder, spaces=True)
     matrices = readable(tables, lambda table: _read(table, round_trip))
@@ -120,13 +131,15 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     ]
     _empty_zeros(table, given_ms, round_trip)
     share = 0.5 if round_trip else 1.0
-    matrix = [[0.0] * width for _ in rows]  # Nobody writes to oneself.
+    matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
     for i, j in permutations(range(width), 2):
         time_ms = given_ms[j][i] if round_trip and given_ms[i][j] is None else given_ms[i][j]
         if time_ms is None:
             raise file.fail(f"{where(i, j)}the latency is missing", rows[i].line)
         if round_trip and time_ms == 0 and (given_ms[j][i] or 0.0) > _ROUNDED_MS:
-            problem = f"a round trip of 0 contradicts the way back, {given_ms[j][i]:g} ms"
+            problem = (
+                f"a round trip of 0 contradicts the {given_ms[j][i]:g} ms in the other direction"
+            )
             raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
         matrix[i][j] = share * time_ms
     times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
@@ -134,14 +147,17 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
 
     notes = [*times.notes, *table.notes, *["round trips are halved"] * round_trip]
     if mirrored := sum(given_ms[i][j] is None for i, j in permutations(range(width), 2)):
-        notes.append(f"the way back stands for {counted(mirrored, 'missing cell')}")
+        notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
     used = {"place": width, "value": sum(ms is not None for row in given_ms for ms in row)}
     reading = Reading(file.name, used, None, times.unit, tuple(notes), table.left_out)
     return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
 
 
 def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_trip: bool) -> None:
-    """Treat half a matrix of zeros as empty. Raises InputError if it has one-way latencies."""
+    """Treat the upper or lower triangle of a matrix as empty if it contains only zeros.
+
+    Raises InputError instead if the matrix contains one-way latencies.
+    """
     upper = [*combinations(range(len(times_ms)), 2)]
     for half in (upper, [(j, i) for i, j in upper]):
         if half and all(times_ms[i][j] == 0 and times_ms[j][i] for i, j in half):
@@ -153,7 +169,7 @@ def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_tri
 
 
 def _arrange_pairs(table: TextTable) -> None:
-    """Make a matrix of rows that have two names and the latency between them."""
+    """Convert a table to a matrix if each of its rows gives two places and their latency."""
     first = table.rows[0]
     has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
     heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
@@ -186,7 +202,7 @@ def _arrange_pairs(table: TextTable) -> None:
 
 
 def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
-    """Return the columns that say from where to where; None if the table is no list of pairs."""
+    """Return the "from" and "to" columns, or None if the table is not a list of pairs."""
     starts, ends = ([i for i, x in enumerate(heading) if y.fullmatch(x)] for y in (_FROM, _TO))
     if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
@@ -195,7 +211,8 @@ def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None
     if len(named) < 2 or width < 3:
         return None
     first, second = ({row.cell(i) for row in rows} for i in named[:2])
-    # A matrix can have a column of remarks, which has no names of rows.
+    # The second column of words could be remarks beside a matrix. Remarks never repeat the names of
+    # the rows.
     is_matrix = first <= {*heading} and not first & second
     return (named[0], named[1]) if (first & second or width == 3) and not is_matrix else None
 
@@ -203,7 +220,7 @@ def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None
 def _latency_column(
     table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
 ) -> int:
-    """Return which of the columns of pairs has the latencies, and count the others as left out."""
+    """Return the latency column of a list of pairs, and report the other columns as left out."""
     numeric = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
     if not numeric:
         raise table.file.fail("has pairs of places, but no column with their latencies")
@@ -212,16 +229,16 @@ def _latency_column(
         numeric = [i for i in timed if not _NO_LATENCY.search(heading[i])] or numeric
     if len(numeric) > 1:
         some = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
-        raise table.file.fail(f"the latencies of its pairs could be in {some}; keep one of them")
+        raise table.file.fail(f"the latencies could be in {some}; keep only one such column")
     if heading:
-        table.notes.append(f"the pairs have their latencies in column {heading[numeric[0]]}")
+        table.notes.append(f"the latencies are from column {heading[numeric[0]]}")
     others = [i for i in columns if i != numeric[0]]
     table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
     return numeric[0]
 
 
 def _move_names(rows: Sequence[Row]) -> None:
-    """Make the column with the names of rows the first one, if it is another."""
+    """Move the column that contains the row names to the front."""
     heading, *others = rows
     if not others or any(len(row.cells) != len(heading.cells) for row in others):
         return
@@ -233,7 +250,7 @@ def _move_names(rows: Sequence[Row]) -> None:
 
 
 def _fill_triangle(rows: list[Row]) -> None:
-    """Add the empty cells that people leave out after the last one of each row."""
+    """Pad the rows of a triangular matrix with empty cells."""
     lengths = [len(row.cells) for row in rows[1:]]
     if len(lengths) > 1 and lengths == [*range(lengths[0], lengths[0] + len(lengths))]:
         for row in rows[1:] if _has_names(rows[0].cells) else ():
@@ -241,7 +258,7 @@ def _fill_triangle(rows: list[Row]) -> None:
 
 
 def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
-    """Raise InputError if a heading says that the latencies are of the other kind."""
+    """Raise InputError if the heading contradicts `round_trip`."""
     if round_trip and ONE_WAY.search(heading) and not ROUND_TRIP.search(heading):
         raise table.file.fail("has one-way latencies; use network.matrix_ms")
     if not round_trip and ROUND_TRIP.search(heading):
@@ -249,7 +266,7 @@ def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
 
 
 def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
-    """Return the cell above the names of rows, all names, and the rows in the order of columns."""
+    """Return the top-left cell, the names of the places, and the rows sorted like the columns."""
     rows = table.rows
     heading: list[str] = []
     if _has_names(rows[0].cells) or _has_numbered_names(rows):
@@ -270,7 +287,7 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
         problem = f"has {len(wide[0].cells)} entries, but the first row has {len(rows[0].cells)}"
         raise table.file.fail(problem, wide[0].line)
     corner = heading[0] if len(heading) > len(rows[0].cells) else ""
-    # A unit after every name of a column is that of the table.
+    # If every column name ends with the same unit, use that unit for the whole table.
     parts = [name.removesuffix(")").rpartition(" (") for name in heading[-len(rows[0].cells) :]]
     if len({unit for *_, unit in parts}) == 1 and parts[0][0] and is_unit(parts[0][2]):
         corner, heading = f"{corner} ({parts[0][2]})", [name for name, *_ in parts]
@@ -280,12 +297,13 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
 def _in_order(
     table: TextTable, columns: list[str], names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
-    """Return the names and the rows in the order of the columns, without totals."""
+    """Return the names and the rows in column order, without summary rows or columns."""
     of_column, of_row = [*map(_folded, columns)], [*map(_folded, names)]
 
     def is_summary(name: str) -> bool:
         if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
-            # A minimum or a maximum repeats values of the other rows. A server does not.
+            # A row of minima or maxima repeats values from the other rows. The row of a server that
+            # is called "max" does not.
             own = rows[of_row.index(name)]
             cells = [(i, cell) for i, cell in enumerate(own.cells) if is_number(cell)]
             others = [row for row in rows if row is not own]
@@ -294,7 +312,7 @@ def _in_order(
         return bool(STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name))
 
     if of_column == of_row and not any(map(is_summary, of_row)):
-        return columns, rows  # Also if a name is there twice.
+        return columns, rows  # This also allows duplicate names.
     kept = [
         i
         for i, name in enumerate(of_column)
@@ -309,7 +327,7 @@ def _in_order(
         shown = f"columns are {', '.join(columns)[:60]}, rows {', '.join(names)[:60]}"
         raise table.file.fail(f"{shown}; must have the same names")
     if len(kept) != len(lines):
-        return columns, rows  # The sizes differ, too.
+        return columns, rows  # The caller reports that the table is not square.
     ordered = [lines[of_column[i]] for i in kept]
     rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
     return [columns[i] for i in kept], rows
@@ -321,7 +339,7 @@ def _is_remark(rows: list[Row], column: int) -> bool:
 
 
 def _folded(name: str) -> str:
-    """Return a name in the form in which names are compared: R writes us.east.1 for us-east-1."""
+    """Normalise a name for comparison. For example, R writes "us-east-1" as "us.east.1"."""
     return re.sub(r"[\s._-]+", " ", unicodedata.normalize("NFC", name).casefold()).strip()
 
 
@@ -331,16 +349,17 @@ def _is_name(cell: str) -> bool:
 
 
 def _has_names(cells: Sequence[str]) -> bool:
-    """Return whether a line is a heading; the cell above the names of rows can be empty."""
+    """Return whether a row consists of names. Its first cell may be empty."""
     has_corner = len(cells) > 1 and cells[0].lower() in EMPTY
     return all(map(_is_name, cells[1:] if has_corner else cells))
 
 
 def _has_numbered_names(rows: Sequence[Row]) -> bool:
-    """Return whether the first row and column are the same numbers, and not latencies."""
+    """Return whether the first row and the first column are numeric labels, not latencies."""
     first, side = rows[0].cells, [row.cells[0] for row in rows[1:]]
     if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
-    # With an empty diagonal, the first row can be latencies, too.
+    # If the diagonal is empty, the first row could also be latencies. Accept it as labels only if
+    # it counts up from 0 or 1.
     return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)

@@ -1,4 +1,4 @@
-"""Reads saved output of `ping` and programs like it, in any language."""
+"""Reads the saved output of `ping` and similar programs, in any language."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from .text_files import TextFile
 
 _SEQUENCES = 2**16
 _SHARE = 1 / 8
-"""At least this share of the lines must be replies, because logs of other programs can contain a
-few."""
+"""The share of lines that must be ping replies for a file to count as ping output. The logs of
+other programs can contain a few lines that look like replies."""
 _PING_FORM = "'64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.43 ms'"
 
-# The output of ping on Linux (iputils), macOS and BSD, busybox and Windows. Other languages, and
-# programs such as hping, have the same numbers.
+# These patterns match ping on Linux (iputils), macOS, BSD, BusyBox and Windows. Translations and
+# programs such as hping print the same numbers.
 _HEADER = re.compile(
     r"(?:^|\s)(?:[Pp](?:ING|ing) (?P<name>[^\s(]+) ?\((?=\S+\)\)?:? .*\d|\S+ \(.*\d)|PING6\(\d"
     r"|PING (?P<host>\S+): \d+ data|Pinging (?P<windows>\S+) .*\bwith \d+ bytes)"
@@ -32,11 +32,12 @@ _SUMMARY = re.compile(
     r"|: xmt/rcv/%loss = (\d{1,9})/(\d{1,9})/"
 )
 _WINDOWS_SUMMARY = re.compile(r": \D+ = (\d{1,9}), \D+ = (\d{1,9}), \D+ = \d")
-# In Russian, "ms" has two letters, too, whatever an old encoding made of them.
+# Also accept any two non-ASCII characters as the unit, because a legacy encoding may have garbled
+# the Russian "ms".
 _TIME = re.compile(r"([=<:\]]) *(\d+(?:[.,]\d+)?)(?: ?(?:ms|мс|毫秒)(?!\w)|[^\x00-\x7f]{2}(?= ))")
 _FPING = re.compile(r"^\S+ +: \[(\d{1,9})\], (?:\d+ bytes, (\d+(?:\.\d+)?) ms|timed out)")
 _FPING_ROW = re.compile(r"^\S+ +:((?: +(?:\d+(?:\.\d+)?|-))+)$")
-# A time alone makes no reply, as logs have times, too.
+# A reply must contain more than a time, because log lines also contain times.
 _REPLY = re.compile(
     r"\b\d+ bytes from \S|\b(?:icmp_)?(?:seq|req)[= ]\d+ (?:ttl|hlim)[ =]\d"
     r"|=\d+ [^=<]{1,20}[=<]\d+ ?\S{0,4} TTL=\d+\s*$|\bseq=\d+ .{0,80}\b(?:time|rtt) ?= ?[\d.]+ ?ms"
@@ -60,10 +61,10 @@ _MTR_HOP = re.compile(r"^ *\d+\.\S* +\S+ +[\d.]+% +\d+ +[\d.]+ +([\d.]+)")
 
 @dataclass
 class _Run:
-    """The requests and answers of one run of `ping`.
+    """The requests and replies of one run of `ping`.
 
-    Sequence numbers wrap at 65536; here they continue. Windows prints none, so its requests are
-    counted by lines.
+    Ping's sequence numbers wrap around at 65536, but the request numbers in this class keep
+    increasing. Windows prints no sequence numbers, so its requests are counted by lines.
     """
 
     first: int | None = None
@@ -77,7 +78,7 @@ class _Run:
     closed: bool = False
 
     def index(self, sequence: int) -> int:
-        """Return the number of the request nearest to the latest one that carries `sequence`."""
+        """Unwrap a sequence number, choosing the request number nearest to the latest request."""
         if self.highest is None:
             return sequence
         half = _SEQUENCES // 2
@@ -91,7 +92,7 @@ class _Run:
         return index
 
     def counts(self) -> tuple[int, int]:
-        """Return (requests sent, requests answered) from the summary, or else from the lines."""
+        """Return the numbers of sent and answered requests, preferably from ping's summary."""
         if self.summary is not None:
             sent, received = self.summary
             # Windows counts a router's "Destination host unreachable" as received.
@@ -106,7 +107,14 @@ class _Run:
 
 
 class PingedHost(NamedTuple):
-    """The pings to one host. replies: the line and the one-way latency in ms of each."""
+    """The pings to one host.
+
+    Attributes:
+        host: The address or name of the host.
+        replies: The line number and the one-way latency in ms of each reply.
+        sent: The number of requests that were sent.
+        answered: The number of requests that got a reply.
+    """
 
     host: str
     replies: list[tuple[int, float]]
@@ -115,7 +123,7 @@ class PingedHost(NamedTuple):
 
 
 def is_ping_line(line: str) -> bool:
-    """Return whether a line is one that ping writes."""
+    """Return whether a line looks like ping output."""
     runs = [_Run()]
     if _opens_or_closes(runs, line) or _FPING_ROW.match(line.rstrip()):
         return True
@@ -125,7 +133,7 @@ def is_ping_line(line: str) -> bool:
 
 
 def is_ping(start: str) -> bool:
-    """Return whether a text has the opening line of such output, or many replies."""
+    """Return whether a string contains ping's opening line or consists largely of replies."""
     lines = [line for line in start.splitlines() if line.strip()]
     if any(map(_HEADER.match, lines)):
         return True
@@ -134,21 +142,27 @@ def is_ping(start: str) -> bool:
 
 
 def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost], Reading]:
-    """Return the pings to each host in saved output of ping, or those to one host, and a report.
+    """Read saved ping output, and return the pings to each host and a report of what was read.
 
-    A latency is half a round trip; `time<1ms` counts as a round trip of half a millisecond.
-    Duplicates (DUP!) are ignored. The numbers of requests are those of the summary. Without a
-    summary (a killed ping) they are computed from the sequence numbers, up to the last one printed.
-    Several runs to one host are added up.
+    A latency is half a round trip. `time<1ms` counts as a round trip of 0.5 ms. Duplicate replies
+    (DUP!) are ignored. Several runs to the same host are added together.
 
-    Raises InputError if the file has no reply, contradicts its own summary, or lacks the host.
+    The number of requests comes from ping's summary. If ping was killed before it printed a
+    summary, the number is computed from the sequence numbers that it printed.
+
+    Args:
+        file: The saved output.
+        host: The only host whose pings to return, or None for all hosts.
+
+    Raises:
+        InputError: The file has no reply, contradicts its own summary, or has no pings to `host`.
     """
     file.check_lines()
     addresses: dict[str, str] = {}
     lines_of: dict[str, list[tuple[int, str]]] = defaultdict(list)
     for address, number, line in _with_hosts(file.lines, addresses):
         lines_of[address] += [(number, part) for part in _parts(line)]
-    if "" in lines_of and len(lines_of) > 1:  # Requests that failed before a line named the host.
+    if "" in lines_of and len(lines_of) > 1:  # Some requests failed before a line named the host.
         unnamed = lines_of.pop("")
         next(iter(lines_of.values()))[:0] = unnamed
     links = [x for name, lines in lines_of.items() if (x := _link(file, name, lines)).sent]
@@ -173,7 +187,10 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
 
 
 def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tuple[str, int, str]]:
-    """Yield each line with the host that it is about, and its number. Adds to `addresses`."""
+    """Yield the host that each line refers to, the line number and the line.
+
+    The address of each host name is recorded in `addresses`.
+    """
     host, is_opened = "", False
     for number, line in enumerate(lines, 1):
         header = _HEADER.search(line)
@@ -187,7 +204,8 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
         elif _note([_Run()], line) is not None:
             sender = _SENDER.search(line)
             name = known[0] if known else sender[1] if sender else host
-            # The first reply belongs to the opening line, even if another address sends it.
+            # Attribute the first reply to the host in the opening line, even if the reply comes
+            # from another address.
             if is_opened and name not in addresses.values():
                 addresses.setdefault(name, host)
             host, is_opened = addresses.get(name, name), False
@@ -209,7 +227,10 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Pinged
 
 
 def _parts(line: str) -> list[str]:
-    """Return a line for each ping: `fping -C` has all of a host in one, "10.0.0.2 : 0.4 - 0.5"."""
+    """Split a line of `fping -C`, such as "10.0.0.2 : 0.4 - 0.5", into one line per ping.
+
+    Any other line is returned unchanged.
+    """
     if not (match := _FPING_ROW.match(line.rstrip())):
         return [line]
     replies = ("timed out" if ms == "-" else f"64 bytes, {ms} ms" for ms in match[1].split())
@@ -217,7 +238,7 @@ def _parts(line: str) -> list[str]:
 
 
 def _opens_or_closes(runs: list[_Run], line: str) -> bool:
-    """Record the opening line of a run of ping, or its summary; return whether it was either."""
+    """Record a line if it is ping's opening line or summary, and return whether it was recorded."""
     if _HEADER.search(line):
         runs.append(_Run(first=0 if _FROM_ZERO.search(line) else 1))
     elif match := _SUMMARY.search(line):
@@ -233,10 +254,11 @@ def _opens_or_closes(runs: list[_Run], line: str) -> bool:
 
 
 def _note(runs: list[_Run], line: str) -> float | None:
-    """Record the request in a line; return the round trip in milliseconds if it is a reply.
+    """Record the request in a line. If the line is a reply, return its round trip in ms.
 
-    A new run begins after a summary, and at a second reply to one request that is not marked as a
-    duplicate: then the file has several outputs without their opening lines.
+    A new run begins after a summary. A new run also begins at a second reply to the same request,
+    unless that reply is marked as a duplicate. In that case, the file contains several outputs
+    without their opening lines.
     """
     if match := _FPING.match(line):
         answer = f"ttl=0 time={match[2]} ms" if match[2] else "no answer"
@@ -272,12 +294,12 @@ def _note(runs: list[_Run], line: str) -> float | None:
 
 
 def _mtr_problem(file: TextFile) -> str | None:
-    """Return the problem of a report of mtr, which has no single round trips."""
+    """Return an error message if the file is an mtr report, which has no individual round trips."""
     hops = [match for line in file.lines if (match := _MTR_HOP.match(line))]
     if not hops or not any(map(_MTR.search, file.lines)):
         return None
     half_ms = float(hops[-1][1]) / 2
-    return f"is a report of mtr, with averages only; save the output of ping, or write {half_ms:g}"
+    return f"is a report of mtr, with averages only; save the output of ping, or use {half_ms:g} ms"
 
 
 def _no_reply_problem(sent: int, answered: int) -> str:

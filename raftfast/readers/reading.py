@@ -15,11 +15,16 @@ _EXAMPLE_WIDTH = 30
 
 
 class Reading(NamedTuple):
-    """The amounts that were used and left out of one file.
+    """A report of how much of one file was used and how much was left out.
 
-    used: how many things of each kind, such as {"time": 300}. column, unit: those of the values.
-    notes: how they were interpreted. left_out: a label for each row, column or other part that was
-    not used, by the name of such parts. A label may be empty.
+    Attributes:
+        file: The name of the file.
+        used: The number of used items of each kind, such as {"time": 300}.
+        column: The column from which the values were read.
+        unit: The unit of the values.
+        notes: Remarks on how the values were interpreted.
+        left_out: The labels of the unused parts of the file, keyed by the kind of part, such as
+            "row". A label may be empty.
     """
 
     file: str
@@ -40,7 +45,7 @@ class Reading(NamedTuple):
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:
-        """Return the same facts for a JSON document."""
+        """Return the report as a dict for a JSON document."""
         left_out = [
             {"what": noun, "count": len(labels), "examples": _examples(labels)}
             for noun, labels in self.left_out.items()
@@ -60,7 +65,7 @@ _collected: ContextVar[dict[str, Reading] | None] = ContextVar("readings", defau
 
 @contextmanager
 def collecting() -> Iterator[None]:
-    """Keep what is announced within this block, for `readings`."""
+    """Collect the reports that are announced within this block, so that `readings` returns them."""
     token = _collected.set({})
     try:
         yield
@@ -69,13 +74,13 @@ def collecting() -> Iterator[None]:
 
 
 def announce(reading: Reading) -> None:
-    """Report a reading to whoever is `collecting`."""
+    """Record a report if a `collecting` block is active."""
     if (collected := _collected.get()) is not None:
-        # Scenarios name their files by absolute paths, which are mostly longer than necessary.
+        # Shorten the path, because scenarios refer to their files by absolute paths.
         reading = reading._replace(file=reading.file.removeprefix(os.getcwd() + os.sep))
         collected.setdefault(str(reading), reading)
 
 
 def readings() -> list[Reading]:
-    """Return the distinct reports of files that were read since `collecting` began, in order."""
+    """Return the distinct reports of the current `collecting` block, in order."""
     return [*(_collected.get() or {}).values()]

@@ -1,4 +1,4 @@
-"""Recognises the format of a file by its structure, and returns what is in it."""
+"""Detects the format of a file from its structure, and returns the contents of the file."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _Result = TypeVar("_Result")
 
 
 def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[TextTable]:
-    """As `contents_of`, for files that must have tables."""
+    """Return the tables in a file, like `contents_of`. Raises InputError for benchmark output."""
     contents = contents_of(path, at, folder, spaces=spaces)
     if isinstance(contents, benchmarks.Output):
         raise contents.file.fail(f"is output of {contents.tool}; must be a table of latencies")
@@ -28,9 +28,10 @@ def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> li
 def contents_of(
     path: object, at: Origin, folder: PurePath, *, spaces: bool
 ) -> list[TextTable] | benchmarks.Output:
-    """Return the output of a benchmark tool, or at least one table of a workbook, JSON or text.
+    """Return the benchmark results in a file, or the tables in a workbook, JSON file or text file.
 
-    spaces: as for `split_table`. Raises InputError with the name of the file.
+    The list of tables is never empty. See `split_table` for `spaces`. Raises InputError, naming the
+    file, if the file cannot be read.
     """
     file = locate(path, at, folder)
     if is_workbook(file):
@@ -48,9 +49,9 @@ def contents_of(
 def readable(
     tables: Sequence[TextTable], read: Callable[[TextTable], _Result]
 ) -> list[tuple[TextTable, _Result]]:
-    """Return the tables that can be read, each with its result.
+    """Apply `read` to each table, and return each table for which it succeeds with the result.
 
-    If there is none, raises the InputError of the largest table.
+    If `read` fails for all tables, the InputError of the largest table is raised.
     """
     results, errors = [], []
     for table in tables:

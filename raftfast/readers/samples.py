@@ -1,4 +1,4 @@
-"""Reads samples of times from one column of a file: elections, or latencies."""
+"""Reads election times or latencies from one column of a file."""
 
 from __future__ import annotations
 
@@ -20,13 +20,19 @@ from .tables import Row, TextTable
 from .text_files import TextFile, beginning, load, locate
 
 _MS_MIN = 20.0
-"""Failovers that all take less are probably in seconds."""
+"""A time in ms. If all failovers in a file are shorter, the numbers are probably in seconds."""
 
 
 class Samples(NamedTuple):
-    """The times in a table, in ms and in its order, and the row of each.
+    """The times in one column of a table.
 
-    names: the headings of all columns, or their numbers. column: the index of that with the times.
+    Attributes:
+        times_ms: The times in ms, in the order of the table.
+        rows: The rows that contain the samples.
+        names: The heading of each column, or its number if it has no heading.
+        column: The index of the column that contains the times.
+        file: The file that contains the table.
+        reading: The report of what was read.
     """
 
     times_ms: Sequence[float]
@@ -38,9 +44,9 @@ class Samples(NamedTuple):
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
-    """Return the times of `samples_in` for a file, and announce what was read.
+    """Read the times in a file in ms, as `samples_in` does, and report what was read.
 
-    For output of fio, these are times that have the percentiles of its syncs.
+    For fio output, the result is a synthetic sample that matches the percentiles of the disk syncs.
     """
     file = locate(path, at, folder)
     if fio.is_fio(beginning(file.name)):
@@ -54,16 +60,17 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
 def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     """Return the times in the tables of a file.
 
-    Latencies that are round trips are halved, and rows without one are left out. An election that
-    elected nobody ("timeout") is inf, and one whose cell is empty is nan.
+    Round-trip times are halved, and rows without a latency are left out. The time of an election is
+    inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
 
-    Raises InputError with the name of the file and the line, also if the column, the unit or the
-    separators are ambiguous.
+    Raises:
+        InputError: A value is invalid, or the column, the unit or the separators are ambiguous. The
+            error names the file and the line.
     """
     table, column = _choose(tables, wanted)
     rows = sample_rows(table, column)
     if not rows:
-        raise table.file.fail("has only statistics, but no single times")
+        raise table.file.fail("has only statistics, but no individual times")
     cells = _cells(table, rows, column, wanted)
     timed = [(line, cell) for line, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed:
@@ -92,7 +99,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
 
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
-    """Return the table and the column that have the samples."""
+    """Return the table and the column that contain the samples."""
     file, names = tables[0].file, [table.name for table in tables]
     if len(tables) > 1 and wanted.column is not None:
         sought = wanted.column.lower()
@@ -117,7 +124,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
 def _cells(
     table: TextTable, rows: Sequence[Row], column: ChosenColumn, wanted: Wanted
 ) -> list[tuple[int, str]]:
-    """Return the line and the cell of each sample, with its unit if another column has that."""
+    """Return the line number and the cell of each sample, appending the unit from a unit column."""
     names = [name.lower() for name in column.heading.cells] if column.heading else []
     units = [i for i, name in enumerate(names) if name in ("unit", "units", "time_unit")]
     beside = column.at + 1
@@ -141,7 +148,7 @@ def _is_missing(cell: str) -> bool:
 
 
 def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
-    """Return the unit of plain numbers: that of the heading, else of the user, else of a title."""
+    """Return the unit of plain numbers. The heading overrides an option, which overrides titles."""
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
@@ -164,9 +171,9 @@ def _is_round_trip(table: TextTable, column: ChosenColumn) -> bool:
 def _check_elections(
     table: TextTable, column: ChosenColumn, times: TimeReader, values_ms: list[float]
 ) -> None:
-    """Raise InputError for numbers that are probably not the times of elections in ms."""
+    """Raise InputError if the numbers are probably not election times in ms."""
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
-        problem = "the times look like seconds; name their unit in a heading, failover_s or"
+        problem = "the times look like seconds; name their unit in a heading, as in failover_s or"
         raise table.file.fail(f"{problem} failover_ms, or with --unit")
     is_first_zero = len(values_ms) > 2 and values_ms[0] == 0 < min(values_ms[1:])
     if is_first_zero and column.heading is None and table.file.counts == "line":
@@ -177,7 +184,7 @@ def _check_elections(
 def _with_failures(
     table: TextTable, cells: Sequence[str], values_ms: Sequence[float]
 ) -> list[float]:
-    """Return the times with inf for elections that elected nobody, and nan for empty cells."""
+    """Return the times, with inf for each election without a leader and nan for each empty cell."""
     if missing := ["empty" if x.lower() in EMPTY else x for x in cells if _is_missing(x)]:
         words = joined([*dict.fromkeys(missing)][:3])
         table.notes.append(f"{counted(len(missing), 'more election')} without a time ({words})")

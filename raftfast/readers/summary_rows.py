@@ -1,4 +1,4 @@
-"""Tells the samples in a column from the rows that people and spreadsheets add to them."""
+"""Separates the samples in a column from summary rows, such as totals and averages."""
 
 from __future__ import annotations
 
@@ -20,10 +20,12 @@ _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 
 
 def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
-    """Return the rows with samples, and count the others as left out.
+    """Return the rows that contain samples, and report the other rows as left out.
 
-    Raises InputError for a row with more cells than headings, which moves or splits its number, and
-    for a last number without a label that is the sum or the mean of the others.
+    Raises:
+        InputError: A row has more cells than there are headings, so its number may be shifted or
+            split. Or the last number has no label and equals the sum or the mean of the other
+            numbers.
     """
     rows = table.rows
     if column.heading is not None:
@@ -45,7 +47,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     wide = [row for row in rows if row.cell(width)]
     usual = {pattern(row) for row in rows if not row.cell(width)} if wide else set()
     for row in wide:
-        # A comma in a remark at the end of a row moves no number.
+        # Accept extra cells from a comma in a trailing remark, because they shift no number.
         if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
             problem = f"has {len(row.cells)} cells for {width} heading(s)"
             remedy = "name every column, and put numbers that have a comma in quotes"
@@ -53,7 +55,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
 
 
 def _without_labelled_lines(table: TextTable, rows: list[Row]) -> list[Row]:
-    """Leave out what follows a single column, such as "Mean: 1281" or "Source: our own"."""
+    """Drop remarks below a single column, such as "Mean: 1281" or "Source: our own"."""
     end = len(rows)
     while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):
         end -= 1
@@ -72,12 +74,12 @@ def _is_remark(text: str) -> bool:
 
 
 def _label(row: Row, column: int) -> str:
-    """Return the first cell beside the sample that has anything."""
+    """Return the first non-empty cell of a row outside the column of samples."""
     return next((cell for i, cell in enumerate(row.cells) if cell and i != column), "")
 
 
 class _Rows:
-    """The labels and the numbers of some rows. Methods take and return their indices."""
+    """The labels and the numbers of a table's rows. The methods refer to rows by their indices."""
 
     def __init__(self, rows: Sequence[Row], column: int) -> None:
         self._cells = [row.cell(column) for row in rows]
@@ -90,31 +92,34 @@ class _Rows:
         return numbers_in(self._cells)
 
     def summaries(self) -> set[int]:
-        """Return the rows that summarise others. An election without a leader is never one."""
+        """Return the summary rows. A row for an election without a leader is never a summary."""
         summary_rows = self._labelled()
         numbered = self._unnumbered()
         summary_rows |= self._last_block(summary_rows) if numbered is None else numbered
         return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
 
     def _labelled(self) -> set[int]:
-        """Return the rows with the name of a statistic."""
+        """Return the rows that are labelled with the name of a statistic."""
         statistics = {label for label in self._counts if STATISTIC.fullmatch(label)}
         labelled: set[int] = set()
         start = 0
         for i, label in enumerate(self._labels):
             if label in statistics:
-                # A word in several rows may be a value, such as an "average" load.
+                # A label that occurs in several rows may be data, such as an "average" load.
                 is_sure = self._counts[label] == 1 and label != "average"
                 follows = i - 1 in labelled and self._labels[i - 1] != label
                 if is_sure or follows or self._fits(i, range(start, i)):
                     labelled.add(i)
                 start = i + 1
-        # Either every row with a label is a summary, or none is.
+        # Rows with the same label must either all be summaries or all be samples.
         others = {label for i, label in enumerate(self._labels) if i not in labelled}
         return {i for i in labelled if self._labels[i] not in others}
 
     def _unnumbered(self) -> set[int] | None:
-        """Return the rows that lack the count or the date of the others; None without either."""
+        """Return the rows that lack the serial number or date that the other rows have.
+
+        The result is None if the rows are neither numbered nor dated.
+        """
         cells = self._counters
         numbers = [cell for cell in cells if cell.isdecimal()]
         if 3 * len(numbers) <= len(cells) or not (counts_up(numbers) or counts_up(numbers[-3:])):
@@ -125,7 +130,11 @@ class _Rows:
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
 
     def _last_block(self, labelled: set[int]) -> set[int]:
-        """Return the rows from the first sure summary to the end, if none is like a sample."""
+        """Return the block of summary rows at the end of the table.
+
+        The block begins at the first definite summary. It is rejected if any of its rows resembles
+        a sample.
+        """
         labels, size = self._labels, len(self._labels)
         top = size
         while top > max(1, size - _SUMMARY_MAX) and (
@@ -136,7 +145,7 @@ class _Rows:
             samples = [j for j in range(i) if j not in labelled]
             is_name = STATISTIC_OR_NAME.fullmatch(labels[i]) is not None
             if i in labelled or (is_name and self._fits(i, samples)) or self.statistic(i, samples):
-                # n4 is like n3.
+                # A label such as "n4" resembles the label of a sample such as "n3".
                 stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
                 unknown = (x for x in labels[i:] if not STATISTIC_OR_NAME.fullmatch(x))
                 if not any(label.rstrip(_DIGITS) in stems for label in unknown):
@@ -151,7 +160,10 @@ class _Rows:
         return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
 
     def statistic(self, row: int, above: Sequence[int]) -> str:
-        """Return "sum" or "mean" if the value of a row is hardly that by chance; otherwise ""."""
+        """Return "sum" or "mean" if a row equals that statistic of the rows `above`.
+
+        The result is an empty string if there is no match, or if the match could be a coincidence.
+        """
         values = self._values(above)
         if len({*values}) < _SAMPLES_MIN:
             return ""
@@ -163,11 +175,15 @@ class _Rows:
         return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
 
     def _fits(self, row: int, above: Sequence[int]) -> bool:
-        """Return whether the value of a row is what its label says of the rows above it."""
+        """Return whether a row's value matches the statistic that its label names.
+
+        The statistic is computed from the rows `above`.
+        """
         values, label = self._values(above), self._labels[row].lower().rstrip(".:")
         if len(values) < 2:
             return False
-        if label[1:2].isdigit():  # A percentile, unless it continues the names of servers.
+        # A label such as "p50" is a percentile, unless the previous row is "p49".
+        if label[1:2].isdigit():
             before = self._labels[above[-1]][1:]
             is_next = before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
             return not is_next

@@ -1,4 +1,4 @@
-"""Splits text into a table, as spreadsheets, terminals, programs and people write one."""
+"""Parses text tables in the formats that spreadsheets, terminals, programs and people produce."""
 
 from __future__ import annotations
 
@@ -16,18 +16,19 @@ _SEPARATORS = "|;\t,"
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
 _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
-"""A heading whose first column is called "#"."""
+"""Matches a header row whose first column is called "#", which must not be read as a comment."""
 _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
 _EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
 _CELL_LINES_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
-"""Digits and letters as wide as Chinese ones, and a space without any width."""
+"""A translation table that converts full-width characters to ASCII and removes zero-width
+spaces."""
 _BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
 """A translation table for the box-drawing characters that terminals put around cells."""
 _LIST = re.compile(r"\[([^\[\]{}]*)\]")
 
 _Lines = list[tuple[int, list[str]]]
-"""The index of each line, and its cells."""
+"""A list of pairs of a line's index and the line's cells."""
 
 
 @dataclass(slots=True)
@@ -39,12 +40,12 @@ class Row:
 
     @property
     def filled(self) -> int:
-        """How many cells are not empty."""
+        """The number of non-empty cells."""
         return sum(map(bool, self.cells))
 
     @property
     def text(self) -> str:
-        """All cells in one text."""
+        """The non-empty cells, joined by spaces."""
         return " ".join(filter(None, self.cells))
 
     @property
@@ -53,16 +54,22 @@ class Row:
         return not any(map(is_number, self.cells))
 
     def cell(self, column: int) -> str:
-        """Return a cell; it is empty if the row is shorter."""
+        """Return the cell in a column, or an empty string if the row is too short."""
         return self.cells[column] if column < len(self.cells) else ""
 
 
 @dataclass
 class TextTable:
-    """Rows of cells, and what stands around them.
+    """The rows of a table and the text that surrounds them.
 
-    name: its sheet, or its place in a JSON document. titles: the lines above it. comments: the
-    comments above it. notes, left_out: for the `Reading` of the file.
+    Attributes:
+        file: The file that contains the table.
+        rows: The rows of the table.
+        name: The name of the table's sheet, or the table's path in a JSON document.
+        titles: The lines of text above the table.
+        comments: The comments above the table.
+        notes: Remarks for the `Reading` of the file.
+        left_out: The labels of unused parts, for the `Reading` of the file.
     """
 
     file: TextFile
@@ -79,14 +86,14 @@ class TextTable:
         return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
 
     def take_titles(self, count: int) -> None:
-        """Make titles of the first rows."""
+        """Move the first `count` rows from the table to its titles."""
         texts = [row.text for row in self.rows[:count]]
         self.titles += texts
         self.left_out["title"] += texts
         del self.rows[:count]
 
     def trim(self) -> TextTable:
-        """Remove titles, notes, and empty rows and columns from around several columns."""
+        """Remove empty rows and columns and, if there are several columns, titles and footnotes."""
         rows = self.rows = [row for row in self.rows if row.filled]
         if not rows:
             raise self.file.fail("is empty")
@@ -99,7 +106,7 @@ class TextTable:
         return self
 
     def _join_units(self) -> None:
-        """Add a row of units to the heading above it."""
+        """Merge a row of units into the header row above it."""
         rows = self.rows
         dashes = ["", *"-" * (self.width - 1)]
         if len(rows) > 2 and rows[0].is_text and len(dashes) > 2 and rows[1].cells == dashes:
@@ -114,9 +121,9 @@ class TextTable:
         rows, names = self.rows, set(self.rows[0].cells)
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
             if rows[-1].text in names or NEVER.fullmatch(rows[-1].text):
-                break  # The last row of half a matrix, or an election without a leader.
+                break  # This is the end of a triangular matrix, or a failed election.
             if rows[-1].cells[0] and any(_is_like(rows[-1].text, x.cells[0]) for x in rows[-4:-1]):
-                break  # A row that lacks its value.
+                break  # This is a data row whose value is missing.
             self.left_out["note"].insert(0, rows.pop().text)
 
     def _leave_out_empty_columns(self) -> None:
@@ -139,24 +146,31 @@ def _count_titles(rows: Sequence[Row]) -> int:
         at += 1
     while at + 1 < len(rows) and rows[at].filled < 2 and rows[at].is_text:
         if not rows[at].cells[0] and not rows[at + 1].is_text:
-            break  # The heading of a column beside an index without one.
+            break  # This is a header row whose index column has no heading.
         at += 1
     return at
 
 
 def counts_up(cells: Sequence[str]) -> bool:
-    """Return whether some cells are consecutive whole numbers."""
+    """Return whether the cells are consecutive integers."""
     if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
         return False
     return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
 
 
 def split_table(file: TextFile, *, spaces: bool) -> TextTable:
-    """Return the table in a text whose cells are separated by semicolons, tabs, commas, vertical
-    bars or white space, or that is a list as programming languages print it.
+    """Parse the table in a text file.
 
-    spaces: whether "1 240" is always two cells. Comments (#), titles and notes are counted as left
-    out. Raises InputError if nothing is left, or if the text is beyond the limits.
+    The cells may be separated by semicolons, tabs, commas, vertical bars or white space. The text
+    may also be a list as programming languages print it. Comments (#), titles and footnotes are
+    reported as left out.
+
+    Args:
+        file: The file, with its lines loaded.
+        spaces: Whether a space always separates cells, so that "1 240" is never one number.
+
+    Raises:
+        InputError: The file contains no table or exceeds the size limits.
     """
     if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
         raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
@@ -185,7 +199,10 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
 
 
 def _keep_missing_values(rows: Sequence[Row]) -> None:
-    """Tell an empty cell in a single column, which pandas writes as "", from an empty line."""
+    """Mark the empty cells of a single column so that they are not dropped as blank lines.
+
+    pandas writes such a cell as a pair of double quotes.
+    """
     numbers = [i for i, row in enumerate(rows) if len(row.cells) != 1 or not row.is_text]
     if numbers and all(len(row.cells) == 1 for row in rows):
         first = max((i for i in range(numbers[0]) if rows[i].filled), default=-1)
@@ -195,7 +212,7 @@ def _keep_missing_values(rows: Sequence[Row]) -> None:
 
 
 def _unboxed(file: TextFile) -> Sequence[str]:
-    """Return lines without what is drawn around cells, and a line for each part of a list."""
+    """Return the lines with box-drawing characters replaced, or one line per item of a list."""
     text = "\n".join(file.lines)
     if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
         rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)] or [""]
@@ -207,12 +224,12 @@ def _unboxed(file: TextFile) -> Sequence[str]:
 
 
 def _is_rule(line: str) -> bool:
-    """Return whether a line is the one below a heading, or around a table, in Markdown."""
+    """Return whether a line is a Markdown code fence or the rule below a header row."""
     return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
 
 
 def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
-    """Split lines into cells by the separator that gives most of them the same number."""
+    """Split lines into cells, using the separator that gives the most lines of equal width."""
     best, chosen, cells = 0.0, "", [(i, [text]) for i, text in enumerate(texts)]
     for separator in separators:
         if any(separator in text for text in texts):
@@ -224,12 +241,12 @@ def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
         share = _share_of_table(words, " ")
         if share and share >= best and (spaces or _are_columns(texts, words)):
             return words
-    # A spreadsheet pads the rows of a single column, too.
+    # Strip trailing separators, which a spreadsheet adds even to a single column.
     return cells if chosen else [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
 
 
 def _words(text: str) -> list[str]:
-    """Split a line at ordinary white space; a unit stays with the word before it."""
+    """Split a line at spaces and tabs, keeping each unit attached to the preceding word."""
     words: list[str] = []
     for word in re.findall(r'"[^"]*"|[^ \t]+', text):
         if words and is_unit(word) and word != "min" and (is_number(words[-1]) or word[0] in "(["):
@@ -247,7 +264,7 @@ def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
         return False
     if not all(is_number(plain(" ".join(row))) for row in wide):
         return True
-    # One heading, or a number below a thousand, speaks for a single column.
+    # A single heading, or a number below 1000, suggests that there is only one column.
     above = [row for _, row in words[: len(words) - len(rows)]]
     is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
     if above and is_unit(above[-1][-1]) and not COUNTER.fullmatch(above[-1][0]):
@@ -261,11 +278,11 @@ COUNTER = re.compile(
     r"|.*[ _](?:id|term|count|node|seed|index|size)",
     re.IGNORECASE,
 )
-"""Headings of numbers that are no times."""
+"""Matches the headings of numeric columns that contain counters or ids rather than times."""
 
 
 def _cells(texts: list[str], separator: str) -> _Lines:
-    """Return the cells of each line; quoted ones can have several lines."""
+    """Split lines into cells at a separator. A quoted cell can span several lines."""
     reader = csv.reader(texts, delimiter=separator, skipinitialspace=True)
     cells = []
     start = 0
@@ -286,7 +303,7 @@ def _cells(texts: list[str], separator: str) -> _Lines:
 
 
 def _share_of_table(lines: _Lines, separator: str) -> float:
-    """Return the share of lines that have the usual number of cells; 0 if this is no table."""
+    """Return the share of lines with the most common number of cells, or 0 if there is no table."""
     cells = [row for _, row in lines]
     titles = sum(1 for _ in takewhile(lambda row: len(row) == 1 and not is_number(row[0]), cells))
     body = cells[titles:] or cells
@@ -299,7 +316,7 @@ def _share_of_table(lines: _Lines, separator: str) -> float:
 
 
 def _is_one_column(rows: Sequence[list[str]]) -> bool:
-    """Return whether the commas in some lines are inside of numbers, as in 120,5."""
+    """Return whether all commas in the rows are part of numbers, as in 120,5."""
     is_counted = len(rows) > 2 and counts_up([row[0] for row in rows])
     return not is_counted and all(len(row) == 1 or is_number(",".join(row)) for row in rows)
 

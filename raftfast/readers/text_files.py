@@ -1,4 +1,4 @@
-"""Loads the text of a file, within the limits of its size."""
+"""Loads text files and enforces limits on their size."""
 
 from __future__ import annotations
 
@@ -21,7 +21,11 @@ _LINE_MAX = 2**16
 class TextFile:
     """The lines of a text file.
 
-    origin: where its name was given. counts: what the numbers in its errors count.
+    Attributes:
+        name: The path of the file.
+        origin: The option or key that named the file.
+        lines: The lines of the file, or an empty tuple if they are not loaded.
+        counts: The word that error messages put before a position, such as "line" or "item".
     """
 
     name: str
@@ -30,12 +34,12 @@ class TextFile:
     counts: str = "line"
 
     def fail(self, problem: str, line: int | None = None) -> InputError:
-        """Return an error that names the file, and the line if it is given, from 1."""
+        """Return an error that names the file and, if given, the line number (counted from 1)."""
         at = "" if line is None else f" {self.counts} {line}"
         return self.origin.error(f"{self.name}{at}: {problem}")
 
     def check_lines(self) -> None:
-        """Raise InputError for a line that is too long for any format but JSON."""
+        """Raise InputError if a line is too long. This limit does not apply to JSON files."""
         for number, line in enumerate(self.lines, 1):
             if len(line) > _LINE_MAX:
                 raise self.fail(f"has over {_LINE_MAX:,} characters", number)
@@ -47,17 +51,17 @@ class TextFile:
 
 
 def locate(path: object, at: Origin, folder: PurePath) -> TextFile:
-    """Return a file without its lines. Raises InputError if `path` cannot name one."""
+    """Return a TextFile without loading its lines. Raises InputError if `path` is invalid."""
     if not isinstance(path, str | Path) or not str(path).strip():
         raise at.mismatch(path, "the name of a file, a string")
     file = TextFile(str(folder / os.path.expanduser(path)), at)
-    if not isinstance(folder, Path):  # A results file may be untrusted.
-        raise file.fail("the results file is damaged and lacks its contents")
+    if not isinstance(folder, Path):  # An untrusted results file must not open other files.
+        raise file.fail("the results file is damaged; it names this file but lacks its contents")
     return file
 
 
 def load(file: TextFile) -> TextFile:
-    """Return a file with its lines. Raises InputError if it is unreadable, empty or too large."""
+    """Load the lines of a file. Raises InputError if the file is unreadable, empty or too large."""
     try:
         text = read_text(file.name, "a text file", most_mib=MIB_MAX, pipes=False, any_encoding=True)
     except InputError as error:
@@ -67,7 +71,7 @@ def load(file: TextFile) -> TextFile:
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     if text.count("\n") > LINES_MAX:
         raise file.fail(f"has over {LINES_MAX:,} lines")
-    # Files that were joined have several byte order marks.
+    # Remove all byte order marks, because a concatenated file can have several.
     return TextFile(file.name, file.origin, tuple(text.replace("\ufeff", "").split("\n")))
 
 
@@ -83,7 +87,7 @@ def first_bytes(path: str) -> bytes:
 
 
 def beginning(path: str) -> str:
-    """Return the first 64 KiB of a regular file as text, to recognise its format; else ""."""
+    """Return the first 64 KiB of a regular file as a string, or "" for any other path."""
     start = first_bytes(path)
     is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))
     return start.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")

@@ -21,26 +21,26 @@ _DIMENSION = re.compile(rb'<dimension ref="[A-Z]+\d+:([A-Z]{1,3})(\d{1,9})"')
 
 
 def is_workbook(file: TextFile) -> bool:
-    """Return whether a file begins as workbooks do."""
+    """Return whether a file begins with the signature of a workbook format."""
     return first_bytes(file.name).startswith((_ZIP, _OLD_EXCEL))
 
 
 def sheets(file: TextFile) -> list[TextTable]:
-    """Return a table for each sheet that is not empty.
+    """Return a table for each non-empty sheet.
 
-    Raises InputError if the library is missing, and for a file that is damaged or too large.
+    Raises InputError if python-calamine is not installed, or if the file is damaged or too large.
     """
     _check_size(file)
     try:
         library = extras.load("python_calamine")
     except InputError as error:
-        raise file.fail(f"is a workbook; save it as CSV, or read it, which {error}") from None
+        raise file.fail(f"is a workbook; save it as CSV, because reading it {error}") from None
     try:
         with open(file.name, "rb") as stream:
             book = library.CalamineWorkbook.from_filelike(stream)
         by_name = {name: book.get_sheet_by_name(name) for name in book.sheet_names}
     except library.CalamineError as error:
-        raise file.fail(f"is no workbook that can be read ({error}); save it as CSV") from None
+        raise file.fail(f"cannot be read as a workbook ({error}); save it as CSV") from None
     file.check_cells(sum(sheet.height * sheet.width for sheet in by_name.values()))
     tables = []
     for name, sheet in by_name.items():
@@ -62,7 +62,7 @@ def _check_size(file: TextFile) -> None:
         with zipfile.ZipFile(file.name) as archive:
             parts = archive.infolist()
             if sum(part.file_size for part in parts) > _UNPACKED_MIB_MAX * 2**20:
-                raise file.fail(f"has over {_UNPACKED_MIB_MAX} MiB when it is unpacked")
+                raise file.fail(f"is larger than {_UNPACKED_MIB_MAX} MiB when unpacked")
             if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
                 raise file.fail("is a zip archive; unpack it first")
             # The library allocates every cell up to the last one. As these include empty cells,
@@ -85,7 +85,7 @@ def _text(value: Any) -> str:
     if isinstance(value, datetime.time):
         value = datetime.datetime.combine(datetime.date.min, value) - datetime.datetime.min
         if value > datetime.timedelta(hours=1):
-            return f"at {value}"  # A time of day is no duration.
+            return f"at {value}"  # A time of day must not be read as a duration.
     if isinstance(value, datetime.timedelta):
         return f"{cell_of(value.total_seconds())} s"
     return cell_of(value)

@@ -1,1 +1,1 @@
-"""Recommends election timeouts: the trade-off between quick failovers and needless elections."""
+"""Recommends election timeouts by weighing fast failovers against needless elections."""

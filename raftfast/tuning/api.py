@@ -45,30 +45,36 @@ def tune(
     """Recommend an election timeout, as `raftfast tune` does.
 
     Args:
-        files: One or several logs, /metrics pages, and outputs of ping or fio (see `read_cluster`).
-            Or a scenario whose leader stalls repeatedly: a `Scenario`, its tables, or its file.
-        goal: "failover" for the fastest failover with at most `needless_per_month` changes of
-            leader without a crash, or "availability" for the least time without a working leader.
-        needless_per_month: The accepted rate of needless elections.
-        crashes_per_month: How often the leader crashes.
-        lost_leases_per_month: The accepted rate at which clients lose their lease.
-        clients: Whose lease to simulate: "kubernetes", "patroni", "pd" or "cockroachdb".
-        preset: The system, instead of the one that the files show.
-        overrides: "KEY=VALUE" as for -p, such as the current "election-timeout=2500".
-        stalls_per_day: How often the leader stalls, instead of what the files show.
-        stall_ms: The length of these stalls, or their shortest and longest length.
-        place: Where the settings of etcd are pasted, as for --for, such as "k3s".
-        prometheus: The address of a Prometheus that scrapes the members.
-        since_days: How much of its history to read.
+        files: One or more logs, /metrics pages, and outputs of ping or fio (see `read_cluster`).
+            Alternatively, a scenario whose leader stalls repeatedly, given as a `Scenario`, a dict
+            or a file.
+        goal: "failover" finds the fastest failover that causes at most `needless_per_month`
+            needless elections. "availability" minimises the time without a working leader.
+        needless_per_month: The acceptable number of leader changes per month without a crash.
+        crashes_per_month: The expected number of leader crashes per month.
+        lost_leases_per_month: The acceptable number of times per month that a client loses its
+            lease.
+        clients: The kind of client whose lease is simulated: "kubernetes", "patroni", "pd" or
+            "cockroachdb".
+        preset: The system to simulate, instead of the system that is detected from the files.
+        overrides: "KEY=VALUE" strings as for -p. For example, "election-timeout=2500" gives the
+            current timeout.
+        stalls_per_day: The number of leader stalls per day, instead of the stalls in the files.
+        stall_ms: The length of each of these stalls, or the shortest and the longest length.
+        place: The place where etcd is configured, as for --for, such as "k3s".
+        prometheus: The address of a Prometheus server that scrapes the members.
+        since_days: The number of days of history to read from Prometheus.
         demo: Whether to use the included sample data instead of files.
-        save: A file to which the cluster is written as a scenario.
-        progress: Is called with the number of finished simulations and their estimated total.
+        save: The path of a file to which the cluster is written as a scenario.
+        progress: A function that is called with the number of finished simulations and the
+            estimated total number.
 
     Returns:
-        The recommended settings, the current ones, some alternatives, and the findings.
+        The recommended settings, the current settings, some alternatives, and the findings.
 
     Raises:
-        InputError: An argument is invalid, or the files cannot be read or tell too little.
+        InputError: An argument is invalid, or the files are unreadable or contain too little data.
+        TypeError: `overrides` is a single string instead of a sequence of strings.
 
     Example:
         >>> tune(preset="consul", stalls_per_day=1, stall_ms=(200, 2000)).best.settings
@@ -93,7 +99,7 @@ def tune(
         if demo and paths:
             raise InputError("cannot be combined with files", key="demo")
         if not (paths or demo or prometheus or (stalls and (preset or place))):
-            problem = "no files; must be logs and metrics of a cluster, a scenario, or a preset"
+            problem = "no input; give the logs and metrics of a cluster, a scenario, or a preset"
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
         paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
         cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
@@ -112,10 +118,10 @@ def _stalls(per_day: float | None, length_ms: float | tuple[float, float] | None
     if per_day == 0:
         return 0.0, (0.0, 0.0)
     if per_day is None or length_ms is None:
-        raise InputError("stalls_per_day and stall_ms need each other")
+        raise InputError("stalls_per_day and stall_ms must be given together")
     if not 0 < per_day < math.inf:
         raise Origin("stalls_per_day").wrong(per_day, "must be 0 or more")
     low_ms, high_ms = (length_ms, length_ms) if isinstance(length_ms, int | float) else length_ms
     if not 0 <= low_ms <= high_ms < math.inf:
-        raise Origin("stall_ms").wrong(length_ms, "must be a time, or two that ascend")
+        raise Origin("stall_ms").wrong(length_ms, "must be a time, or two ascending times")
     return per_day, (low_ms, high_ms)

@@ -1,4 +1,4 @@
-"""The election timeouts that a cluster may get, and the bounds that limit them."""
+"""The candidate election timeouts for a cluster, and the bounds of the search."""
 
 from __future__ import annotations
 
@@ -13,45 +13,50 @@ from .places import PROFILES, TIMEOUT
 ELECTION = "timeouts.election_ms"
 HEARTBEAT = "timeouts.heartbeat_ms"
 ROUND_TRIPS = 10
-"""The shortest election timeout in round trips, as etcd's documentation advises. It also advises a
-heartbeat interval of at least one round trip."""
+"""The shortest election timeout that etcd's documentation advises, in round trips. The
+documentation also advises a heartbeat interval of at least one round trip."""
 HEARTBEATS = 5
-"""The shortest election timeout in heartbeat intervals, as etcd requires. A shorter one could
+"""The shortest election timeout that etcd accepts, in heartbeat intervals. A shorter timeout could
 expire because a single heartbeat is lost."""
 _LONGEST_MS = 10_000
 _LONGEST_DEFAULTS = 5
-"""The search ends at `_LONGEST_MS` or at this many times the system's default, unless the current
-timeout is longer. Rare elections are of no use if every crash costs half a minute."""
+"""The upper bound of the search, as a multiple of the system's default timeout. The search always
+extends at least to `_LONGEST_MS` and to the current timeout. It stops there because avoiding
+elections is not worthwhile if every crash causes half a minute of downtime."""
 _STEP_MS = 100
-"""The distance between two election timeouts, if the system accepts both."""
+"""The spacing of the candidate election timeouts in ms, if the system accepts such values."""
 _FINE_STEP_MS = 10
-"""The distance between heartbeat intervals, and between timeouts of less than `_FINE_BELOW_MS`."""
+"""The spacing in ms of heartbeat intervals, and of election timeouts below `_FINE_BELOW_MS`."""
 _FINE_BELOW_MS = 500
 
 SettingValues = dict[str, Any]
-"""Values by the names of settings. For a cluster without settings, by the keys of a scenario."""
+"""The values of settings, keyed by name. A cluster without settings uses scenario keys instead."""
 
 
 class Bound(NamedTuple):
-    """An end of the search: the election timeout there, and the rule that puts it there."""
+    """One end of the search range: its election timeout in ms, and the rule that determines it."""
 
     timeout_ms: float
     rule: Literal["round trips", "heartbeats", "system", "search", "profiles"]
 
 
 class Choices:
-    """The `values` of the setting `name`, ascending, and the scenario with each of them.
+    """The possible values of the setting that controls the election timeout.
 
-    current: the value now, which need not be among the `values`.
-    lowest, highest: the bounds of the values.
-    changes: other settings that all choices have, because of the round trip.
-    must_change: the rule that the current settings break, if any.
+    Attributes:
+        name: The name of the setting.
+        values: The values to choose from, in ascending order.
+        current: The current value, which need not be one of `values`.
+        lowest: The lower bound of the search.
+        highest: The upper bound of the search.
+        changes: Other settings that must change with every value because the round trip is long.
+        must_change: The rule that the current settings violate, or None.
     """
 
     values: Sequence[int]
 
     def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
-        """`scenario` is the cluster as it is now; `round_trip_ms` that of its slowest link."""
+        """Find the values for the current `scenario` and the round trip of its slowest link."""
         self._scenario = scenario
         declared, now_ms = scenario.declared_settings, scenario.timeouts.election_ms[0]
         name = settings.election_setting(declared)
@@ -63,8 +68,8 @@ class Choices:
         self._added_ms = added if isinstance(added, int | float) else added[0]
         whole = declared[self.name].whole if self._has_setting else ""
         self._unit_ms = 1.0 if whole else (now_ms - self._added_ms) / now
-        # Settings that the system compares with this one keep their ratio to it, such as the
-        # ElectionTimeout of hashicorp/raft.
+        # If the system requires another setting to be in proportion to this setting, keep the ratio
+        # between the two. An example is the ElectionTimeout of hashicorp/raft.
         self._ratios = {
             other: scenario.settings[other] / now
             for other, setting in declared.items()
@@ -77,9 +82,12 @@ class Choices:
         self.must_change = "round trips" if self.changes or is_short else None
 
     def _heartbeat_for(self, round_trip_ms: float) -> SettingValues:
-        """Return a heartbeat interval of a round trip, if that is longer and can be set alone."""
+        """Return the setting that raises the heartbeat interval to one round trip.
+
+        The result is empty if the interval is already long enough or cannot be set on its own.
+        """
         scenario, now_ms = self._scenario, self._scenario.timeouts.heartbeat_ms
-        # In steps, as round trips are not known to the millisecond.
+        # Round up to a whole step, because round trips are not known to the millisecond.
         wanted_ms = _FINE_STEP_MS * math.ceil(round_trip_ms / _FINE_STEP_MS - 1e-6)
         if round_trip_ms <= now_ms * (1 + 1e-6):
             return {}
@@ -132,11 +140,11 @@ class Choices:
 
     @property
     def varied(self) -> tuple[str, ...]:
-        """The settings that tell the choices and the current scenario apart."""
+        """The names of the settings that a recommendation may change."""
         return (*self.changes, self.name)
 
     def scenario(self, value: int) -> Scenario:
-        """Return the scenario with a value of the setting."""
+        """Return the scenario with the setting changed to `value`."""
         if not self._has_setting:
             low_ms, high_ms = self._scenario.timeouts.election_ms
             ends = [value, round(value * high_ms / low_ms)]
@@ -145,18 +153,18 @@ class Choices:
         return self._scenario.replace(**{**self.changes, **dependent, self.name: value})
 
     def settings_of(self, scenario: Scenario) -> SettingValues:
-        """Return the settings of one of these scenarios, rounded as its system needs them."""
+        """Return the settings of a scenario, rounded as the system requires."""
         if self._has_setting:
             return {name: round(value) for name, value in scenario.settings.items()}
         return {key: scenario.value(key) for key in (HEARTBEAT, ELECTION)}
 
     def nearest(self, value: float) -> int:
-        """Return the choice that is nearest to a value."""
+        """Return the entry of `values` that is closest to a number."""
         return min(self.values, key=lambda choice: abs(choice - value))
 
 
 class Profiles(Choices):
-    """The choices of OpenShift: its profiles, as far as the round trip permits them."""
+    """The choices for OpenShift, which are its profiles that are slow enough for the round trip."""
 
     def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
         super().__init__(scenario)
@@ -173,7 +181,7 @@ class Profiles(Choices):
 
     @property
     def varied(self) -> tuple[str, ...]:
-        """Both settings of a profile."""
+        """The names of the two settings that a profile determines."""
         return (*self._profiles[self.values[0]],)
 
     def scenario(self, value: int) -> Scenario:

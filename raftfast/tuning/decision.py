@@ -1,10 +1,12 @@
-"""Whether to change the election timeout, and to what: the rule behind `raftfast tune`.
+"""The rule by which `raftfast tune` decides whether and how to change the election timeout.
 
-A cluster with more needless elections than accepted gets the shortest longer timeout that meets the
-limit, or if none does, a timeout that comes close to the least possible number. Any other cluster
-gets the shortest timeout that meets the limit. The current timeout stays unless a change saves a
-third. So a cluster with too many elections never gets a shorter timeout, and accepting more
-elections never leads to a longer one.
+If a cluster has more needless elections than the user accepts, it gets the shortest longer timeout
+that meets the limit. If no timeout meets the limit, the cluster gets a timeout that comes close to
+the fewest possible elections. Any other cluster gets the shortest timeout that meets the limit.
+
+The current timeout is kept unless a change reduces the elections or the timeout by a third. As a
+result, a cluster with too many elections never gets a shorter timeout, and accepting more elections
+never leads to a longer timeout.
 """
 
 from __future__ import annotations
@@ -22,61 +24,71 @@ Reason = Literal[
     "lower bound", "few days", "stalls", "unexplained", "chance", "changed", "cause", "unseen",
     "incident", "no rate",
 ]  # fmt: skip
-"""Why a timeout is recommended.
+"""The reason why a timeout is recommended.
 
-These reasons change it:
+These reasons change the timeout:
 
-- "longer", "shorter": for fewer needless elections, or for a faster failover.
-- "chosen": it gives the least time without a leader.
-- "round trips", "profiles": the current settings break the rule for round trips, or are none of
-  OpenShift's profiles.
-- "leases", "longer for leases": a longer timeout, or a shorter one, loses too many leases.
+- "longer": A longer timeout causes fewer needless elections.
+- "shorter": A shorter timeout gives a faster failover.
+- "chosen": The recommended timeout minimises the time without a leader.
+- "round trips": The current settings are too short for the network's round-trip time.
+- "profiles": The current settings match none of OpenShift's profiles.
+- "leases": With a longer timeout, clients would lose too many leases.
+- "longer for leases": With a shorter timeout, clients would lose too many leases.
 
-These reasons keep it:
+These reasons keep the current timeout:
 
-- "keep": it meets the limit, and no much shorter timeout does.
-- "lower bound": it meets the limit, and the search ends too close below it.
-- "few days": the data cover too short a time to justify another timeout.
-- "stalls": there are too many elections, but no timeout avoids many of them.
-- "unexplained": there are too many elections, but stalls do not explain them.
-- "chance": stalls have cost more elections than accepted, but will cost fewer in the long run.
-- "changed": the timeout has been changed, and too little has happened since to change it again.
-- "cause": a finding about the cluster should be fixed before the timeout is shortened.
-- "unseen": the logs do not show the short stalls on which a shorter timeout depends.
-- "incident": the logs cover a single incident.
-- "no rate": nothing shows how often leaders stall.
+- "keep": The timeout meets the limit, and no much shorter timeout does.
+- "lower bound": The timeout meets the limit and is close to the shortest timeout allowed.
+- "few days": The data cover too short a time to justify another timeout.
+- "stalls": There are too many elections, but no timeout would avoid many of them.
+- "unexplained": There are too many elections, but stalls do not explain them.
+- "chance": Stalls have caused more elections than accepted, but will cause fewer in the long run.
+- "changed": The timeout was changed recently, and there is too little evidence to change it again.
+- "cause": A problem that was found in the cluster should be fixed before the timeout is shortened.
+- "unseen": The logs do not show the short stalls that would matter with a shorter timeout.
+- "incident": The logs cover only a single incident.
+- "no rate": The data do not show how often leaders stall.
 """
 
 Shortfall = Literal["few days", "upper bound"]
 
 VOUCHING_DAYS = 14.0
-"""This many days of logs can support a limit of one needless election a month. Half as many days
-can support a limit of two."""
+"""The number of days of logs that are needed to support a limit of one needless election per month.
+Half as many days support a limit of two elections per month."""
 NEAR_LEAST = 1.1
-"""A timeout that comes this close to the least possible number of elections is long enough."""
+"""The factor by which a timeout's elections may exceed the fewest possible elections for the
+timeout to count as long enough."""
 _WORTH = 2 / 3
-"""A change is worthwhile if it leaves at most this share of the elections, or of the timeout."""
+"""The largest share of the elections, or of the timeout, that may remain after a change for the
+change to be worthwhile."""
 _WORTH_AGAIN = 1 / 2
-"""If the timeout has just been changed, a shorter one must be at most this share of it."""
+"""The largest share of a recently changed timeout that a shorter recommendation may have."""
 _FAR_ABOVE = 3.0
-"""An estimate of this many times the limit justifies a second change before any new election."""
+"""The factor by which the estimated elections must exceed the limit to justify a second change of
+the timeout, even if no election has happened since the first change."""
 _CHANCE = 0.03
-"""A second change is also justified if the elections since the first would be at most this likely
-at the accepted rate."""
+"""A significance level. A second change of the timeout is justified if the number of elections
+since the first change would be less likely than this at the accepted rate."""
 
 
 @dataclass(frozen=True)
 class Evidence:
-    """The evidence on a cluster's needless elections.
+    """The evidence about a cluster's needless elections.
 
-    days: how long the logs are; infinite if the rate of stalls is given, and 0 if it is unknown.
-    by_stalls, others: needless elections that stalls caused, and those without a known cause. Both
-        count only elections that happened with the current timeout or a longer one.
-    share: the share of the days with such a timeout.
-    shows_trouble: whether a stall was long enough to cost the leadership, or is known to be.
-    is_changed: whether the timeout was a different one at some time of the logs.
-    is_incident: whether the logs are an excerpt around one incident.
-    against_shorter: a reason not to shorten the timeout, whatever the stalls suggest.
+    `by_stalls` and `others` count only elections that happened while the timeout was at least as
+    long as it is now.
+
+    Attributes:
+        days: The number of days that the logs cover. It is infinite if the user gave the rate of
+            stalls, and 0 if that rate is unknown.
+        by_stalls: The number of needless elections that stalls caused.
+        others: The number of needless elections without a known cause.
+        shows_trouble: Whether any observed or given stall is long enough to cause an election.
+        share: The share of `days` during which the timeout was at least as long as it is now.
+        is_changed: Whether the timeout changed during the logged period.
+        is_incident: Whether the logs are only an excerpt around one incident.
+        against_shorter: A reason not to shorten the timeout, regardless of the stalls.
     """
 
     days: float = math.inf
@@ -90,28 +102,32 @@ class Evidence:
 
     @property
     def months(self) -> float:
-        """The time in which `by_stalls` and `others` were counted."""
+        """The number of months during which `by_stalls` and `others` were counted."""
         return self.share * self.days / MONTH_DAYS
 
     @property
     def reliable_per_month(self) -> float:
-        """The lowest rate of needless elections that logs of this length can support."""
+        """The lowest monthly limit on needless elections that logs of this length can support."""
         return VOUCHING_DAYS / math.ceil(self.days) if 0 < self.days < math.inf else 0.0
 
     def tells_rate(self, accepted: float) -> bool:
-        """Return whether the data show how often leaders stall, to judge a limit a month."""
+        """Return whether the rate of stalls is known well enough to check a monthly limit."""
         return self.days > 0 and not (self.is_incident and accepted * self.days / MONTH_DAYS < 1)
 
     def per_month(self, elections: int) -> float:
-        """Return a number of elections as a rate."""
+        """Convert a number of elections in the logs to a rate per month."""
         return elections / self.months if elections and self.months else 0.0
 
 
 class Decision(NamedTuple):
-    """The recommended value and its reason.
+    """The recommended value of the setting, and the reason for it.
 
-    shortfall: why a longer timeout still leaves more elections than accepted. "few days": the logs
-    are too short to aim for fewer. "upper bound": the longest timeout hardly has fewer.
+    Attributes:
+        value: The recommended value.
+        reason: The reason for the recommendation.
+        shortfall: The reason why a longer recommended timeout still exceeds the limit, or None.
+            "few days" means that the logs are too short to aim for fewer elections. "upper bound"
+            means that even the longest timeout would hardly reduce the elections further.
     """
 
     value: int
@@ -127,12 +143,18 @@ def decide(
     accepted: float,
     evidence: Evidence,
 ) -> Decision:
-    """Choose between `current` and some `values`, which ascend like their timeouts.
+    """Decide whether to keep the current value of a setting or to change it to one of `values`.
 
-    needless: the needless elections a month that stalls cause with a value.
-    is_at_most: whether these are at most a number. For the advice to be consistent, it must be true
-        for each larger number, too.
-    accepted: the limit, in needless elections a month.
+    Args:
+        values: The possible values in ascending order. A larger value gives a longer timeout.
+        needless: A function that returns the number of needless elections per month that stalls
+            cause with a given value.
+        is_at_most: A function that returns whether a value causes at most a given number of
+            needless elections per month. If it returns True for one number, it must return True for
+            every larger number, or the advice will be inconsistent.
+        current: The current value.
+        accepted: The acceptable number of needless elections per month.
+        evidence: The elections that the logs show.
     """
 
     def shortest(most: float) -> int | None:
@@ -147,7 +169,7 @@ def decide(
         is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)
         if is_settling and not _is_clearly_more(elections, accepted * evidence.months):
             return Decision(current, "changed")
-        # The longest timeout has the fewest elections, but for chance.
+        # Apart from random variation, the longest timeout causes the fewest elections.
         least = NEAR_LEAST * needless(values[-1])
         worth = _WORTH * max(expected, evidence.per_month(evidence.by_stalls))
         target = min(max(accepted, reliable, least), worth)
@@ -165,7 +187,10 @@ def decide(
 def _shorter(
     best: int | None, lowest: int, current: int, accepted: float, evidence: Evidence
 ) -> Decision:
-    """Decide for a cluster that meets the limit; `best` is the shortest value that does."""
+    """Decide whether to shorten the timeout of a cluster that already meets the limit.
+
+    `best` is the smallest value that meets the limit, or None if no value does.
+    """
     if accepted < evidence.reliable_per_month:
         return Decision(current, "few days")
     if best is None or best > _WORTH * current:
@@ -179,7 +204,7 @@ def _shorter(
 
 
 def _is_clearly_more(count: int, mean: float) -> bool:
-    """Return whether a Poisson number with this mean is rarely as large as `count`."""
+    """Return whether a Poisson variable with the given mean is unlikely to reach `count`."""
     if not mean:
         return count > 0
     below = (math.exp(k * math.log(mean) - mean - math.lgamma(k + 1)) for k in range(count))

@@ -1,8 +1,8 @@
 """Estimates how fast a cluster replaces a crashed leader, and how often it has needless elections.
 
-The simulator runs months of the cluster, with its stalls, until it has counted enough elections.
-What changes nothing is left out: most of the quiet time between two stalls, and stalls that are too
-short to matter. The simulator itself finds out which ones these are.
+The simulator runs the cluster and its stalls for months of simulated time, until it has counted
+enough elections. To save time, it skips most of the quiet time between stalls, and it omits stalls
+that are too short to matter. A preliminary simulation determines which stalls are too short.
 """
 
 from __future__ import annotations
@@ -23,61 +23,82 @@ from ..statistics.columns import Columns
 from .stall_rates import StallRate
 
 TRIAL_MS = MONTH_DAYS * DAY_MS
-"""The length of a trial, after which the cluster starts again with new random timeouts. etcd keeps
-its timeouts until the next election, so a lucky cluster can survive long stalls for a long time."""
+"""The length of a trial in ms. Each trial starts the cluster with new random timeouts. This matters
+because etcd keeps its timeouts until the next election, so a cluster that drew long timeouts can
+survive long stalls for a long time."""
 ROUGH, EXACT = 300, 1500
-"""The numbers of elections to count for a rough and an exact rate, whose errors are 6 % and 3 %."""
+"""The numbers of elections to count for a rough rate (6 % error) and an exact rate (3 % error)."""
 _CLEAR = 0.15
-"""A rough rate that differs by a larger share is clearly different."""
+"""The relative difference from a limit above which the rough rate is enough for a comparison."""
 
 _CRASHES, _LEASE_CRASHES = 1000, 10_000
 _LIMIT = 100.0
-"""The time after which an election is given up, in multiples of the longest election timeout."""
+"""The time after which an election is abandoned, in multiples of the longest election timeout."""
 _QUIET = 40.0
-"""The mean time between two stalls, in multiples of the longest election timeout. A longer time
-changes the rates by 2 %."""
+"""The simulated mean time between two stalls, in multiples of the longest election timeout.
+Simulating a longer time would change the rates by 2 %."""
 _TRIALS_MIN, _TRIALS_MAX = 5, 2000
 _STALLS_MIN, _STALLS_MAX = 200, 50_000
-"""Bounds on the total of simulated stalls. Trials are shortened to about `_STALLS_MIN` stalls."""
+"""The bounds on the total number of simulated stalls. A trial is shortened so that it contains at
+most about `_STALLS_MIN` stalls."""
 _HEARTBEATS_MAX = 5_000_000
-"""A bound on the heartbeats of all trials, if the simulator cannot skip them."""
+"""The limit on the total number of simulated heartbeats, if the simulator cannot skip them."""
 _HARMLESS = (0.8, 0.6, 0.4, 0.2)
-"""Lengths of stalls that are tried, in minimum election timeouts."""
+"""The stall lengths that are tested for harmlessness, as shares of the minimum election timeout."""
 _TRIED = 500
-"""A length is harmless if this many stalls of that length pass without a campaign."""
+"""The number of stalls of one length that must pass without a campaign for that length to count as
+harmless."""
 _TRIED_EACH = 10
-"""The number of such stalls in each trial."""
+"""The number of stalls per trial when a stall length is tested for harmlessness."""
 _LONGEST = 5.0
-"""The longest simulated stall, in multiples of the longest election timeout. Longer stalls are no
-worse."""
+"""The longest simulated stall, in multiples of the longest election timeout. A longer stall would
+have the same effect."""
 
 
 @dataclass(frozen=True)
 class Expectation:
-    """The expected failover times and rates of a cluster with some settings."""
+    """The expected failover times and election rates of a cluster with particular settings.
+
+    Attributes:
+        failover_ms: The mean time from the crash of a leader until a new leader is elected.
+        failover_p99_ms: The 99th percentile of the failover time.
+        needless_per_month: The number of leader changes per month without a crash.
+        outage_ms_per_month: The time per month without a working leader, due to stalls and crashes.
+        lost_leases_per_month: The number of times per month that a client loses its lease because
+            of a stall or a crash. It is None if no client holds a lease.
+        leaseless_ms_per_month: The time per month for which the client's service is unavailable
+            because of lost leases. It is None if no client holds a lease.
+        leaderless: The share of crashes after which no leader is elected within 100 election
+            timeouts. Each of these crashes counts as a failover of 100 election timeouts.
+
+    Example:
+        >>> advice = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=(200, 2000))
+        >>> advice.best.expectation.needless_per_month <= 1
+        True
+    """
 
     failover_ms: float
-    """The mean time from the crash of a leader until there is a new one."""
     failover_p99_ms: float
     needless_per_month: float
     outage_ms_per_month: float
-    """Time without a leader that works, of stalls and crashes."""
     lost_leases_per_month: float | None = None
-    """The rate at which stalls and crashes cost a client its lease; None if no client has one."""
     leaseless_ms_per_month: float | None = None
-    """The time for which that client's service is unavailable as a result."""
     leaderless: float = 0.0
-    """The share of crashes after which no leader is elected within 100 election timeouts. They
-    count with that time."""
 
 
 class Stalling:
-    """A running cluster whose leaders stall, simulated for as long as an answer needs.
+    """Simulates a running cluster whose leaders stall, for only as long as each result requires.
 
-    lease_ms: to count lost leases instead of elections, a time after which one has surely expired.
-    progress: is called now and then with the estimated share of the simulation that is done.
-    round_trip_ms: the slowest round trip. If it is longer than the heartbeat interval, every
-        heartbeat must be simulated, so the rates rest on fewer stalls.
+    Args:
+        scenario: The cluster to simulate.
+        stalls: The rate of each kind of stall.
+        lease_ms: A time after which a client's lease has certainly expired. If it is not 0, lost
+            leases are counted instead of elections.
+        jobs: The number of parallel workers.
+        progress: A function that is called periodically with the estimated share of the simulation
+            that is done.
+        round_trip_ms: The slowest round trip. If it exceeds the heartbeat interval, every heartbeat
+            must be simulated, so the rates are based on fewer stalls.
     """
 
     def __init__(
@@ -120,19 +141,18 @@ class Stalling:
 
     @cached_property
     def needless_per_month(self) -> float:
-        """How often the leader changes."""
+        """The number of leader changes per month."""
         return self.rough_per_month and self._changes_per_month(EXACT, self._most)
 
     @cached_property
     def rough_per_month(self) -> float:
-        """The same with less effort."""
+        """A rough estimate of the leader changes per month, which needs fewer trials."""
         return self._changes_per_month(ROUGH, max(1, self._most * ROUGH // EXACT))
 
     def _changes_per_month(self, elections: int, most: int) -> float:
-        """Return the rate after simulating until there are `elections` elections or `most`
-        trials."""
+        """Simulate until `elections` elections or `most` trials, and return the monthly rate."""
         while self._config and self._changes < elections and self._columns.trials < most:
-            # At most four times as many trials as before, and not much more than needed.
+            # Grow the number of trials at most fourfold, and not far beyond the number needed.
             done = self._columns.trials
             needed = round(1.2 * done * elections / self._changes) if self._changes else most
             trials = max(self._trials, min(4 * done, needed, most))
@@ -141,13 +161,13 @@ class Stalling:
         return self._changes / self._columns.trials / self._months if self._changes else 0.0
 
     def run(self, scenario: Scenario, trials: int) -> Columns:
-        """Run some other trials on the same workers. `runs.result.run` would take longer."""
+        """Run trials of another scenario on the same workers, faster than `runs.result.run`."""
         report: Progress = lambda done, total: self.progress(self._share)  # noqa: E731
         config = engine_config(scenario)
         return run_batch(config, scenario.seed, trials, jobs=self.jobs, progress=report).columns
 
     def _extended(self, config: EngineConfig, trials: int) -> Columns:
-        """Return the columns after adding trials, up to this number."""
+        """Run more trials until there are `trials` in total, and return all their measurements."""
         before = self._columns.trials
         needed = before * EXACT / self._changes if self._changes else self._most
 
@@ -161,10 +181,10 @@ class Stalling:
         ).columns
 
     def is_at_most(self, needless_per_month: float) -> bool:
-        """Return whether the rate of leader changes is at most a limit, simulating no more than
-        needed.
+        """Return whether the monthly rate of leader changes is at most a limit.
 
-        It is never so for a number and not for a larger one.
+        Only as many trials as necessary are simulated. If the result is True for one limit, it is
+        also True for every higher limit.
         """
         if abs(self.rough_per_month - needless_per_month) > _CLEAR * needless_per_month:
             return self.rough_per_month < needless_per_month
@@ -172,18 +192,21 @@ class Stalling:
 
     @property
     def outage_ms_per_month(self) -> float:
-        """For how long there is no leader that works, in the months simulated so far."""
+        """The time in ms per month without a working leader, in the trials simulated so far."""
         return self._short_ms + self.per_month("unavailable_ms")
 
     def per_month(self, column: str) -> float:
-        """Return the sum of a measurement in a month, on average of those simulated so far."""
+        """Return the average monthly total of a measurement in the trials simulated so far."""
         if not self.rough_per_month and not self._columns.trials:
             return 0.0
         return float(self._columns[column].mean()) / self._months
 
 
 def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> Expectation:
-    """Simulate crashes of the leader, too. Other events of the scenario are left out."""
+    """Simulate leader crashes, and combine the results with the simulated stalls.
+
+    All other events of the scenario are ignored.
+    """
     crash = {
         "scenario.kind": "leader-crash",
         "scenario.event": [],
@@ -194,11 +217,12 @@ def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> 
     crashes = stalling.run(crashing, _CRASHES)
     times = np.nan_to_num(crashes["election_ms"], nan=crashing.stop.limit_ms)
     leaderless = crashes.total("censored") / _CRASHES
-    needless = stalling.needless_per_month  # First: it simulates the months that outages are of.
+    # Read this first, because it runs the trials from which the outage time is computed.
+    needless = stalling.needless_per_month
     lost = away_ms = None
     if lease_ms := sum(scenario.clients.times_ms):
-        # Stalls matter to a lease that are too short for an election, or much longer than one; and
-        # one crash in thousands.
+        # Simulate leases separately. A lease can be lost to stalls that are too short for an
+        # election or much longer than an election, and to one crash in thousands.
         leases = Stalling(
             scenario, stalling.stalls, lease_ms, stalling.jobs, stalling.progress,
             stalling.round_trip_ms,
@@ -221,7 +245,11 @@ def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> 
 
 
 def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: float) -> Scenario:
-    """Return a running cluster with events. A stalled disk needs something to write."""
+    """Return a steady-state scenario with the given events and duration.
+
+    If an event stalls a disk, the scenario includes writes, because the stall would otherwise have
+    no effect.
+    """
     writes = any(event["do"] == "disk-stall" for event in events)
     running = scenario.replace(
         **({"stop.on": "duration"} if "stop.on" in scenario.stated_keys else {}),
@@ -233,15 +261,20 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
             "stop.limit_ms": duration_ms,
         },
     )
-    # Only if needed: a saved cluster can then be used for other kinds of scenarios, too.
+    # Set stop.on only if necessary, so that a saved cluster also works with other kinds of
+    # scenarios.
     return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})
 
 
 def _harmless(
     scenario: Scenario, do: str, counted: str, run: Callable[[Scenario, int], Columns]
 ) -> tuple[float, float]:
-    """Return a length of stalls that nobody notices, in ms, or 0 if there is none; and for what
-    share of such a stall the cluster has no working leader."""
+    """Find a stall length that causes no campaign and no lost lease.
+
+    Returns:
+        The length in ms, and the share of such a stall during which the cluster has no working
+        leader. Both values are 0 if none of the tested lengths is harmless.
+    """
     low_ms, high_ms = scenario.timeouts.election_ms
     heartbeat_ms = scenario.timeouts.heartbeat_ms
     for share in _HARMLESS:

@@ -1,4 +1,4 @@
-"""Causes of needless elections that a cluster's data show, and that no timeout fixes."""
+"""Finds causes of needless elections in a cluster's data that changing the timeout cannot fix."""
 
 from __future__ import annotations
 
@@ -11,26 +11,40 @@ from typing import Literal
 from ..clusters.cluster_data import ClusterData, Histogram, Member
 
 SYNC_P99_MS = 10.0
-"""etcd's FAQ asks for a 99th percentile of WAL syncs below this time."""
+"""The limit in ms that etcd's FAQ recommends for the 99th percentile of write-ahead log syncs."""
 _STALLS_CHANCE = 0.04
-"""The chance that any of equal members is blamed for its stalls."""
+"""The accepted probability of blaming a member for its stalls when all members behave alike."""
 _OTHER_CHANCE = 0.002
-"""The chance that any of equal members is blamed for slow syncs, or for lost leaders."""
+"""The accepted probability of blaming a member for slow syncs or lost leaders when all members
+behave alike."""
 _RATIO_MIN = 2.0
-"""A member is blamed only if its rate is at least this many times the rate of the others."""
+"""The factor by which a member's rate must exceed the other members' rate before it is blamed."""
 
 Kind = Literal["slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote"]
 
 
 @dataclass(frozen=True)
 class Finding:
-    """One cause, the members that it is about (none if it is about all), and its evidence.
+    """A cause of needless elections that a cluster's data show.
 
-    - "slow disk": `p50_ms` and `p99_ms` of the syncs on the slowest disk.
-    - "slow syncs": the `count` of syncs that etcd logged as slow, `shortest_ms` and `longest_ms`.
-    - "member stalls": its `count` of the `total` stalls, and its `share` of the time as leader.
-    - "member loses leader": its `count` in `days`, and the most of any other member, `others`.
-    - "no pre-vote": the `count` of the `total` needless elections that followed a member's return.
+    The keys of `evidence` depend on the kind of finding:
+
+    - "slow disk": `p50_ms` and `p99_ms` are percentiles of the syncs on the slowest disk.
+    - "slow syncs": etcd logged `count` slow syncs, which took from `shortest_ms` to `longest_ms`.
+    - "member stalls": The member had `count` of the `total` stalls, although it was leader for only
+      a `share` of the time.
+    - "member loses leader": The member lost its leader `count` times in `days` days. No other
+      member lost its leader more than `others` times.
+    - "no pre-vote": Of the `total` needless elections, `count` followed the return of a member.
+
+    Attributes:
+        kind: The kind of cause, which is one of the strings above.
+        members: The names of the affected members. It is empty if no member stands out.
+        evidence: The numbers that support the finding.
+
+    Example:
+        >>> [finding.kind for finding in tune(demo=True).findings]
+        []
     """
 
     kind: Kind
@@ -39,7 +53,10 @@ class Finding:
 
 
 def findings(data: ClusterData | None, disk: Histogram | None) -> tuple[Finding, ...]:
-    """Return what some data and the syncs of a disk show, the most specific cause first."""
+    """Return the findings in a cluster's data, with the most specific cause first.
+
+    `disk` contains the disk syncs that fio measured, and is used only if `data` is None.
+    """
     if data is None:
         return (*_slow_disks((), disk),)
     disks = [*_slow_disks(data.members, data.fsyncs)] or [*_slow_syncs(data)]
@@ -47,7 +64,8 @@ def findings(data: ClusterData | None, disk: Histogram | None) -> tuple[Finding,
 
 
 def _is_slow(syncs: Histogram | None) -> bool:
-    # The percentiles of fio are limits of buckets, so exactly 1 % can be above the 99th.
+    # Include the boundary. The percentiles of fio become bucket limits, so exactly 1 % of the syncs
+    # can lie above the 99th percentile.
     return syncs is not None and syncs.share_above(SYNC_P99_MS) >= 0.01 - 1e-9
 
 
@@ -59,7 +77,8 @@ def _slow_disks(members: Sequence[Member], pooled: Histogram | None) -> Iterator
     if not times:
         return
     p99_ms, p50_ms = max(times)
-    # Disks just below and just above the limit are alike.
+    # Name members only if their disks are clearly slower. Disks just below and just above the limit
+    # hardly differ.
     others_ms = [x.fsyncs.quantile_ms(0.99) for x in measured if x.fsyncs and x not in slow]
     stands_out = others_ms and min(times)[0] >= _RATIO_MIN * max(others_ms)
     names = tuple(member.label for member in slow) if stands_out else ()
@@ -72,18 +91,22 @@ def _slow_syncs(data: ClusterData) -> Iterator[Finding]:
     if not lengths_ms:
         return
     counts = [len(member.slow_syncs_ms) for member in members]
-    # Every member logs slow syncs, but leaders write more. A member must stand out either way.
+    # Every member logs slow syncs, but leaders write more. So a member must stand out both per day
+    # of logs and per day as leader.
     times = ([x.days or 0.0 for x in members], [x.leader_days or 0.0 for x in members])
     blamed = {_outlier(counts, days, _OTHER_CHANCE) for days in times if any(days)}
     names = [members[i].label for i in blamed if i is not None and len(blamed) == 1]
-    if not data.leader_days:  # Nothing else is known, so say where they were logged.
+    if not data.leader_days:  # Without a leader's log, name all who logged slow syncs.
         names = [member.label for member in members if member.slow_syncs_ms]
     evidence = {"count": sum(counts), "shortest_ms": min(lengths_ms), "longest_ms": max(lengths_ms)}
     yield Finding("slow syncs", (*names,), evidence)
 
 
 def _stalling(members: Sequence[Member]) -> Iterator[Finding]:
-    """Only a leader logs late heartbeats, so stalls count per time as leader."""
+    """Yield a finding if one member stalls unusually often for its time as leader.
+
+    The time as leader is the right measure because only a leader logs late heartbeats.
+    """
     leaders = [member for member in members if member.leader_days]
     counts, days = [x.stalls for x in leaders], [x.leader_days or 0.0 for x in leaders]
     if (index := _outlier(counts, days, _STALLS_CHANCE)) is not None:
@@ -110,11 +133,13 @@ def _rejoins(data: ClusterData) -> Iterator[Finding]:
 
 
 def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> int | None:
-    """Return the index of a member that has most of some events, and clearly more than its share of
-    the time explains; None if there is none.
+    """Return the index of the member that accounts for a disproportionate majority of some events.
 
-    If all have the same rate, the result is an index with at most this `chance`: each count is then
-    binomial, and the chance is divided among the members.
+    The member must have more than half of the events, and clearly more than its share of the time
+    explains. The result is None if there is no such member.
+
+    If all members have the same rate, the probability of returning an index is at most `chance`.
+    Each count is tested against a binomial distribution, with `chance` divided among the members.
     """
     total = sum(counts)
     index = next((i for i, count in enumerate(counts) if 2 * count > total), None)

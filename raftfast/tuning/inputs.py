@@ -1,5 +1,8 @@
-"""Turns every kind of input of `raftfast tune` into a `TunedCluster`: a scenario, the rates of its
-stalls, and the evidence on its needless elections."""
+"""Converts each kind of input of `raftfast tune` to a `TunedCluster`.
+
+A `TunedCluster` consists of a scenario, the rates of its stalls, and the evidence about its
+needless elections.
+"""
 
 from __future__ import annotations
 
@@ -36,16 +39,17 @@ _ETCD = "etcd-3.5"
 _EVENTS = "scenario.event"
 _STALL_GROUPS = 100
 _STALL_MAX_MS = 60_000.0
-"""Longer stalls of the logs are simulated with this length."""
+"""The longest simulated stall in ms. Longer stalls in the logs are shortened to this length."""
 _TRIALS_MIN, _TRIALS_MAX = 100, 10_000
 _CHECKED_STALLS = 100_000
-"""About this many stalls are simulated when a user checks an answer."""
+"""The approximate number of stalls that are simulated when a user checks a recommendation."""
 _INCIDENT_S = 3600
-"""Logs of less than a day cover a single incident if their long stalls are within this time."""
+"""A time in seconds. Logs of less than a day count as a single incident if all their long stalls
+and needless elections fall within this time."""
 _OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
 """Matches lines of metrics or logs, which a file may contain beside the output of ping."""
 _FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
-"""The system whose logs describe a preset, by the first word of the preset's name."""
+"""The system whose logs can be used with a preset, keyed by the first word of the preset's name."""
 
 SettingsSource = Literal["user", "logs", "default"]
 
@@ -54,16 +58,18 @@ SettingsSource = Literal["user", "logs", "default"]
 class TunedCluster:
     """A cluster to tune.
 
-    scenario: what `raftfast run` simulates: its settings, network and disks, and the stalls.
-    stalls: how often a leader stalls, for each kind of stall; empty if that is unknown.
-    evidence: what the logs tell of needless elections.
-    source: where the current election timeout is from: an option or a scenario file of the user,
-        the logs, or the defaults of `distribution`.
-    known: the settings that are not assumed.
-    place: where the settings of etcd are pasted, one of `places.PLACES`; None if that is unknown.
-    is_kubernetes: whether the cluster is known to hold the leases of Kubernetes.
-    data: what the logs and metrics say; None if there are none.
-    disk: the syncs that fio has measured, if there are no `data`.
+    Attributes:
+        scenario: The cluster's settings, network, disks and stalls, as `raftfast run` simulates
+            them.
+        stalls: The rate of each kind of leader stall. It is empty if the rates are unknown.
+        evidence: The needless elections that the logs show.
+        source: The origin of the current election timeout: the user's option or scenario file, the
+            logs, or the defaults of `distribution`.
+        known: The names of the settings whose values are known rather than assumed.
+        place: The place where etcd is configured, one of `places.PLACES`, or None if it is unknown.
+        is_kubernetes: Whether the cluster is known to store Kubernetes leases.
+        data: The facts from logs and metrics, or None if there are no logs or metrics.
+        disk: The disk syncs that fio measured, if `data` is None.
     """
 
     scenario: Scenario
@@ -84,7 +90,7 @@ class TunedCluster:
 
     @property
     def logs(self) -> ClusterData | None:
-        """The data, if they tell how often a leader stalls."""
+        """The cluster's data if the rate of stalls comes from them, and otherwise None."""
         return self.data if 0 < self.evidence.days < math.inf else None
 
     @property
@@ -100,19 +106,20 @@ class TunedCluster:
 
     @property
     def round_trip_ms(self) -> float:
-        """The median round trip of the slowest link."""
+        """The median round-trip time of the slowest link, in ms."""
         network = self.scenario.network
         links = (link.latency_ms for link in network.link)
         one_way_ms = [_slowest_ms(x) for x in (network.latency_ms, *links) if x is not None]
         matrix = network.matrix or ()
         trips_ms = [row[j] + matrix[j][i] for i, row in enumerate(matrix) for j in range(i)]
-        # A scenario that is made from data has rounded latencies.
+        # Include the measured round trips, because the latencies in a generated scenario are
+        # rounded.
         trips_ms += [ms or 0.0 for row in (self.data.rtt_ms if self.data else ()) for ms in row]
         return max((*trips_ms, *(2 * ms for ms in one_way_ms)), default=0.0)
 
 
 def _slowest_ms(latency: Distribution) -> float:
-    """Return the median of a latency. If it is mixed from pings, that of the slowest host."""
+    """Return the median of a latency in ms. For pings to several hosts, use the slowest host."""
     if latency.components and all(part.answered is not None for part in latency.components):
         return max(map(_slowest_ms, latency.components))
     low_ms, high_ms = 0.0, 1e9
@@ -132,28 +139,31 @@ def read(
     prometheus: str | None,
     since_days: float,
 ) -> TunedCluster:
-    """Read a cluster.
+    """Read a cluster from files, from Prometheus or from a preset.
 
-    files: logs and metrics of a cluster (see `read_cluster`), or at most one scenario file. Output
-        of ping and fio can be added to both.
-    preset: replaces the system of the files.
-    overrides: "KEY=VALUE" as for -p.
-    stalls: replace those in the files.
-    place: one of `places.PLACES`, or None.
-    prometheus, since_days: see `read_cluster`.
+    Args:
+        files: Either the logs and metrics of a cluster (see `read_cluster`) or at most one scenario
+            file. The output of ping and fio can be added in both cases.
+        preset: A preset to use instead of the system that the files describe.
+        overrides: "KEY=VALUE" strings as for -p.
+        stalls: Stalls to use instead of the stalls in the files.
+        place: One of `places.PLACES`, or None.
+        prometheus: The address of a Prometheus server that scrapes the members, or None.
+        since_days: The number of days of history to read from Prometheus.
 
-    Raises InputError for files that cannot be read or do not fit together.
+    Raises:
+        InputError: The files cannot be read or do not fit together.
     """
     paths = [os.fspath(path) for path in files]
     scenarios = [path for path in paths if path.endswith(".toml")]
     others = [path for path in paths if not path.endswith(".toml")]
     if len(scenarios) > 1:
-        raise InputError("a scenario must be the only one", source=scenarios[1])
+        raise InputError("is a second scenario file; give only one", source=scenarios[1])
     logs = [path for path in others if not _is_measurement(path)]
     if logs or prometheus:
         if scenarios:
-            other = logs[0] if logs else "a Prometheus"
-            problem = f"can only be combined with output of ping or fio, which {other} is not"
+            other = logs[0] if logs else "--prometheus"
+            problem = f"can only be combined with the output of ping or fio, not with {other}"
             raise InputError(problem, source=scenarios[0])
         contents = read_files(others, prometheus, since_days)
         return _of_files(contents, preset, overrides, stalls, place)
@@ -168,14 +178,18 @@ def read(
 
 
 def _is_measurement(path: str) -> bool:
-    """Return whether a file is nothing but output of ping or of fio."""
+    """Return whether a file contains only the output of ping or fio."""
     start = beginning(path)
     is_ping = pings.is_ping(start) and not any(map(_OF_CLUSTER.search, start.splitlines()))
     return is_ping or fio.is_fio(start)
 
 
 def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, Histogram | None]:
-    """Return a scenario with the latency of pings and the slowest disk of fio, and that disk."""
+    """Apply the latencies from ping and the slowest disk from fio to a scenario.
+
+    Returns:
+        The new scenario, and the sync durations of the slowest disk (None without fio output).
+    """
     links, disks = [], []
     for path in map(os.path.abspath, paths):
         file = load(locate(path, Origin(None), Path()))
@@ -199,20 +213,23 @@ def _of_files(
     files: Files, preset: str | None, overrides: Sequence[str], stalls: Stalls | None,
     place: str | None,
 ) -> TunedCluster:  # fmt: skip
-    """Return the cluster of logs and metrics. The other arguments are those of `read`."""
+    """Return the cluster that logs and metrics describe. See `read` for the other arguments."""
     system = preset or (place if place in places.WITH_PRESET and not files.hashicorp_logs else None)
     system = system or files.system
     declared = Scenario.preset(system or _ETCD).declared_settings
     needed = files.system if files.hashicorp_logs else None
     is_etcd = {places.TIMEOUT, "election-interval"} & declared.keys()
     if _FILES_OF.get((system or "").partition("-")[0]) != needed or not (needed or is_etcd):
-        problem = f"is another system than that of the files, {files.system or 'etcd'}; beside it, "
-        raise InputError(f"{problem}give only output of ping or fio", source=f"--preset {preset}")
+        problem = f"does not match the files, which are from {files.system or 'etcd'}; "
+        raise InputError(
+            f"{problem}omit it, or give only the output of ping or fio", source=f"--preset {preset}"
+        )
     heartbeat, timeout = settings.heartbeat_setting(declared), settings.election_setting(declared)
     names = {places.HEARTBEAT: heartbeat, places.TIMEOUT: timeout}
-    if is_etcd:  # PD has names of its own, but those of etcd stay valid beside its logs.
+    if is_etcd:  # Accept etcd's setting names for PD too, although PD has its own names.
         overrides = [f"{names.get(key, key)}={x}" for key, x in map(split_override, overrides)]
-    # Each value is read by itself, as only the logs may have the other one that makes it valid.
+    # Parse the overrides without validating them together, because a value may be valid only in
+    # combination with a value from the logs.
     with settings.of_preset(system or _ETCD):
         typed = {key: x for layer in from_overrides(overrides) for key, x in layer.values.items()}
     present = {
@@ -229,9 +246,11 @@ def _of_files(
 def of_steady(
     scenario: Scenario, stalls: Stalls | None, place: str | None, *, needs_stalls: bool = True
 ) -> TunedCluster:
-    """Return the cluster of a scenario, with its repeated stalls of the leader or the given ones.
+    """Return the cluster that a scenario describes.
 
-    Raises InputError if it has none, unless `needs_stalls` is false or `stalls` has a rate of 0.
+    The cluster gets the given `stalls` or, if they are None, the repeated leader stalls of the
+    scenario. Raises InputError if there are no stalls, unless `needs_stalls` is false or `stalls`
+    has a rate of 0.
     """
     name = settings.election_setting(scenario.declared_settings)
     is_given = name in scenario.given_settings or scenario.is_given(ELECTION)
@@ -248,7 +267,7 @@ def of_steady(
     elif stalls is not None or not (needs_stalls or any(map(is_stall, scenario.scenario.event))):
         return cluster
     rates = of_scenario(scenario)
-    # All other events are left out, also when the answer is checked.
+    # Keep only the stalls, so that a user who checks the recommendation simulates the same events.
     written = zip(scenario.value(_EVENTS), scenario.scenario.event, strict=True)
     events = [table for table, event in written if is_stall(event)]
     scenario = for_long(scenario, events, sum(rate.per_day(0.0) for rate in rates))
@@ -256,12 +275,16 @@ def of_steady(
 
 
 def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple[Scenario, bool]:
-    """Return a scenario with the defaults and leases of its place, and whether it is Kubernetes.
+    """Apply the default settings and the client leases of a place, such as k3s, to a scenario.
 
-    Raises InputError if the scenario lacks the settings of etcd that are pasted there.
+    Returns:
+        The new scenario, and whether the cluster stores Kubernetes leases.
+
+    Raises:
+        InputError: The place needs etcd's settings, but the scenario describes another system.
     """
     if place not in (None, "flags") and places.TIMEOUT not in scenario.settings:
-        problem = f"needs a cluster of etcd, not {scenario.system or 'one without a preset'}"
+        problem = f"needs an etcd cluster, not {scenario.system or 'one without a preset'}"
         raise InputError(f"--for {place} {problem}")
     stated = scenario.given_settings
     defaults: dict[str, Any] = {}
@@ -270,7 +293,8 @@ def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple
     elif place == "openshift":
         defaults = dict(places.PROFILES[places.profile_of(scenario.settings)])
     both = {**defaults, **stated}
-    # If etcd would refuse a default beside what is given, the user has changed that one, too.
+    # Skip the defaults if etcd would reject them together with the given settings. In that case,
+    # the user must have changed the other setting too.
     if defaults and both[places.TIMEOUT] >= HEARTBEATS * both[places.HEARTBEAT]:
         scenario = scenario.replace(**both) if both != scenario.settings else scenario
     is_distribution = place in places.KUBERNETES or scenario.system in places.WITH_PRESET
@@ -284,7 +308,7 @@ def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple
 
 
 def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -> Scenario:
-    """Return a scenario with only these events, and with enough trials for their rate."""
+    """Return a month-long scenario with only the given events and enough trials for their rate."""
     trials = round(_CHECKED_STALLS / per_day / MONTH_DAYS)
     long = steady(scenario, events, TRIAL_MS)
     return long.replace(trials=max(_TRIALS_MIN, min(_TRIALS_MAX, trials)))
@@ -295,7 +319,8 @@ def of_data(
 ) -> TunedCluster:
     """Return the cluster that logs, metrics and pings describe.
 
-    Raises InputError as `cluster_scenario` does, and for metrics that lack a series.
+    Raises InputError if the cluster has fewer than three members, or if the metrics lack a
+    necessary series.
     """
     scenario = cluster_scenario(data, overrides)
     typed = {settings.whole_key(split_override(text)[0]) for text in overrides}
@@ -316,16 +341,18 @@ def of_data(
     cluster = replace(
         cluster, source=source, known=known, place=place, is_kubernetes=is_kubernetes, data=data
     )
-    # The elections of these findings are not simulated, and a shorter timeout would add to them.
+    # Do not shorten the timeout after these findings. The elections that they cause are not
+    # simulated, and a shorter timeout would make them more frequent.
     if {finding.kind for finding in cluster.findings} & {"member loses leader", "no pre-vote"}:
         cluster = replace(cluster, evidence=replace(cluster.evidence, against_shorter="cause"))
     return cluster
 
 
 def cluster_scenario(data: ClusterData, overrides: Sequence[str] = ()) -> Scenario:
-    """Return the scenario of a cluster as it is now, with some overrides.
+    """Return the scenario for a cluster's current state, with the overrides applied.
 
-    Raises InputError for fewer than three members, which cannot replace a crashed leader.
+    Raises InputError if the cluster has fewer than three members, because it then cannot replace a
+    crashed leader.
     """
     has_size = any(split_override(text)[0] == "cluster.nodes" for text in overrides)
     if len(data.members) < 3 and not has_size:
@@ -336,12 +363,14 @@ def cluster_scenario(data: ClusterData, overrides: Sequence[str] = ()) -> Scenar
 
 
 def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
-    """Return what the logs tell of needless elections with a timeout, by default their own."""
+    """Return the evidence about needless elections at a timeout, by default the cluster's own."""
     timeout_ms = timeout_ms or data.election_ms or math.inf
-    # An election under a shorter timeout says nothing about this one; its stall's length does.
+    # Ignore elections that happened with a shorter timeout. For the current timeout, only the
+    # lengths of their stalls matter.
     counted = [x for x in data.elections if x.timeout_ms >= timeout_ms or not data.timeout_changed]
     explained, unexplained = needless(counted)
-    # As many as were explained may be stalls, too, that left no line.
+    # Some stalls leave no log line. For each explained election, attribute one unexplained election
+    # to a stall as well.
     by_stalls = explained + min(explained, unexplained)
     long_s = [x.end_s for x in data.stalls if x.paused_ms(data.interval_ms) > timeout_ms]
     troubles_s = long_s + [x.at_s for x in counted if x.cause == "stall" or x.is_unexplained]
@@ -351,7 +380,7 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
     if data.lease_ms is not None:
         against_shorter = "unseen"
     elif data.timeout_changed and data.stalls_from == "metrics":
-        against_shorter = "changed"  # The lengths of the earlier stalls rest on an assumption.
+        against_shorter = "changed"  # The earlier stall lengths rest on an assumed timeout.
     return Evidence(
         days=days,
         by_stalls=by_stalls,

@@ -1,4 +1,4 @@
-"""Where people set the options of etcd, and what each place implies about their cluster."""
+"""The places where etcd can be configured, and what each place implies about the cluster."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ HEARTBEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
 
 PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
 KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
-"""The places that only a cluster of Kubernetes has."""
+"""The places that imply that the etcd cluster belongs to Kubernetes."""
 WITH_PRESET = ("k3s", "rke2")
 """The places that take their defaults from the preset of the same name."""
 
@@ -23,13 +23,14 @@ OPENSHIFT_LEASE = {
     "clients.renew_ms": 26_000,
     "clients.deadline_ms": 107_000,
     "clients.expires_ms": 137_000,
-    "clients.retry_ms": 41_600,  # On average, client-go waits 1.6 times the period between looks.
+    "clients.retry_ms": 41_600,  # On average, client-go waits 1.6 retry periods between attempts.
 }
-"""OpenShift's operators have longer leases than Kubernetes (library-go, leaderelection)."""
+"""The lease timings of OpenShift's operators, which are longer than the Kubernetes defaults
+(source: library-go, leaderelection)."""
 
 
 def texts(settings: Mapping[str, int]) -> dict[str, str]:
-    """Return settings of etcd for each place that can have them, ready to paste."""
+    """Return a ready-to-paste configuration snippet with etcd's settings for each place."""
 
     def lines(form: str) -> str:
         return "\n".join(form.format(name=name, value=value) for name, value in settings.items())
@@ -56,7 +57,9 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 
 
 def profile_of(settings: Mapping[str, float]) -> str:
-    """Return the shortest profile of OpenShift that is not shorter than the settings in any way, or
-    else the longest one."""
+    """Return the fastest OpenShift profile whose values are all at least as long as the settings.
+
+    If no profile qualifies, return the slowest profile.
+    """
     fits = (x for x, own in PROFILES.items() if all(own[key] >= settings[key] for key in own))
     return next(fits, [*PROFILES][-1])

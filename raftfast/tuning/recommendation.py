@@ -1,4 +1,4 @@
-"""Finds the setting of a system that gives the shortest failover at an accepted price."""
+"""Finds the setting that gives the fastest failover with acceptably few needless elections."""
 
 from __future__ import annotations
 
@@ -28,34 +28,48 @@ from .stall_rates import counted_per_day
 GOALS = ("failover", "availability")
 
 _FEW = 20
-"""If a setting has at most this many values, as raft_multiplier does, the table shows the value
-below the recommended one. Otherwise it shows half of the recommended value."""
+"""The number of candidate values up to which the table shows the neighbours of the recommended
+value, as it does for raft_multiplier. With more values, the table shows half of the recommended
+value instead."""
 _SAME = 0.2
-"""An option that differs from the current one by less than this share is left out of the table."""
+"""The relative difference from the current value below which an option is left out of the table."""
 _STEP = 0.15
-"""Shares by which a timeout is changed until clients keep their leases."""
+"""The share by which the timeout is changed in each step until clients keep their leases."""
 _STEPS = 8
-"""Settings between the shortest and the longest timeout that are tried for "availability"."""
+"""The number of steps from the shortest to the longest timeout for the goal "availability"."""
 _SURVIVED_MAX_MS = 100_000
 _KUBERNETES_LOST_PER_MONTH = 1 / 12
 _KUBERNETES_MARGIN = 1.2
-"""Unless the user sets a limit, a longer timeout may cost Kubernetes one more lease a year than the
-current one, plus this margin for chance."""
+"""The factor that allows for random variation when lost Kubernetes leases are compared. Unless the
+user sets a limit, a longer timeout may lose this many times as many leases as the current timeout,
+plus one lease per year."""
 
 
 @dataclass(frozen=True)
 class Objective:
     """The goal and the limits for a recommendation.
 
-    goal: "failover" is the shortest failover with at most `needless_per_month` changes of leader
-        without a crash; "availability" is the least time without a working leader.
+    Attributes:
+        goal: "failover" finds the fastest failover that causes at most `needless_per_month`
+            needless elections. "availability" minimises the time without a working leader.
+        needless_per_month: The acceptable number of leader changes per month without a crash.
+        crashes_per_month: The expected number of leader crashes per month.
+        lost_leases_per_month: The acceptable number of times per month that a client loses its
+            lease. Timeouts that exceed this limit are ruled out, unless all timeouts exceed it.
+
+    Raises:
+        InputError: The goal is unknown or a rate is negative.
+
+    Example:
+        >>> advice = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=500, needless_per_month=2)
+        >>> advice.objective == Objective(needless_per_month=2)
+        True
     """
 
     goal: str = "failover"
     needless_per_month: float = 1.0
     crashes_per_month: float = 1.0
     lost_leases_per_month: float = math.inf
-    """Timeouts that cost a client its lease more often are ruled out, unless all do."""
 
     def __post_init__(self) -> None:
         if self.goal not in GOALS:
@@ -67,23 +81,42 @@ class Objective:
 
 @dataclass(frozen=True)
 class Option:
-    """One choice of the settings, and what to expect of it."""
+    """One possible choice of settings for a cluster, with its expected results.
+
+    Attributes:
+        settings: The values of the system's settings, keyed by name.
+        timeout_ms: The shortest election timeout that a server can draw with these settings.
+        expectation: The expected failover times and rates with these settings.
+
+    Example:
+        >>> option = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=500).current
+        >>> option.settings
+        {'heartbeat-interval': 100, 'election-timeout': 1000}
+    """
 
     settings: Mapping[str, Any]
     timeout_ms: float
-    """The shortest election timeout of a server."""
     expectation: Expectation
 
 
 @dataclass(frozen=True, repr=False)
 class Recommendation(Displayed):
-    """The recommended option, the current one, and some others with shorter and longer timeouts.
+    """The recommended settings, the current settings, and some alternatives.
 
-    varied: the settings that tell the options apart. The last one decides the election timeout.
-    current: the settings that the cluster has, or is assumed to have (see `present`).
-    decision: why `best` is recommended.
-    wanted: the option that would be recommended if leases did not matter, if that is another one.
-    lowest, highest: the bounds of the search.
+    Attributes:
+        objective: The goal and the limits that were used.
+        cluster: The cluster that was simulated.
+        varied: The names of the settings in which the options differ. The last of these settings
+            controls the election timeout.
+        best: The recommended option.
+        current: The option that the cluster has or is assumed to have (see `present`).
+        others: Alternatives with shorter and longer timeouts.
+        decision: The recommended value and the reason for it.
+        wanted: The option that would be recommended if lost leases did not matter, or None if that
+            option is `best`.
+        lowest: The lower bound of the search.
+        highest: The upper bound of the search.
+        is_possible: Whether any timeout meets the limit on needless elections.
 
     Example:
         >>> tune(demo=True).reason
@@ -101,10 +134,9 @@ class Recommendation(Displayed):
     lowest: Bound
     highest: Bound
     is_possible: bool
-    """Whether any timeout keeps needless elections as rare as was asked."""
 
     def __repr__(self) -> str:
-        """One line with the recommended settings and what to expect of them."""
+        """Return one line with the recommended settings and their expected results."""
         best = self.best.expectation
         settings = ", ".join(f"{name} {self.best.settings[name]}" for name in self.varied)
         needless = f", {best.needless_per_month:.2g} needless elections a month" * self.has_rates
@@ -113,12 +145,12 @@ class Recommendation(Displayed):
 
     @property
     def present(self) -> Option | None:
-        """The current option if the user or the logs have told it; None if it is assumed."""
+        """The current option if the user or the logs gave its timeout, or None if it is assumed."""
         return None if self.cluster.source == "default" else self.current
 
     @property
     def reason(self) -> Reason:
-        """Why `best` is recommended."""
+        """The reason why `best` is recommended, such as "longer" or "keep"."""
         return self.decision.reason
 
     @property
@@ -128,7 +160,7 @@ class Recommendation(Displayed):
 
     @property
     def has_rates(self) -> bool:
-        """Whether the data tell how often leaders stall. Only then do options have rates."""
+        """Whether the rate of stalls is known. Otherwise, the options' rates are meaningless."""
         return self.cluster.evidence.tells_rate(self.objective.needless_per_month)
 
     @property
@@ -138,37 +170,40 @@ class Recommendation(Displayed):
 
     @property
     def longest_ms(self) -> float:
-        """The longest timeout that was considered."""
+        """The longest timeout that was considered, in ms."""
         return self.highest.timeout_ms
 
     @property
     def preset(self) -> str:
-        """The system, by the name of its preset."""
+        """The name of the system's preset."""
         return self.cluster.scenario.system
 
     @property
     def data(self) -> ClusterData | None:
-        """The facts from logs and metrics; None if there are none."""
+        """The facts from logs and metrics, or None if no logs or metrics were given."""
         return self.cluster.data
 
     @property
     def stalls_per_month(self) -> float:
-        """How often a leader stalls, for however short a time."""
+        """The number of leader stalls per month, including very short stalls."""
         return MONTH_DAYS * sum(rate.per_day(0.0) for rate in self.cluster.stalls)
 
     @property
     def longest_stall_ms(self) -> float:
-        """The longest in the logs; infinite if there are no logs."""
+        """The length in ms of the longest stall in the logs, or infinity if there are no logs."""
         logs = self.cluster.logs
         return max((stall.length_ms for stall in logs.stalls), default=0.0) if logs else math.inf
 
     @property
     def counted_per_month(self) -> tuple[float, float] | None:
-        """95 % interval of the needless elections with `best` if only stalls in the logs count, and
-        not a continuation to longer ones; None if there are no logs."""
+        """The 95 % confidence interval of the needless elections per month with `best`.
+
+        The interval counts only the stalls in the logs, without extrapolating to longer stalls. It
+        is None if there are no logs.
+        """
         if self.cluster.logs is None:
             return None
-        # As many stalls are longer than this as cost a leadership.
+        # Find the stall length that is exceeded exactly as often as needless elections happen.
         rate = self.cluster.stalls[0]
         per_day = self.best.expectation.needless_per_month / MONTH_DAYS
         lengths_ms = range(_SURVIVED_MAX_MS)
@@ -178,43 +213,58 @@ class Recommendation(Displayed):
 
     @property
     def reached(self) -> bool:
-        """Whether `best` keeps needless elections as rare as was asked."""
+        """Whether `best` meets the limit on needless elections."""
         is_rare = self.best.expectation.needless_per_month <= self.objective.needless_per_month
         return is_rare and self.has_rates and self.reason != "unexplained"
 
     @property
     def is_new(self) -> bool:
-        """Whether the best settings differ from the current ones."""
+        """Whether the recommended settings differ from the current settings."""
         return self.best.settings != self.current.settings
 
     @property
     def options(self) -> list[Option]:
-        """All of them, each once, from short to long timeouts."""
+        """All options without duplicates, sorted from the shortest to the longest timeout."""
         options = {x.timeout_ms: x for x in (*self.others, self.current, self.best)}
         shown = [options[timeout_ms] for timeout_ms in sorted(options)]
-        # Only the heartbeat interval may have changed.
+        # `best` replaces `current` above if the two differ only in the heartbeat interval.
         return shown if self.current in shown else [self.current, *shown]
 
     def rows(self) -> list[dict[str, Any]]:
-        """A flat dict for each option, as for a data frame."""
+        """Return the options as rows, for example to build a data frame.
+
+        Returns:
+            One dict per option, with its settings, its expected results and the flag "recommended".
+        """
         rows = []
         for option in self.options:
             row = {**option.settings, **self.expected(option), "recommended": option == self.best}
-            # Newer columns come last, for programs that count those of the CSV.
+            # Put newer columns last, because programs may read the CSV columns by position.
             for name in ("leaseless_ms_per_month", "leaderless"):
                 row[name] = row.pop(name)
             rows.append(row)
         return rows
 
     def expected(self, option: Option) -> dict[str, float | None]:
-        """Return the expectation of an option by name; its rates are None without `has_rates`."""
+        """Return the expected results of an option as a dict.
+
+        Args:
+            option: One of the `options`.
+
+        Returns:
+            The fields of the option's `Expectation`, keyed by name. The monthly rates are None if
+            `has_rates` is false.
+        """
         values = vars(option.expectation).items()
         return {k: x if self.has_rates or not k.endswith("_per_month") else None for k, x in values}
 
     @property
     def text(self) -> dict[str, str]:
-        """The recommended settings to paste, as "flags", "environment" or "configuration"; those of
-        etcd also for other places that have them."""
+        """The recommended settings as ready-to-paste snippets, keyed by format.
+
+        The formats are "flags", "environment" or "configuration", depending on the system. For
+        etcd, there are also snippets for places such as "kubeadm" and "k3s".
+        """
         values = self.best.settings
         if ELECTION in values:
             lines = (f"{key} = {inline(values[key])}" for key in self.varied)
@@ -224,16 +274,17 @@ class Recommendation(Displayed):
 
 
 class _Search:
-    """Simulates the choices of a cluster, each once and only as exactly as needed.
+    """Simulates each value of the timeout setting at most once, and only as precisely as needed.
 
-    None stands for the current settings, and a number for the choice with that value.
+    The methods take a value of the setting, or None for the current settings.
     """
 
     def __init__(
         self, cluster: TunedCluster, objective: Objective, progress: Progress | None
     ) -> None:
         self.cluster, self.objective, self._progress = cluster, objective, progress
-        # Each option has its own events, and reading these takes longer than simulating them.
+        # Remove the events. Each option gets its own events, and parsing the original events would
+        # take longer than the simulation.
         self._scenario = cluster.scenario.replace(**{"scenario.event": []})
         kind = Profiles if cluster.place == "openshift" else Choices
         self._round_trip_ms = cluster.round_trip_ms
@@ -251,12 +302,12 @@ class _Search:
 
     def _report(self) -> None:
         if self._progress:
-            # The search halves the range of values; then, the options are simulated again.
+            # Estimate the total as the steps of a binary search plus the options in the table.
             done = next(self._simulated)
             self._progress(done, max(done, len(self.choices.values).bit_length() + 6))
 
     def stalling(self, value: int | None) -> Stalling:
-        """Return the running cluster with a value."""
+        """Return the simulation of the cluster's stalls for a candidate value."""
         if (key := self._key(value)) not in self._stallings:
             self._report()
             scenario, stalls = self._scenario_of(key), self.cluster.stalls
@@ -264,7 +315,7 @@ class _Search:
         return self._stallings[key]
 
     def option(self, value: int | None) -> Option:
-        """Return what to expect of a value."""
+        """Return the settings and the expected results for a candidate value."""
         if (key := self._key(value)) not in self._options:
             self._report()
             scenario = self._scenario_of(key)
@@ -275,14 +326,15 @@ class _Search:
 
     @property
     def start(self) -> int:
-        """The current value; or if that must change, the nearest choice that is not shorter."""
+        """The current value or, if it must change, the nearest allowed value that is not
+        shorter."""
         values, current = self.choices.values, self.choices.current
         if not self.choices.must_change:
             return current
         return values[min(bisect_left(values, current), len(values) - 1)]
 
     def decision(self) -> Decision:
-        """Return the decision for the goal, whatever that costs clients with a lease."""
+        """Return the decision for the goal, ignoring its effect on client leases."""
         values, evidence = self.choices.values, self.cluster.evidence
         accepted = self.objective.needless_per_month
         if self.objective.goal == "availability" and evidence.tells_rate(accepted):
@@ -305,9 +357,9 @@ class _Search:
         return decision
 
     def with_leases(self, decision: Decision) -> Decision:
-        """Return about the nearest timeout to a decision that loses leases rarely enough.
+        """Adjust a decision to a nearby timeout that meets the limit on lost leases.
 
-        That is a shorter one if possible. If none does, the decision stays.
+        Shorter timeouts are tried first. If no timeout meets the limit, the decision is unchanged.
         """
         values, limit = self.choices.values, self.objective.lost_leases_per_month
         if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
@@ -331,13 +383,13 @@ class _Search:
         return self.option(value).expectation.lost_leases_per_month or 0.0
 
     def _towards(self, value: int, end: int) -> int:
-        """Return a choice that is one step closer to `end`, or `end` itself."""
+        """Return an allowed value that is one step closer to `end`, or `end` itself."""
         between = [x for x in self.choices.values if min(value, end) < x < max(value, end)]
         wanted = value * (1 + math.copysign(_STEP, end - value))
         return min([*between, end], key=lambda choice: abs(choice - wanted))
 
     def others(self, decision: Decision) -> set[int]:
-        """Return the values to show beside the current and the recommended one."""
+        """Return the values to show in addition to the current and the recommended value."""
         choices, value = self.choices, decision.value
         values = choices.values
         if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
@@ -352,7 +404,7 @@ class _Search:
             if values[0] <= wanted <= values[-1]
             and not math.isclose(wanted, choices.current, rel_tol=same)
         }
-        # The answer then names the longest timeout, so the table must show what that would give.
+        # In these cases, the report mentions the longest timeout, so the table must include it.
         if decision.reason == "stalls" or decision.shortfall == "upper bound":
             others.add(values[-1])
         return others - {value, choices.current}
@@ -361,9 +413,10 @@ class _Search:
 def recommend(
     cluster: TunedCluster, objective: Objective, progress: Progress | None = None
 ) -> Recommendation:
-    """Recommend the setting that decides the election timeout.
+    """Recommend a value for the setting that controls the election timeout.
 
-    The heartbeat interval changes only if a round trip is longer, or with a profile of OpenShift.
+    The heartbeat interval changes only if it is shorter than a round trip, or as part of an
+    OpenShift profile.
     """
     search = _Search(cluster, objective, progress)
     choices, unlimited = search.choices, search.decision()

@@ -1,4 +1,5 @@
-"""How often leaders stall for longer than a given time, also for longer than was ever seen."""
+"""Estimates how often leaders stall for longer than a given time, even beyond the observed
+stalls."""
 
 from __future__ import annotations
 
@@ -11,6 +12,7 @@ import numpy as np
 
 from .._util.array_types import Floats
 from .._util.units import DAY_MS
+from .._util.wording import joined
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.distribution_table import share_above
@@ -20,51 +22,54 @@ from ..scenarios.schema import Event
 
 _STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3
-"""The shortest stall that matters, in heartbeat intervals. Shorter stalls cost no election with any
-timeout, and say nothing about long stalls."""
+"""The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no election with
+any timeout, and are no evidence about long stalls."""
 _TAIL = 10
-"""The tail is estimated from at most this many of the longest stalls."""
+"""The maximum number of longest stalls from which the tail of the distribution is estimated."""
 _NEAR = 3
-"""A stall that is shorter than the longest one by this factor may have another cause, so it does
-not count for the tail."""
+"""The largest ratio between the longest stall and any other stall that is used to estimate the
+tail. A much shorter stall may have a different cause."""
 _LOGGED_LEASES = 3
 _SOME_MS = 1e-6
-"""A length that every stall exceeds."""
+"""A tiny length in ms that every stall exceeds."""
 _GROUPS = 50
 _GRID = 500
 
 
 Stalls = tuple[float, tuple[float, float]]
-"""The number of stalls a day, and their shortest and longest length in ms. All lengths in between
+"""The number of stalls per day, and their shortest and longest length in ms. All lengths in between
 are equally likely."""
 
 
 @dataclass(frozen=True)
 class StallRate:
-    """One kind of stall: `per_day(ms)` is how many a day last longer than `ms`.
+    """The rate of one kind of stall.
 
-    `do` is the event of a scenario that simulates it.
+    Attributes:
+        do: The scenario event that simulates this kind of stall, such as "pause".
+        per_day: A function that returns how many stalls per day last longer than a given time in
+            ms.
     """
 
     do: str
     per_day: Callable[[float], float]
 
     def total_below(self, ms: float) -> float:
-        """How long the stalls shorter than `ms` last in all, in ms a day."""
+        """Return the total duration of the stalls that are shorter than `ms`, in ms per day."""
         grid = np.linspace(0.0, ms, _GRID)
         rates = np.array([self.per_day(x) for x in grid]) - self.per_day(ms)
         return float((rates[1:] + rates[:-1]).sum() / 2 * (grid[1] - grid[0]))
 
     def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
-        """The event of a scenario for stalls longer than `low_ms`, with the `lengths` of these."""
+        """Return a scenario event for the stalls longer than `low_ms`, capped at `high_ms`."""
         every_ms = round(DAY_MS / self.per_day(low_ms), 3)
         lengths = self.lengths(low_ms, high_ms, groups)
         return {"do": self.do, "who": "leader", "every_ms": every_ms, "for_ms": lengths}
 
     def lengths(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
-        """The distribution of stalls longer than `low_ms`, as in a scenario.
+        """Return the length distribution of the stalls longer than `low_ms`, in scenario format.
 
-        Those longer than `high_ms` are as long as that.
+        Stalls that are longer than `high_ms` are shortened to `high_ms`.
         """
         grid = np.geomspace(max(low_ms, 1.0), high_ms, groups + 1)[1:].tolist()
         ends = [low_ms, *(float(f"{ms:.4g}") for ms in grid)]
@@ -76,18 +81,23 @@ class StallRate:
 
 
 def of_cluster(data: ClusterData) -> StallRate:
-    """The stalls in the logs of a cluster, continued beyond the longest one.
+    """Return the rate of the stalls in a cluster's logs, extrapolated beyond the longest stall.
 
-    Where there are stalls, they count. Beyond, the rate is at least that of a Pareto distribution
-    through the longest ones, averaged over all exponents that fit them: the fewer they are, the
-    heavier the tail. If there are none, one is assumed that was just too short to matter.
+    The rate is never lower than the observed rate. For long stalls, the rate follows a Pareto
+    distribution that is fitted to the longest observed stalls and averaged over all plausible
+    exponents. Fewer observed stalls therefore give a heavier tail. If the logs have no stall that
+    is long enough to matter, one stall just below that length is assumed.
 
     Many stalls that cause an election leave no line in the log. So for each election that a logged
-    stall explains, one election without a known cause counts as a stall of a similar length. One
-    more counts with the shortest such length, but not for the tail. The rest may have any cause.
-    With hashicorp/raft, a step-down without a logged length counts as the shortest unlogged stall.
+    stall explains, one unexplained election counts as a stall of similar length. One further
+    unexplained election counts as a stall of the shortest such length, but is not used to fit the
+    tail. The remaining unexplained elections are ignored, because they could have any cause.
 
-    Raises InputError if no log of a leader is there, so that nothing is known of stalls.
+    For hashicorp/raft, a step-down without a logged length counts as the shortest stall that would
+    not have been logged.
+
+    Raises:
+        InputError: There is no log of a leader, so nothing is known about stalls.
     """
     seen, days = _observed(data)
     explained, unexplained = data.needless
@@ -104,7 +114,7 @@ def of_cluster(data: ClusterData) -> StallRate:
     lengths = np.sort([*seen, *hidden])
     longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / _NEAR)]
     start = longest[0] if longest else least_ms
-    # A gamma distribution of the exponent, 1 and 1 before the data, gives this average.
+    # The average follows from a Gamma(1, 1) prior on the Pareto exponent.
     count, logarithms = max(1, len(longest)), 1 + float(np.log(np.divide(longest, start)).sum())
     all_lengths = np.sort([*lengths, *doubtful])
 
@@ -118,13 +128,15 @@ def of_cluster(data: ClusterData) -> StallRate:
 
 
 def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
-    """The exact 95 % interval of how many stalls a day last longer than `ms`.
+    """Return the exact 95 % confidence interval of the number of stalls per day longer than `ms`.
 
-    It assumes that stalls are independent, but nothing about their lengths. An election without a
-    known cause counts as a stall that was longer than the election timeout. Whether it was also
-    longer than a higher `ms` is unknown: then, it only raises the upper end.
+    The interval assumes that stalls are independent, but assumes nothing about their lengths. An
+    election without a known cause counts as a stall that was longer than the election timeout. If
+    `ms` exceeds that timeout, the stall may or may not have been longer than `ms`, so the election
+    raises only the upper end of the interval.
 
-    Raises InputError if no log of a leader is there.
+    Raises:
+        InputError: There is no log of a leader.
     """
     seen, days = _observed(data)
     timeouts_ms = [election.timeout_ms for election in data.elections if election.is_unexplained]
@@ -135,9 +147,10 @@ def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
 
 
 def _mean_with(count: int, chance: float) -> float:
-    """Return the mean of a Poisson number that is at least `count` with this chance.
+    """Return the mean at which a Poisson variable reaches `count` with probability `chance`.
 
-    That is a quantile of the gamma distribution, but to import scipy takes longer than to tune.
+    The result is a quantile of the gamma distribution. It is computed here because importing scipy
+    would take longer than the whole tuning.
     """
     smaller = np.arange(count)
     factorials = np.cumsum(np.log(np.maximum(smaller, 1)))
@@ -150,7 +163,7 @@ def _mean_with(count: int, chance: float) -> float:
 
 
 def _observed(data: ClusterData) -> tuple[Floats, float]:
-    """Return the lengths of stalls, ascending, and days."""
+    """Return the stall lengths in ms in ascending order, and the number of observed days."""
     if not data.leader_days:
         problem = "no log of a leader; give the logs and /metrics pages of all members"
         raise InputError(data.lack or problem)
@@ -158,20 +171,20 @@ def _observed(data: ClusterData) -> tuple[Floats, float]:
 
 
 def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
-    """Stalls at a known rate, whose length has a known distribution."""
+    """Return the `StallRate` for a known number of stalls per day and a length distribution."""
     return StallRate(do, lambda ms: per_day * share_above(length, max(ms, _SOME_MS)))
 
 
 def is_stall(event: Event) -> bool:
-    """Whether an event of a scenario is a repeated stall of the leader."""
+    """Return whether a scenario event is a repeated stall of the leader."""
     is_repeated = event.every_ms is not None and event.for_ms is not None
     return is_repeated and event.do in _STALLS and event.who == "leader"
 
 
 def of_scenario(scenario: Scenario) -> list[StallRate]:
-    """The repeated stalls of the leader in a scenario.
+    """Return the rate of each repeated leader stall in a scenario.
 
-    Raises InputError if there are none.
+    Raises InputError if the scenario has no such stall.
     """
     rates = [
         of_distribution(event.do, DAY_MS / event.every_ms, event.for_ms)
@@ -179,6 +192,6 @@ def of_scenario(scenario: Scenario) -> list[StallRate]:
         if is_stall(event) and event.every_ms and event.for_ms
     ]
     if not rates:
-        problem = 'has no stalls of the leader: an event with every_ms, for_ms, who = "leader" and '
-        raise InputError(f"{problem}do = {', '.join(_STALLS)}", key="scenario.event")
+        problem = 'has no stalls of the leader; add an event with every_ms, for_ms, who = "leader" '
+        raise InputError(f"{problem}and do = {joined(_STALLS, 'or')}", key="scenario.event")
     return rates

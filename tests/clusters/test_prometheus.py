@@ -202,24 +202,24 @@ def reply(status: int, body: str, **headers: str) -> Answer:
 
 EMPTY = json.dumps({"status": "success", "data": {"resultType": "vector", "result": []}})
 BAD: dict[str, tuple[Answer, str]] = {
-    "a login": (reply(401, ""), "wants a login (401)"),
-    "a tenant": (reply(401, "no org id"), "wants a tenant; add ?X-Scope-OrgID=NAME"),
+    "a login": (reply(401, ""), "requires a login (401)"),
+    "a tenant": (reply(401, "no org id"), "requires a tenant; add ?X-Scope-OrgID=NAME"),
     "a redirect": (
         reply(302, "", Location="http://u:p@127.0.0.1:1/graph"),
-        "sends to another address; if it is right, give http://127.0.0.1:1/graph",
+        "redirects to another address; if you trust it, use http://127.0.0.1:1/graph",
     ),
     "half an answer": (
         reply(200, EMPTY, Content_Length="9999", Connection="close"),
-        "only a part of its answer",
+        "sent an incomplete response",
     ),
-    "a web page": (reply(200, "<html>"), "cannot be read: no answer of a Prometheus"),
+    "a web page": (reply(200, "<html>"), "cannot be read: not a Prometheus response"),
     "too busy": (reply(503, "busy"), "cannot be read: 503 Service Unavailable"),
     "an error": (
         reply(422, '{"status":"error","error":"query\\ntimed out"}'),
         "cannot be read: query timed out",
     ),
-    "no etcd": (reply(200, EMPTY), "has no metrics of etcd"),
-    "no HTTP": (lambda request: request.wfile.write(b"SSH-2.0\r\n"), "cannot be asked: "),
+    "no etcd": (reply(200, EMPTY), "has no etcd metrics"),
+    "no HTTP": (lambda request: request.wfile.write(b"SSH-2.0\r\n"), "cannot be queried: "),
 }
 
 
@@ -307,7 +307,7 @@ def test_a_slow_server(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("raftfast.clusters.prometheus._SILENT_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as server:  # It accepts, and says nothing.
         address = f"http://127.0.0.1:{server.getsockname()[1]}"
-        with pytest.raises(InputError, match=r"did not answer within 0\.1 s"):
+        with pytest.raises(InputError, match=r"did not respond within 0\.1 s"):
             read_cluster(prometheus=address)
 
 
@@ -315,7 +315,7 @@ def test_nobody_listens() -> None:
     address = f"http://admin:{PASSWORD}@127.0.0.1:{free_port()}"
     done = command("tune", "--prometheus", address)
     assert (done.returncode, done.stdout) == (2, "")
-    assert "cannot be asked: Connection refused" in done.stderr
+    assert "cannot be queried: Connection refused" in done.stderr
     assert PASSWORD not in done.stderr
 
 

@@ -254,7 +254,7 @@ def test_ping_in_russian(tmp_path: Path, encoding: str) -> None:
 
 def test_a_report_of_mtr_has_no_pings(tmp_path: Path) -> None:
     text = "HOST: a  Loss%  Snt  Last  Avg  Best  Wrst\n  1.|-- b  0.0%  10  4.4  41.4  4.3  99\n"
-    assert "with averages only; save the output of ping, or write 20.7" in str(
+    assert "with averages only; save the output of ping, or use 20.7 ms" in str(
         refusal({"ping": put(tmp_path, text)}, tmp_path)
     )
 

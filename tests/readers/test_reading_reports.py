@@ -51,7 +51,7 @@ def read(tmp_path, text, **options):
         (rows("{s}", "Failover [Sec]"), "in s"),
         (rows("{s}", "durationSeconds"), "in s"),
         (rows("{us}", "failover_micros_total"), "in µs"),
-        (rows("{us}", "# times in microseconds"), "the unit is that of the title"),
+        (rows("{us}", "# times in microseconds"), "the unit comes from the title"),
         (rows("{i},{us},us", "run,time,unit"), "in µs"),
         (rows("{i},{us}", "#,failover_us"), "in µs"),
         (rows("{us}", "March", '""', "failover", "us"), "in µs"),

@@ -111,21 +111,21 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
         "refused: fewer than 3 members are known, too few to replace a crashed leader; ",
     ),
     "metrics only": (PAGES, NO_LEADER),
-    "pings only": ([PING], "refused: no logs and no metrics; give those of all members"),
+    "pings only": ([PING], "refused: no logs or metrics found; give the logs or metrics of all"),
     "no metrics": (LOGS, f"{HISTORY}0.00024 days. {NO_PAGES}"),
     "an interrupted ping": ([*LOGS, PING.splitlines()[0]], "refused: d: has no ping replies; "),
     "pings instead of metrics": ([*LOGS, PING], "members, fast disks are assumed."),
     "no start": ([without("starting an etcd", log) for log in LOGS], HISTORY),
     "no start and no campaign": (
         [without("starting an etcd|candidate", log) for log in LOGS],
-        "No log has the start of a member. Assumed: etcd 3.5.",
+        "No log shows a member starting, so etcd 3.5 is assumed.",
     ),
     "a quiet month without a start": (
         [*map(rotated, MEMBERS), *PAGES],
         "0 stalls; ; 30 days. ",
     ),
     "a quiet month without a sign of the leader": ([*map(rotated, MEMBERS)], NO_LEADER),
-    "an empty file": ([""], f"refused: a: is empty, or no text; {WANTED}"),
+    "an empty file": ([""], f"refused: a: is empty or is not a text file; {WANTED}"),
     "an empty file beside others": ([*LOGS, "\n"], HISTORY),
     # Of several kinds.
     "members that differ": (
@@ -138,14 +138,14 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     ),
     "two clusters": (
         [*LOGS, other_cluster(LEADER)],
-        "refused: d: has no member in common with a; must be of the same cluster",
+        "refused: d: has no member in common with a; must be from the same cluster",
     ),
     "metrics of another cluster": ([*LOGS, other_cluster(PAGES[1])], "refused: d: has no member"),
     "a scenario and logs": (
         {"log": LEADER, "cluster.toml": 'preset = "etcd-3.5"'},
         "refused: cluster.toml: a scenario must be the only file",
     ),
-    "an empty folder": ([None], "refused: a: has no log or /metrics page of etcd in it"),
+    "an empty folder": ([None], "refused: a: contains no etcd log or /metrics page"),
     "each file twice": ([*LOGS, *LOGS], HISTORY),
     "metrics before and after a restart": (
         [*LOGS, *PAGES, re.sub(r"(?m)^(process_start.*)\..*", r"\1.1e9", PAGES[1])],
@@ -155,30 +155,30 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     "Consul 1.0": ([hashicorp("raft", 8300)], NO_LEADER),
     "Nomad and Vault": (
         [hashicorp("nomad.raft", 4647), hashicorp("storage.raft", 8201)],
-        "refused: b: is a log of Vault, and other files are not",
+        "refused: b: is a log of Vault, but other files are not",
     ),
     "nginx": (
         ['10.0.0.1 - - [17/Dec/2026:19:06:37 +0000] "GET / HTTP/1.1" 200 612 "-" "curl/8.5"\n'],
-        f"refused: a: has no lines of etcd; {WANTED}",
+        f"refused: a: has no etcd log lines; {WANTED}",
     ),
     "a Go program": (
         [entry(0, "ready").replace("mvcc/kvstore", "api/server")],
-        "has no lines of etcd",
+        "has no etcd log lines",
     ),
     "Docker Swarm": (
         ['time="2026-12-17T19:06:37Z" msg="raft.node: a1 elected leader b2 at term 2"\n'],
-        "refused: a: has no lines of etcd",
+        "refused: a: has no etcd log lines",
     ),
     "metrics of a Go program": (
         ["# TYPE go_threads gauge\ngo_threads 9\n"],
-        f"refused: a: has metrics, but not those of etcd; {WANTED}",
+        f"refused: a: has metrics, but none from etcd; {WANTED}",
     ),
     "a login page": (
         ["<!DOCTYPE html>\n<title>Sign in</title>"],
         f"refused: a: is a web page, perhaps a login or an error; {WANTED}",
     ),
-    "a binary file": ([b"\x7fELF" + bytes(range(256)) * 99], "refused: a: has no lines of etcd"),
-    "zeros": ([bytes(2**21)], "refused: a: is empty, or no text"),
+    "a binary file": ([b"\x7fELF" + bytes(range(256)) * 99], "refused: a: has no etcd log lines"),
+    "zeros": ([bytes(2**21)], "refused: a: is empty or is not a text file"),
     # Damaged, or written in another way.
     "the last lines cut off": ([log[:-200] for log in LOGS], HISTORY),
     "the first lines cut off": ([log[1000:] for log in LOGS], HISTORY),
@@ -186,7 +186,7 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     "a damaged file": ([b"\x1f\x8bnonsense"], "refused: a: is cut off or damaged; "),
     "a compressed file cut off": (
         [*LOGS, gzip.compress(LEADER.encode())[:-100]],
-        "refused: d: is cut off or damaged; copy it again, or give what can be unpacked of it",
+        "refused: d: is cut off or damaged; copy it again, or unpack the intact part yourself",
     ),
     "a clock set back": ([LOGS[0], shifted(LEADER, -1), LOGS[2]], "5 stalls; first, stall, trans"),
     "a clock set forward": ([LOGS[0], shifted(LEADER, 1), LOGS[2]], HISTORY),

@@ -153,7 +153,7 @@ def test_a_cluster_is_given_by_its_file_its_tables_or_as_a_scenario(tmp_path: Pa
     scenario, path = raftfast.Scenario.from_dict(tables), tmp_path / "cluster.toml"
     path.write_text(scenario.to_short_toml())
     assert len({repr(raftfast.tune(x)) for x in (tables, scenario, path, [str(path)])}) == 1
-    with pytest.raises(InputError, match="no files; must be logs"):
+    with pytest.raises(InputError, match="no input; give the logs"):
         raftfast.tune(tmp_path.glob("*.log"))
 
 
@@ -218,7 +218,7 @@ def test_settings_can_be_pasted_where_etcd_is_set():
     assert " Standard" in done.stdout and " Slower\n" in done.stdout
     consul = ["--preset", "consul", "--stalls", "1/day", "--stall-ms", "9"]
     done = command("tune", *consul, "--for", "k3s")
-    assert "--for k3s needs a cluster of etcd, not consul" in done.stderr
+    assert "--for k3s needs an etcd cluster, not consul" in done.stderr
 
 
 @pytest.mark.usefixtures("rough_rates")

@@ -1,4 +1,4 @@
-"""Runs trials on several workers: threads for compiled code, processes for Python."""
+"""Runs trials on several workers, which are threads for compiled code and processes for Python."""
 
 from __future__ import annotations
 
@@ -19,8 +19,11 @@ from .worker import ChunkResults, Worker
 
 
 class TrialsDone(int):
-    """A number of finished trials. `exact` adds the finished parts of those that are running, as a
-    trial of years can take minutes."""
+    """A number of finished trials.
+
+    The attribute `exact` also counts the finished fraction of each running trial, because a trial
+    that simulates years can take minutes.
+    """
 
     exact: float
 
@@ -31,7 +34,7 @@ _PROCESS_MIN_TRIALS = 2000
 
 @dataclass(frozen=True)
 class Batch:
-    """The result of a batch: its columns, its duration, and the number of events handled."""
+    """The results of a batch of trials, with its duration and the number of events handled."""
 
     columns: Columns
     elapsed_s: float
@@ -51,8 +54,9 @@ def run_batch(
 ) -> Batch:
     """Run trials 0 to trials - 1. The columns and events do not depend on `jobs` or `engine`.
 
-    `onto` holds the results of the first trials: only the others are run, and added to it. Raises
-    RunError if a trial exceeds a limit, and KeyboardInterrupt soon after Ctrl-C.
+    If `onto` already holds the results of the first trials, only the remaining trials are run and
+    added to it. Raises RunError if a trial exceeds a limit, and KeyboardInterrupt soon after
+    Ctrl-C.
     """
     engine = engine or engines.name()
     columns = Columns() if onto is None else onto
@@ -70,7 +74,7 @@ def run_batch(
         if workers == 1:
             chunks = _run_chunks(Chunks(trials, columns.trials), Worker(config, engine), seed)
         else:
-            from .processes import run_processes  # imports what most runs do not need
+            from .processes import run_processes  # Most runs do not need its imports.
 
             chunks = run_processes(config, engine, seed, range(columns.trials, trials), workers)
         events = done = 0
@@ -84,25 +88,32 @@ def run_batch(
 
 
 def _suits_processes(config: EngineConfig) -> bool:
-    """Only forked processes have a C function at the same address."""
+    """Return whether worker processes can call the strategy.
+
+    A C function has the same address in another process only if that process was forked.
+    """
     return config.strategy.kind != constants.STRATEGY_C or cores.start_method() == "fork"
 
 
 class Chunks:
-    """Distributes the trials from `first` on to workers, in chunks of about CHUNK_SECONDS.
+    """Distributes trials to workers in chunks that take about CHUNK_SECONDS, starting at `first`.
 
-    No chunk crosses a multiple of CHUNK_MAX, as the summary reads the trials in such steps.
+    No chunk crosses a multiple of CHUNK_MAX, because the summary reads the trials in blocks of that
+    size.
     """
 
     def __init__(self, trials: int, first: int = 0) -> None:
         self.trials = trials
         self.next = first
         self.lock = threading.Lock()
-        # In a short run, fresh memory for large chunks would cost more than they save.
+        # Use small chunks in a short run, where allocating large chunks costs more than it saves.
         self.size_max = CHUNK_MAX if trials - first >= 100 * CHUNK_MAX else BLOCK
 
     def take(self, rate: float) -> tuple[int, int]:
-        """The next (first, count) for a worker that runs `rate` trials/s; count is 0 at the end."""
+        """Return the next (first, count) for a worker that runs `rate` trials per second.
+
+        The count is 0 if no trials are left.
+        """
         with self.lock:
             first = self.next
             size = max(1, min(int(rate * CHUNK_SECONDS), self.size_max))
@@ -112,8 +123,8 @@ class Chunks:
 
 
 def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
-    """Run chunks on one worker until none is left; yield (first, values, events) of each."""
-    # The first trial of a cluster that runs for long may take minutes.
+    """Run chunks on one worker until none is left, and yield (first, values, events) for each."""
+    # Start with one trial if trials have a fixed duration, because a long trial may take minutes.
     lasts = worker.config.stop_on == constants.STOP_ON_DURATION
     rate = (1.0 if lasts else 160.0) / CHUNK_SECONDS
     while not worker.stopped:
@@ -133,7 +144,7 @@ def _run_threads(
 ) -> int:
     first_trial = columns.trials
     chunks = Chunks(trials, first_trial)
-    finished = {Worker(config, engines.COMPILED): 0 for _ in range(jobs)}  # trials of each
+    finished = {Worker(config, engines.COMPILED): 0 for _ in range(jobs)}  # Trials per worker.
 
     def work(worker: Worker) -> int:
         events = 0

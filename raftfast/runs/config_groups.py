@@ -1,7 +1,7 @@
-"""Groups the configurations of many scenarios by kind, so that each group needs one ensemble.
+"""Groups the configurations of many scenarios by kind, so that each group needs only one ensemble.
 
-Configurations are of one kind if they differ only in `RECONFIGURABLE` fields. Creating an ensemble
-takes as long as 500 trials, and reconfiguring it takes as long as ten.
+Two configurations are of the same kind if they differ only in `RECONFIGURABLE` fields. Creating an
+ensemble takes as long as 500 trials, whereas reconfiguring it takes as long as ten trials.
 """
 
 from __future__ import annotations
@@ -21,17 +21,21 @@ Grouped = TypeVar("Grouped")
 Label = TypeVar("Label")
 
 _NUMBERS_MAX = 1 << 20
-"""Limits the memory: a configuration can hold all samples of a file, or a matrix of latencies."""
+"""The maximum number of samples and link latencies to hold before the groups are yielded.
+
+This limits memory use, because one configuration can hold a whole file of samples or a latency
+matrix.
+"""
 
 
 def config_groups(
     scenarios: Iterable[tuple[Label, Simulated]],
 ) -> Iterator[list[tuple[Label, Simulated, EngineConfig]]]:
-    """Yield lists of labelled scenarios with their `engine_config`; each list is of one kind.
+    """Yield lists of (label, scenario, configuration) whose configurations are of the same kind.
 
-    Tables that several scenarios share, as the points of a sweep do, are converted once.
+    Tables that several scenarios share, as the points of a sweep do, are converted only once.
     """
-    # By kind, and then by their servers' half: changing only the network is the fastest.
+    # Group by kind and then by the server fields, because changing only the network is fastest.
     groups: dict[object, dict[int, list[tuple[Label, Simulated, EngineConfig]]]] = {}
     servers, environments = _Halves(server_fields), _Halves(environment_fields)
     numbers = 0
@@ -57,14 +61,18 @@ def _joined(lists: Mapping[int, list[Grouped]]) -> list[Grouped]:
 
 
 class _Halves(dict[tuple[Any, ...], tuple[dict[str, Any], object]]):
-    """The fields of a configuration that `convert` returns, and their kind, by its arguments."""
+    """A cache for one half of a configuration, either the server fields or the environment fields.
+
+    It maps the arguments of `convert` to the resulting fields and their kind.
+    """
 
     def __init__(self, convert: Callable[..., dict[str, Any]]) -> None:
         self._convert = convert
 
     def __missing__(self, inputs: tuple[Any, ...]) -> tuple[dict[str, Any], object]:
         fields = self._convert(*inputs)
-        # An ensemble reads the links only once, and a detector reads the heartbeat interval once.
+        # Give these configurations a kind of their own, because an ensemble reads the links only
+        # once, and a detector reads the heartbeat interval only once.
         is_unique = fields.get("link_latencies") is not None or fields.get("detector")
         is_unique = is_unique or ("strategy" in fields and fields["strategy"].function)
         half = self[inputs] = fields, object() if is_unique else encode(_fixed(fields))

@@ -1,4 +1,4 @@
-"""Converts the distributions of a scenario to rows for the engine, in ns."""
+"""Converts the distributions of a scenario to rows for the engine, in nanoseconds."""
 
 from __future__ import annotations
 
@@ -15,17 +15,20 @@ _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
 
 @dataclass
 class DistributionTable:
-    """The rows and pool of `core.world.distributions.Distributions`. Equal distributions share a
-    row."""
+    """The rows and the pool of numbers for `core.world.distributions.Distributions`.
+
+    Equal distributions share a row.
+    """
 
     rows: list[DistributionRow] = field(default_factory=list)
     pool: list[float] = field(default_factory=list)
     row_of: dict[tuple[Distribution, float], int] = field(default_factory=dict)
 
     def add(self, distribution: Distribution, above_ms: float = 0.0) -> int:
-        """The number of a distribution's row, which is added if it is new.
+        """Return the row number of a distribution, and add the row if it is new.
 
-        With `above_ms`, only values above it are drawn; `share_above` must not be 0.
+        If `above_ms` is given, the row produces only values above that time. The distribution must
+        be able to produce such values (see `share_above`).
         """
         key = distribution, above_ms
         if key not in self.row_of:
@@ -79,7 +82,7 @@ class DistributionTable:
 
 
 def share_above(d: Distribution, ms: float) -> float:
-    """The probability of a value above `ms`."""
+    """Return the probability that the distribution produces a value above `ms`."""
     ms -= d.plus_ms
     if d.kind == "mixture":
         parts = zip(d.parameters, d.components, strict=True)
@@ -108,10 +111,10 @@ def share_above(d: Distribution, ms: float) -> float:
 
 
 def _normal_above(x: float) -> float:
-    """P(X > x) of the standard normal distribution."""
+    """Return P(X > x) for the standard normal distribution."""
     return 0.5 * math.erfc(x / math.sqrt(2.0))
 
 
 def _below_zero(mean: float, sigma: float) -> float:
-    """P(x < 0) of a normal distribution; 0 if sigma is 0."""
+    """Return P(X < 0) for a normal distribution, or 0 if sigma is 0."""
     return 0.5 * math.erfc(mean / (sigma * math.sqrt(2.0))) if sigma > 0.0 else 0.0

@@ -1,6 +1,6 @@
-"""From a scenario to the configuration of the simulator: whole nanoseconds or ticks, and flags.
+"""Converts a scenario to the simulator's configuration, which uses nanoseconds, ticks and flags.
 
-`engine_config` is the entry point; the functions below it convert [timeouts], [protocol] and the
+`engine_config` is the entry point. The functions below it convert [timeouts], [protocol] and the
 other tables. `timer_policies` defines which events restart a timer, and `distribution_table`
 converts distributions.
 """
@@ -37,8 +37,8 @@ from .strategy_config import strategy_config
 T = TypeVar("T")
 
 
-# MongoDB's dry run asks for votes without a new term and changes nothing: the terms and the logs
-# decide, as in `log` (replication_coordinator_impl_elect_v1.cpp).
+# MongoDB's dry run asks for votes without starting a new term, and changes no state. Only terms and
+# logs decide it, as with "log" (replication_coordinator_impl_elect_v1.cpp).
 _PRE_VOTES = {
     "off": 0,
     "on": constants.PRE_VOTE_BY_LEASE,
@@ -56,8 +56,10 @@ _WAITS = {"quorum": 0, "all": constants.WAIT_FOR_ALL, "higher": constants.WAIT_F
 
 _BLOCKING = ("pause", "disk-stall")
 _SLOW_WRITE = 0.2
-"""Writes of entries that are shorter than this share of the heartbeat interval are not simulated.
-They delay a heartbeat too little to cost a leader its leadership."""
+"""The share of the heartbeat interval below which a write of log entries is not simulated.
+
+Such a short write delays a heartbeat too little to depose the leader.
+"""
 _DECAYS = {
     "decay": constants.PRIORITY_DECAY,
     "decay-fixed": constants.PRIORITY_DECAY_FIXED,
@@ -66,7 +68,10 @@ _DECAYS = {
 
 
 def engine_config(scenario: Simulated) -> EngineConfig:
-    """The configuration of a scenario. Raises InputError if its strategy was not loaded."""
+    """Return the simulator's configuration for a scenario.
+
+    Raises InputError if the code of the scenario's strategy has not been loaded.
+    """
     return EngineConfig(
         **server_fields(*server_inputs(scenario)),
         **environment_fields(*environment_inputs(scenario)),
@@ -74,7 +79,7 @@ def engine_config(scenario: Simulated) -> EngineConfig:
 
 
 def server_inputs(scenario: Simulated) -> tuple[Timeouts, Protocol, Cluster, Start, Clients]:
-    """The arguments of `server_fields`."""
+    """Return the arguments for `server_fields`."""
     x = scenario
     return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients
 
@@ -82,7 +87,7 @@ def server_inputs(scenario: Simulated) -> tuple[Timeouts, Protocol, Cluster, Sta
 def environment_inputs(
     scenario: Simulated,
 ) -> tuple[Network, Node, Start, Stop, int, float, bool, Distribution | None]:
-    """The arguments of `environment_fields`. Those that do not matter in this scenario are 0."""
+    """Return the arguments for `environment_fields`, with 0 for any that the scenario ignores."""
     timeouts, start, network = scenario.timeouts, scenario.scenario, scenario.network
     names_servers = start.event or network.link or network.matrix is not None
     return (
@@ -101,7 +106,7 @@ def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
     if clients.lease == "none":
         return LeaseConfig()
     lease, (low_ms, high_ms) = clients.in_force, timeouts.election_ms
-    # etcd grants no lease below 1.5 election timeouts, in whole seconds (etcdserver/server.go).
+    # etcd's minimum lease is 1.5 election timeouts, rounded up to seconds (etcdserver/server.go).
     granted_ms = max(lease.expires_ms, 1000 * math.ceil(1.5 * low_ms / 1000))
     renewed_ms = {"nothing": 0.0, "renews": lease.expires_ms, "extends": granted_ms + low_ms}
     return LeaseConfig(
@@ -118,7 +123,7 @@ def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
 
 
 def _constant(prefix: str, choice: str) -> int:
-    """The constant of the simulator that is named as the value of a key; 0 for "none"."""
+    """Return the simulator's constant PREFIX_CHOICE for a key's value, or 0 for "none"."""
     name = f"{prefix}_{choice.upper().replace('-', '_')}"
     return 0 if choice == "none" else int(getattr(constants, name))
 
@@ -133,7 +138,7 @@ def environment_fields(
     has_ticks: bool,
     recheck_ms: Distribution | None,
 ) -> dict[str, Any]:
-    """The fields of `EngineConfig` that describe network, disks, faults and the stop rule."""
+    """Return the fields of `EngineConfig` for the network, disks, faults and stop rule."""
     table = DistributionTable()
     latency = table.add(network.latency_ms or Distribution("constant", (0.0,)))
     links = _links(network, nodes, latency, table)
@@ -174,7 +179,7 @@ def environment_fields(
 def server_fields(
     timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Start, clients: Clients
 ) -> dict[str, Any]:
-    """The fields of `EngineConfig` that `environment_fields` leaves out."""
+    """Return the fields of `EngineConfig` that `environment_fields` does not return."""
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
@@ -212,7 +217,7 @@ def server_fields(
 
 
 def _ranks(log: object, nodes: int) -> list[int]:
-    """Log lengths as 0, 1, 2, ...: only their order matters."""
+    """Return the log lengths as ranks 0, 1, 2, ..., because only their order matters."""
     if not isinstance(log, tuple | list):
         return [0] * nodes
     order = {length: rank for rank, length in enumerate(sorted(set(log)))}
@@ -251,7 +256,8 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         ns(protocol.check_quorum_ms or protocol.check_quorum_factor * time_ms)
         for time_ms in leases_ms
     ]
-    # Dynatune changes the heartbeat interval, in which periodic checks are counted.
+    # With Dynatune, check the quorum by age. Periodic checks are counted in heartbeats, and
+    # Dynatune changes the heartbeat interval.
     by_age = protocol.check_quorum and timeouts.detector == "dynatune"
     return VotingConfig(
         voters=[int(i in voters) for i in range(nodes)],
@@ -305,7 +311,7 @@ def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> Backof
 
 
 def _priorities(protocol: Protocol, nodes: int) -> list[int]:
-    """Every server's priority: as given, or nodes, nodes - 1, ..., 1."""
+    """Return the priority of every server. The default is nodes, nodes - 1, ..., 1."""
     return list(protocol.priorities) or list(range(nodes, 0, -1))
 
 
@@ -326,13 +332,16 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
 
 
 def _heartbeat_ns(timeouts: Timeouts) -> int:
-    """The heartbeat interval; leaders send heartbeats at ticks if the clock has them."""
+    """Return the heartbeat interval in ns, rounded up to whole ticks if the clock has ticks."""
     heartbeat, tick = ns(timeouts.heartbeat_ms), ns(timeouts.tick_ms)
     return -(-heartbeat // tick) * tick if tick else heartbeat
 
 
 def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> list[T]:
-    """`make(server)` for the [[timeouts.server]] of every server; most servers have none."""
+    """Return the result of `make` for each server's [[timeouts.server]] entry.
+
+    A server without an entry gets the result for an empty entry.
+    """
     values = [make(Server(id=0))] * nodes
     for server in timeouts.server:
         values[server.id] = make(server)
@@ -346,7 +355,7 @@ def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[
 
 
 def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
-    """The ranges of a follower's and a candidate's timeout: low, high, low, high."""
+    """Return a server's timeout ranges as a follower and as a candidate: low, high, low, high."""
     election = server.election_ms or timeouts.election_ms
     candidate = server.candidate_ms or timeouts.candidate_ms
     if timeouts.tick_ms > 0 and timeouts.timer == "fixed":
@@ -359,7 +368,7 @@ def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
 
 
 def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
-    """[low, high) of every server's first timeout after its start, if it differs."""
+    """Return low and high of each server's first timeout, or [] if `first_ms` is unset."""
     if timeouts.first_ms is None:
         return []
     ends = _range(timeouts.first_ms, timeouts)
@@ -367,8 +376,7 @@ def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[in
 
 
 def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
-    """Return the delay that ESCAPE (arXiv 2202.09434) adds to each server's timeouts for its
-    priority."""
+    """Return the priority-based delay that ESCAPE (arXiv 2202.09434) adds for each server."""
     if protocol.priority != "escape":
         return [0] * nodes
     step = _in_timer_units(timeouts.escape_ms, timeouts)
@@ -376,21 +384,24 @@ def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[i
 
 
 def _range(range_ms: tuple[float, float], timeouts: Timeouts) -> tuple[int, int]:
-    """A range in nanoseconds, or in ticks if the clock has them."""
+    """Convert a range to ticks if the clock has ticks, and otherwise to nanoseconds."""
     if timeouts.tick_ms > 0:
         return _ticks(range_ms, timeouts.tick_ms)
     return ns(range_ms[0]), ns(range_ms[1])
 
 
 def _in_timer_units(time_ms: float, timeouts: Timeouts) -> int:
-    """A time in nanoseconds, or in ticks if the clock has them, rounded down."""
+    """Convert a time to ticks, rounded down, if the clock has ticks, and otherwise to ns."""
     if timeouts.tick_ms > 0:
         return math.floor(time_ms / timeouts.tick_ms + 1e-9)
     return ns(time_ms)
 
 
 def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
-    """[low, high) in ticks: every whole k with low_ms <= k * tick_ms < high_ms; at least one."""
+    """Convert a range in ms to [low, high) in ticks.
+
+    The result covers every whole k with low_ms <= k * tick_ms < high_ms, and always at least one k.
+    """
     low = math.ceil(range_ms[0] / tick_ms - 1e-9)
     high = math.ceil(range_ms[1] / tick_ms - 1e-9)
     return (low, low) if range_ms[0] == range_ms[1] else (low, max(high, low + 1))
@@ -402,7 +413,7 @@ def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
 def _writes(
     node: Node, rate: float, heartbeat_ms: float, has_ticks: bool, table: DistributionTable
 ) -> WritesConfig:
-    """The writes of clients, `rate` a millisecond."""
+    """Return the configuration of clients' writes. `rate` is the number of writes per ms."""
     interval = slow_interval = slow_write = constants.NONE
     if rate > 0:
         interval = table.add(Distribution("exponential", (1.0 / rate,)))
@@ -411,7 +422,7 @@ def _writes(
         if node.persist_ms is not None and share > 0.0:
             slow_interval = table.add(Distribution("exponential", (1.0 / (rate * share),)))
             slow_write = table.add(node.persist_ms, slow_ms)
-    # A server that sends nothing misses its ticks. Without ticks it stands still instead.
+    # Blocked sending is simulated as missed ticks. Without ticks, block the whole server instead.
     waits = "everything" if node.writes_block == "sending" and not has_ticks else node.writes_block
     return WritesConfig(interval, slow_interval, slow_write, _constant("WRITES_BLOCK", waits))
 
@@ -431,8 +442,10 @@ def _row(distribution: Distribution | None, table: DistributionTable) -> int:
 def _links(
     network: Network, nodes: int, distribution: int, table: DistributionTable
 ) -> tuple[array[int], array[float], array[float]] | None:
-    """Latency, loss and duplication of each link, at sender * nodes + receiver; None if all links
-    are alike."""
+    """Return the latency, loss and duplication of each link, or None if all links are alike.
+
+    Each array is indexed by sender * nodes + receiver.
+    """
     if network.matrix is None and not network.link:
         return None
     distributions = array("q", [distribution]) * (nodes * nodes)

@@ -1,4 +1,4 @@
-"""Runs trials that need the interpreter on several cores: its threads would share one."""
+"""Runs trials that need the Python interpreter in processes, because threads would share a core."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ _worker: Worker | None = None
 def _open_process(settings: tuple[EngineConfig, str]) -> None:
     """Initialise a worker process.
 
-    Ctrl-C must not kill it: the parent would wait for the rest of a half-written result.
+    Ctrl-C must not kill the process, because the parent would then wait for the rest of a
+    half-written result.
     """
     global _worker  # noqa: PLW0603 - one engine per process
     _worker = Worker(*settings)

@@ -42,8 +42,11 @@ _INVARIANTS = {
 _REPLAYS_MAX = 1000
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
-"""Measured with a million trials and more: their columns take some 20 bytes, and a statistic needs
-its whole column as float64, and sorts it."""
+"""The peak memory use per trial in bytes, measured with a million trials and more.
+
+The stored columns take about 20 bytes. The rest is needed to convert one column to float64 and sort
+it for a statistic.
+"""
 
 
 def run(
@@ -58,8 +61,8 @@ def run(
 ) -> Result:
     """Simulate the trials of a scenario.
 
-    Trial k depends only on the scenario, the seed and k. It stays the same in later releases,
-    unless the changelog names a correction.
+    Trial k depends only on the scenario, the seed and k. Its results stay the same in later
+    releases, unless the changelog lists a correction.
 
     Args:
         scenario: A `Scenario`, the name of a preset, the path of a scenario file, or its tables as
@@ -67,9 +70,10 @@ def run(
         trials: The number of trials, instead of the scenario's own.
         seed: The random seed, instead of the scenario's own.
         jobs: The number of workers, by default one for each core. It does not change the result.
-        progress: Is called now and then with the numbers of finished and of all trials.
+        progress: A function that is called periodically with the number of finished trials and the
+            total number of trials.
         engine: "compiled" or "python"; by default `raftfast.backend`.
-        strategy: Chooses the timeouts instead of the scenario. It is a name such as "slots", a
+        strategy: A timeout strategy that replaces the scenario's. It is a name such as "slots", a
             formula, a class with a method `timeout_ms(draw)`, an instance of such a class,
             "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
 
@@ -79,7 +83,7 @@ def run(
     Raises:
         InputError: The scenario or an argument is invalid, or the trials do not fit into memory.
         RunError: A trial has exceeded a limit of the simulator.
-        RunInterrupted: Ctrl-C was pressed. The exception has the finished trials.
+        RunInterrupted: Ctrl-C was pressed. The exception holds the finished trials.
 
     Example:
         >>> run("etcd-3.5", trials=100_000, seed=7)
@@ -114,7 +118,19 @@ def run(
 
 
 class RunInterrupted(Interrupted):
-    """Ctrl-C after some trials; `result` has them."""
+    """Raised by `run` if Ctrl-C is pressed after at least one trial has finished.
+
+    Attributes:
+        result: The result of the finished trials.
+
+    Example:
+        >>> try:
+        ...     result = run("paper", trials=100)
+        ... except RunInterrupted as interrupted:
+        ...     result = interrupted.result
+        >>> result.trials
+        100
+    """
 
     def __init__(self, result: Result) -> None:
         super().__init__()
@@ -124,8 +140,8 @@ class RunInterrupted(Interrupted):
 def check_memory(trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES) -> None:
     """Raise InputError if the results of `runs` runs do not fit into this machine's memory.
 
-    Otherwise the system would kill the process late in the run. trial_bytes: what a trial takes, by
-    default as much as one column.
+    Without this check, the operating system would kill the process late in the run. `trial_bytes`
+    is the memory needed per trial, and defaults to the size of one column's value.
     """
     memory_bytes = _memory_bytes()
     needed_bytes = runs * trials * trial_bytes
@@ -139,9 +155,10 @@ def check_memory(trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES) -
 
 
 def _memory_bytes() -> float:
-    """The machine's total memory, or infinity if unknown.
+    """Return the machine's total memory in bytes, or infinity if it is unknown.
 
-    Free memory would be too strict: most of the rest is caches, which the system gives back.
+    Using the free memory would be too strict, because most used memory holds caches that the system
+    can release.
     """
     try:
         pages = os.sysconf("SC_PHYS_PAGES")
@@ -152,12 +169,15 @@ def _memory_bytes() -> float:
 
 
 class Result(Displayed):
-    """The outcome of `run`.
+    """The measurements of all trials of a scenario, as returned by `run`.
 
-    samples: a float64 array per column, indexed by trial, with nan for missing values such as the
-        election_ms of a censored trial.
-    elapsed_s: the duration of the simulation, without parsing and statistics.
-    events: how many message deliveries and timers were handled.
+    Attributes:
+        scenario: The scenario that was simulated.
+        backend: The backend that ran the trials, "compiled" or "python".
+        samples: A float64 array for each measurement, indexed by trial. A missing value, such as
+            the election_ms of a censored trial, is nan.
+        elapsed_s: The time that the simulation took in seconds, excluding parsing and statistics.
+        events: The number of message deliveries and timers that were handled.
 
     Example:
         >>> run("etcd-3.5", trials=100).samples["election_ms"].shape
@@ -181,7 +201,7 @@ class Result(Displayed):
             self._exact = ExactSummary(self._columns, None)
 
     def __repr__(self) -> str:
-        """One line with the number of trials, the seed and the main metric."""
+        """Return one line with the number of trials, the seed and the main metric."""
         name = f" of {self.scenario.name!r}" if self.scenario.name else ""
         parts = [f"{self.trials} trials", f"seed {self.seed}", self._main_metric()]
         name += f" with {self.strategy}" if self.strategy else ""
@@ -199,16 +219,28 @@ class Result(Displayed):
         return f"election_ms p50 {shown}"
 
     def configure(self, scenario: Scenario) -> EngineConfig:
-        """Return what to simulate of another scenario with the strategy of this run."""
+        """Return the simulator's configuration for another scenario, with this run's strategy.
+
+        Args:
+            scenario: The other scenario.
+        """
         return replace(engine_config(scenario), strategy=self._config.strategy)
 
     def extended(
         self, trials: int, jobs: int | None = None, progress: Progress | None = None
     ) -> Result:
-        """Return the result of the same run with `trials` trials in total.
+        """Continue the run with more trials. Only the additional trials are simulated.
 
-        Only the additional trials are run, and `progress` counts only these. Raises InputError for
-        fewer trials than this result has, or more than fit into memory.
+        Args:
+            trials: The total number of trials, including the trials already run.
+            jobs: The number of workers, by default one for each core.
+            progress: A progress function as for `run`. It counts only the additional trials.
+
+        Returns:
+            A new result with all trials. This result is unchanged.
+
+        Raises:
+            InputError: `trials` is below the current number, or the trials do not fit into memory.
         """
         if trials < self.trials:
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
@@ -229,7 +261,7 @@ class Result(Displayed):
 
     @property
     def strategy(self) -> str | None:
-        """The name of the timeout strategy, or its formula; None without either."""
+        """The name or the formula of the timeout strategy, or None if there is neither."""
         return self.scenario.strategy
 
     @property
@@ -239,26 +271,27 @@ class Result(Displayed):
 
     @property
     def samples(self) -> Mapping[str, Floats]:
-        """Every column by its name. Each access to a column creates a new array."""
+        """The values of each measurement, by name. Each lookup creates a new array."""
         return self._columns
 
     @cached_property
     def digest(self) -> str:
-        """The SHA-256 of all measurements but the longest outage and those of leases.
+        """The SHA-256 hash of all measurements except the longest outage and the lease
+        measurements.
 
-        It is the same for the same scenario, seed and number of trials, on both backends and for
-        any number of workers.
+        The digest depends only on the scenario, the seed and the number of trials. The backend and
+        the number of workers do not affect it.
         """
         return self._exact.digest
 
     @cached_property
     def censored(self) -> int:
-        """How many trials reached stop.limit_ms before they were over."""
+        """The number of trials that reached stop.limit_ms before they met their stop rule."""
         return self._columns.total("censored")
 
     @cached_property
     def violations(self) -> int:
-        """How many violations of Raft's safety invariants there were in all trials."""
+        """The total number of violations of Raft's safety invariants in all trials."""
         return self._columns.total("violations")
 
     @cached_property
@@ -270,10 +303,10 @@ class Result(Displayed):
 
     @cached_property
     def worst_trial(self) -> int:
-        """The number of the slowest trial, the first one if several are equal.
+        """The number of the slowest trial. If several trials tie, the first is chosen.
 
-        It has the longest election or, in trials of a fixed duration, the longest time without a
-        working leader. A censored trial counts as slower than any other.
+        The slowest trial has the longest election or, if trials have a fixed duration, the longest
+        time without a working leader. A censored trial counts as slower than any other trial.
         """
         if self.scenario.stop.lasting_ms is not None:
             return int(self.samples["unavailable_ms"].argmax())
@@ -283,9 +316,9 @@ class Result(Displayed):
 
     @cached_property
     def broken(self) -> list[str]:
-        """The safety invariants that were violated.
+        """The descriptions of the safety invariants that were violated.
 
-        To find them, the first thousand trials with violations are run again.
+        To find the invariants, the first thousand trials with violations are run again.
         """
         if self.first_violation is None:
             return []
@@ -297,20 +330,30 @@ class Result(Displayed):
         return [name for bit, name in _INVARIANTS.items() if bits & bit]
 
     def histograms(self) -> Histograms:
-        """The histogram of every column, a few kilobytes in all, as sweeps store it."""
+        """Return a histogram of each measurement, in the form that sweeps store.
+
+        Together the histograms take a few kilobytes.
+        """
         return self._exact.histograms
 
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
-        """Return the edges (in ms) and counts of a histogram of the elections that ended.
+        """Return a histogram of the election times of all uncensored trials.
 
-        If there is a long tail, the last bar holds it, and its upper edge is infinite.
+        Args:
+            bars: The desired number of bars.
+
+        Returns:
+            The edges of the bars in ms, and the count of each bar. If the distribution has a long
+            tail, the last bar holds the tail and has an infinite upper edge.
         """
         return self._exact.election_histogram(bars)
 
     def summary(self) -> dict[str, Any]:
-        """The output of `raftfast run --format json`, as a dict that strict JSON can represent.
+        """Return the same summary as `raftfast run --format json`.
 
-        Its "elapsed_s" and "trials_per_s" include the time that the summary itself took.
+        Returns:
+            A dict that strict JSON can represent. Its "elapsed_s" and "trials_per_s" include the
+            time taken to compute the summary.
         """
         stop = self.scenario.stop
         began = time.perf_counter()
@@ -320,7 +363,7 @@ class Result(Displayed):
         if stop.lasting_ms is not None:
             outages = metrics["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
-        # Later calls find most of the work done, but it still counts.
+        # Keep the time of the first call, because later calls reuse most of its work.
         self._summary_s = self._summary_s or time.perf_counter() - began
         elapsed_s = self.elapsed_s + self._summary_s
         return {
@@ -342,8 +385,13 @@ class Result(Displayed):
         }
 
     def write_samples(self, path: str | Path) -> None:
-        """Write the columns of all trials to a .csv, .npz or .parquet file.
+        """Write the measurements of all trials to a file.
 
-        Raises InputError for another suffix, a missing folder, or a missing pyarrow.
+        Args:
+            path: The file to write. Its suffix, .csv, .npz or .parquet, selects the format.
+
+        Raises:
+            InputError: The suffix is not supported, the file cannot be written, or Parquet is
+                requested and pyarrow is not installed.
         """
         sample_files.write(self._columns, path)

@@ -18,10 +18,11 @@ _ROWS = 10_000
 
 
 def write(columns: Columns, path: str | os.PathLike[str]) -> None:
-    """Write the columns to a file; its suffix, one of SUFFIXES, sets the format.
+    """Write the columns to a file whose suffix, one of SUFFIXES, selects the format.
 
-    The file appears only when it is complete. In CSV, missing values are empty cells and booleans
-    are 0 and 1. Raises InputError for another suffix, a missing folder, or a missing pyarrow.
+    The file appears only when it is complete. In CSV, missing values are empty cells, and booleans
+    are 0 and 1. Raises InputError if the suffix is not supported, the folder does not exist, or
+    Parquet is requested without pyarrow.
     """
     writer = _WRITERS.get(Path(path).suffix.lower())
     if writer is None:

@@ -1,4 +1,4 @@
-"""Custom strategies in the engine: their configuration, and the error when one of them fails."""
+"""Configures custom strategies for the engine, and explains their failures."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ def check_loaded(timeouts: Timeouts) -> None:
 
 
 def strategy_config(timeouts: Timeouts) -> StrategyConfig:
-    """Return the configuration of a formula or of code. Raises InputError as `check_loaded`."""
+    """Return the engine's configuration for a strategy that is a formula or code.
+
+    Raises InputError if the code has not been loaded.
+    """
     check_loaded(timeouts)
     parameters, code = dict(timeouts.parameters or ()), timeouts.code
     if timeouts.formula is not None:
@@ -56,7 +59,10 @@ def _callback(code: Any, parameters: dict[str, float]) -> object:
 
 
 def strategy_error(config: StrategyConfig, strategy: Any) -> BaseException:
-    """Return why the `core.protocol.custom_timeouts.CustomTimeouts` of an ensemble has failed."""
+    """Return the exception that explains why a custom strategy failed.
+
+    `strategy` is the ensemble's `core.protocol.custom_timeouts.CustomTimeouts`.
+    """
     from ..callbacks import refusal
     from ..scenarios.formulas import INPUTS, names_in
 

@@ -1,8 +1,8 @@
-"""The built-in scenarios: faults to simulate with any cluster.
+"""The built-in scenarios, which are sets of faults that can be simulated with any cluster.
 
-Times are multiples of the longest election timeout, so that the scenarios suit every preset. The
-docstrings of the functions are what `raftfast run --help` and docs/reference/scenarios.md say of
-them.
+Times are multiples of the longest election timeout, so that the scenarios suit every preset.
+`raftfast run --help` and docs/reference/scenarios.md show the docstring of each scenario's function
+as its description.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ DECIDING_KEYS = (
     *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")),
     "timeouts.election_ms",
 )
-"""All that `tables` reads of a scenario."""
+"""The scenario keys on which the result of `tables` depends."""
 
 
 def names() -> list[str]:
@@ -31,14 +31,15 @@ def names() -> list[str]:
 
 
 def describe(name: str) -> str:
-    """Return a sentence that describes a scenario."""
+    """Return the description of a built-in scenario."""
     return (_BUILTIN[name].__doc__ or "").strip()
 
 
 def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
-    """Return the tables of a scenario for a cluster; `election_ms` is the longest timeout.
+    """Return the TOML tables that apply a built-in scenario to a cluster.
 
-    Raises InputError for an unknown name, and for too few servers.
+    `election_ms` is the longest election timeout. Raises InputError if the name is unknown or the
+    cluster has too few servers.
     """
     at = Origin("scenario")
     if name in ("cold-start", "steady"):
@@ -55,13 +56,16 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
 def _steady(duration_ms: float, *events: Tables) -> Tables:
     return {
         "scenario": {"kind": "steady", "event": list(events)},
-        # With a lower limit, of the preset, a longer duration would be refused.
+        # Raise the time limit, because a preset's lower limit would reject a long duration.
         "stop": {"on": "duration", "duration_ms": duration_ms, "limit_ms": MS_MAX},
     }
 
 
 def _leader(cluster: Cluster, choose: Callable[..., int]) -> int:
-    """The given leader, or a chosen one; a cluster that can have none is refused later."""
+    """Return the configured leader, or else the possible leader that `choose` selects.
+
+    If no server can lead, the result is 0, and validation rejects the cluster later.
+    """
     return choose(cluster.possible_leaders, default=0) if cluster.leader is None else cluster.leader
 
 
@@ -71,7 +75,7 @@ def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Every ten timeouts the next server is killed, and is down for three timeouts."""
+    """The servers crash in turn, ten timeouts apart, and each is down for three timeouts."""
     return _in_turn(range(cluster.nodes), _spacing_ms(cluster, timeout_ms))
 
 
@@ -81,7 +85,7 @@ def _spacing_ms(cluster: Cluster, timeout_ms: float) -> float:
 
 
 def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
-    """Restarts of all servers, and other events."""
+    """Return a scenario that restarts the servers one by one, and also has the events `others`."""
     restarts = (
         {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
         for turn, i in enumerate(order, 1)
@@ -115,7 +119,7 @@ def _deaf(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _slow_disk(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The leader crashes, and all disks take a fifth of a timeout on average for a term or vote."""
+    """The leader crashes, and writing a term or vote takes a fifth of a timeout on average."""
     write_ms = {"exponential": timeout_ms / 5}
     return {"scenario": {"kind": "leader-crash"}, "node": {"persist_ms": write_ms}}
 
@@ -133,7 +137,7 @@ def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Like rolling-restart, but the leader is last and first hands over its leadership."""
+    """Like rolling-restart, but the leader restarts last, after transferring its leadership."""
     spacing_ms = _spacing_ms(cluster, timeout_ms)
     leader = _leader(cluster, max)
     able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
@@ -145,7 +149,7 @@ def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _site_loss(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The largest minority, which has the leader, crashes for ten timeouts."""
+    """The largest possible minority, including the leader, is down for ten timeouts."""
     leader = _leader(cluster, min)
     site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
     loss = {"do": "crash", "who": site, "at_ms": 10 * timeout_ms, "for_ms": 10 * timeout_ms}
@@ -163,7 +167,7 @@ def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
-    """One disk stalls about every ten timeouts, for a fifth of a timeout. Nobody crashes."""
+    """One disk stalls about every ten timeouts, for a fifth of a timeout. No server crashes."""
     last, stall_ms = cluster.nodes - 1, {"exponential": timeout_ms / 5}
     stall = {"do": "disk-stall", "who": last, "every_ms": 10 * timeout_ms, "for_ms": stall_ms}
     tables = _steady(400 * timeout_ms, stall)

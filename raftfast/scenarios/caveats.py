@@ -1,4 +1,4 @@
-"""Warnings about a scenario: rules that its preset leaves out, and events that never happen."""
+"""Warnings about rules that a scenario's preset omits, and about events that never happen."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
 _NARROW_MS = 2.0
-"""A range of timeouts below this width is hardly wider than the jitter of real timers and disks."""
+"""The width in ms below which a timeout range hardly exceeds the jitter of timers and disks."""
 
 
 def _has_event(scenario: Simulated, *kinds: str) -> bool:
@@ -50,9 +50,10 @@ def begins_too_late(event: Event, end_ms: float) -> bool:
 
 
 def late_events(start: Start, stop: Stop, end_ms: float | None = None) -> Iterator[str]:
-    """Yield a warning for each event that never happens because every trial is over before it.
+    """Yield a warning for each event that never happens because every trial ends before it begins.
 
-    `end_ms` is when the longest trial of a run has ended; by default the latest possible time.
+    `end_ms` is the time at which the longest trial of a run ended. It defaults to the latest time
+    at which a trial can end.
     """
     end_ms = stop.horizon_ms if end_ms is None else end_ms
     if stop.on == "duration":

@@ -1,4 +1,4 @@
-"""The table [clients] of the schema, and the leases of some systems."""
+"""The schema of the table [clients], and the lease parameters of some real systems."""
 
 from typing import Annotated, Any, Literal
 
@@ -8,26 +8,28 @@ from .value_types import Ms, MsOrZero
 
 
 class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[clients]: somebody who holds a lease in the cluster, and can lose it in an outage.
+    """[clients]: a client that holds a lease in the cluster, and can lose it in an outage.
 
-    lease: Whose lease it is, which [decides the keys
+    lease: The system whose lease is simulated. It [sets the defaults of the keys
         below](../guides/above-the-cluster.md#the-leases).
-    holder: `"client"`: outside the cluster. `"leader"`: its leader, which loses the lease with its
-        leadership. `"replica"`: the leader's server, which renews it elsewhere; the others begin an
-        election only when it has expired.
-    renew_ms: The holder renews its lease this long after the last success.
+    holder: Who holds the lease. `"client"`: a process outside the cluster. `"leader"`: the
+        cluster's leader, which loses the lease together with its leadership. `"replica"`: the
+        leader's server, which renews the lease outside this cluster. The other servers then start
+        an election only after the lease has expired.
+    renew_ms: The holder renews its lease this long after the last successful renewal.
     deadline_ms: The holder gives up its lease if it could not renew it for this long.
-    deadline_from: The deadline counts from the beginning of a `"renewal"`, or from the last
+    deadline_from: The deadline counts from the start of a `"renewal"` attempt, or from the last
         `"success"`.
     request_ms: The holder repeats its request after this time, because a request to an old leader
-        gets no response. Unset: it repeats the request in time before the deadline.
+        gets no response. If unset, the holder repeats the request early enough to meet the
+        deadline.
     expires_ms: Other clients can take the lease once it is this old and the cluster is available.
-    new_leader: A new leader does `"nothing"` with leases, `"renews"` them (Consul), or also
-        `"extends"` them by an election timeout (etcd).
+    new_leader: What a new leader does with existing leases: it does `"nothing"`, `"renews"` them
+        (Consul), or also `"extends"` them by an election timeout (etcd).
     retry_ms: Interval at which other clients check whether they can take the lease.
-    contenders: Number of clients that compete for the lease, including the holder. They count
-        `expires_ms` from when they first saw the last renewal (Kubernetes). With 0, it counts from
-        the renewal itself.
+    contenders: Number of clients that compete for the lease, including the holder. Each client
+        counts `expires_ms` from the moment it first saw the last renewal (Kubernetes). With 0,
+        `expires_ms` counts from the renewal itself.
     """
 
     lease: Literal["none", "kubernetes", "patroni", "pd", "cockroachdb"] = "none"
@@ -43,13 +45,16 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def in_force(self) -> "Lease":
-        """The lease of the system, with the keys that are set. `lease` must not be "none"."""
+        """The system's lease, overridden by the keys that are set. `lease` must not be "none"."""
         own: dict[str, Any] = {k: v for k, v in structs.asdict(self).items() if v is not None}
         return structs.replace(LEASES[own.pop("lease")], **own)
 
     @property
     def times_ms(self) -> tuple[float, ...]:
-        """The times to renew, to give up, to expire and to retry; all are 0 without a lease."""
+        """The lease's renewal interval, renewal time limit, lifetime and retry interval, in ms.
+
+        All four are 0 if there is no lease.
+        """
         if self.lease == "none":
             return (0.0,) * 4
         lease = self.in_force
@@ -57,12 +62,12 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Lease(Struct, frozen=True):
-    """The name of a system, and its values for the keys of `Clients`."""
+    """The name of a system, and its default values for the keys of `Clients`."""
 
     system: str
     renew_ms: float
     deadline_ms: float | None
-    """If this is None, the holder gives up after `expires_ms`."""
+    """The time in ms after which the holder gives up its lease. None means `expires_ms`."""
     expires_ms: float
     retry_ms: float
     holder: str = "client"
@@ -73,18 +78,20 @@ class Lease(Struct, frozen=True):
 
     @property
     def patience_ms(self) -> float:
-        """How long a renewal may take."""
+        """The longest time in ms that a renewal may take before the holder gives up."""
         deadline_ms = self.expires_ms if self.deadline_ms is None else self.deadline_ms
         return deadline_ms - (self.renew_ms if self.deadline_from == "success" else 0.0)
 
 
 LEASES = {
-    # client-go, tools/leaderelection: others look every 2 to 4.4 s.
+    # From client-go, tools/leaderelection. Other clients check the lease every 2 to 4.4 s.
     "kubernetes": Lease("Kubernetes", 2000, 10_000, 15_000, 3200, contenders=2),
-    # loop_wait and retry_timeout. Nobody waits for the ttl: the old primary takes its lock back.
+    # From loop_wait and retry_timeout. The ttl does not matter, because the old primary takes its
+    # lock back.
     "patroni": Lease("Patroni", 10_000, 10_000, 0, 10_000),
-    # pkg/election/lease.go, server/server.go. etcd looks for expired leases every 500 ms.
+    # From pkg/election/lease.go and server/server.go. etcd looks for expired leases every 500 ms.
     "pd": Lease("PD", 5000 / 3, None, 5000, 500, "leader", "success", "extends"),
-    # Epoch leases, pkg/base/config.go: node liveness, and the longest wait between two requests.
+    # Epoch leases, from pkg/base/config.go. The times are the node liveness intervals and the
+    # longest wait between two requests.
     "cockroachdb": Lease("CockroachDB", 3000, None, 6000, 1000, "replica", "success"),
 }

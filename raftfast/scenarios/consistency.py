@@ -1,7 +1,7 @@
-"""The rules that involve several keys of a scenario.
+"""The validation rules that involve several keys of a scenario.
 
-Each check takes the values given and the structs by table, and raises InputError for a combination
-that cannot be simulated.
+Each check takes the merged input values and the struct of each table. It raises InputError if the
+combination of values cannot be simulated.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node
 from .timer_policies import POLICIES
 from .value_types import NANOSECOND_MS, short_ids
 
-_POLLS_MAX = 100_000  # during one timeout
+_POLLS_MAX = 100_000  # The maximum number of polls during one timeout.
 _FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)
 _WITH_FACTOR, _WITH_STEP = ("rejections", "failures"), ("lost-elections", "kafka-2024")
 
@@ -40,7 +40,10 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "timeouts.backoff_max_ms": ("timeouts.backoff", (*_WITH_FACTOR, *_WITH_STEP)),
     **{f"clients.{name}": ("clients.lease", (*LEASES,)) for name in Clients.__struct_fields__[1:]},
 }
-"""Keys that have an effect only with some values of another key."""
+"""The keys that only take effect if another key has certain values.
+
+Each key maps to that other key and to its required values.
+"""
 
 
 def _check_ids(merged: Given, structs: Mapping[str, Any]) -> None:
@@ -56,7 +59,7 @@ def _check_ids(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _check_leaders(merged: Given, structs: Mapping[str, Any]) -> None:
-    """At least one running server must be able to lead."""
+    """Check that at least one running server is able to lead."""
     cluster: Cluster = structs["cluster"]
     if not (cluster.down or cluster.witnesses or cluster.learners):
         return
@@ -91,7 +94,7 @@ def _check_quorum(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Lists with one entry per server must have `cluster.nodes` entries."""
+    """Check that each list with one entry per server has `cluster.nodes` entries."""
     cluster, protocol = structs["cluster"], structs["protocol"]
     nodes = cluster.nodes
     if isinstance(cluster.log, tuple) and len(cluster.log) != nodes:
@@ -99,7 +102,9 @@ def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
         raise merged.error(problem, "cluster.log", "cluster.nodes")
     priorities = protocol.priorities
     if priorities and len(priorities) != nodes:
-        problem = f"priorities must have one per server, {nodes} in all, not {len(priorities)}"
+        problem = (
+            f"priorities must have one number per server, {nodes} in all, not {len(priorities)}"
+        )
         raise merged.error(problem, "protocol.priorities", "cluster.nodes")
     if protocol.priority == "escape" and not all(1 <= priority <= nodes for priority in priorities):
         problem = f'with priority "escape", priorities must be from 1 to cluster.nodes ({nodes})'
@@ -107,7 +112,7 @@ def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _check_start(merged: Given, structs: Mapping[str, Any]) -> None:
-    """The leader and the terms at the start must be a state that Raft can reach."""
+    """Check that the initial leader and the initial terms form a state that Raft can reach."""
     cluster: Cluster = structs["cluster"]
     leader, terms, nodes = cluster.leader, cluster.terms, cluster.nodes
     if terms is not None and len(terms) != nodes:
@@ -124,7 +129,7 @@ def _check_start(merged: Given, structs: Mapping[str, Any]) -> None:
     if terms is None or structs["scenario"].kind == "cold-start":
         return
     if leader is None and len({*terms}) > 1:
-        problem = "terms that differ need cluster.leader, if a trial begins with a leader"
+        problem = "if the terms differ and a trial begins with a leader, set cluster.leader"
         raise merged.error(problem, "cluster.terms", "scenario.kind")
     term = terms[leader or 0]
     if term < 1 or sum(terms[i] >= term for i in cluster.voters) < cluster.votes_needed:
@@ -146,9 +151,9 @@ def _check_formula(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def uses_parameter(timeouts: Timeouts, name: str) -> bool:
-    """Return whether the formula or the class of a strategy has a parameter of this name.
+    """Return whether the strategy's formula or class uses a parameter with this name.
 
-    Code that was not loaded may have any.
+    If the strategy's code has not been loaded, every name counts as used.
     """
     from .formulas import names_in
 
@@ -175,7 +180,7 @@ def _check_links(merged: Given, structs: Mapping[str, Any]) -> None:
                 raise merged.error(problem, LINKS, "cluster.nodes", part=part)
         if len({*link.from_, *link.to}) == 1:
             part = (f"[{i}].to", short_ids(link.to))
-            raise merged.error("must be another server than from", LINKS, part=part)
+            raise merged.error("from and to must be different servers", LINKS, part=part)
 
 
 def _check_servers(merged: Given, structs: Mapping[str, Any]) -> None:
@@ -216,7 +221,7 @@ def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
     longest_ms = max(timeouts.heartbeat_ms, *(high for _, (_, high) in _timeout_ranges(timeouts)))
     if timeouts.backoff != "none":
         longest_ms = max(longest_ms, timeouts.backoff_max_ms)
-    # The simulator draws every poll, and would seem to hang.
+    # Reject very short intervals, because the simulator draws every poll and would seem to hang.
     if high_ms > 0 and low_ms * _POLLS_MAX < longest_ms:
         problem = (
             f"must be at least {longest_ms / _POLLS_MAX:g}, a 100,000th of the longest timeout"
@@ -236,7 +241,7 @@ def _timeout_ranges(timeouts: Timeouts) -> Iterator[tuple[str, tuple[float, floa
 
 
 def _check_ticks(merged: Given, structs: Mapping[str, Any]) -> None:
-    """With ticks, a timeout is one tick or more, so each range must contain a multiple of them."""
+    """Check that each timeout range contains a positive multiple of the tick, if ticks are used."""
     timeouts: Timeouts = structs["timeouts"]
     if not timeouts.tick_ms:
         return
@@ -249,7 +254,7 @@ def _check_ticks(merged: Given, structs: Mapping[str, Any]) -> None:
             raise merged.error(problem, key, "timeouts.tick_ms")
 
 
-@lru_cache  # Fractions are slow, and the points of a sweep mostly have the same timeouts.
+@lru_cache  # Fractions are slow, and most points of a sweep have the same timeouts.
 def _contains_tick(low_ms: float, high_ms: float, tick_ms: float) -> bool:
     from fractions import Fraction
 
@@ -259,9 +264,9 @@ def _contains_tick(low_ms: float, high_ms: float, tick_ms: float) -> bool:
 
 
 def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
-    """If a trial begins with a leader, no timeout may expire before its next heartbeat.
+    """Check that no timeout can expire between two heartbeats, if trials begin with a leader.
 
-    A timeout of k ticks can expire after k - 1 of them, and a fast clock shortens every timeout.
+    A timeout of k ticks can expire after k - 1 ticks, and a fast clock shortens every timeout.
     """
     timeouts: Timeouts = structs["timeouts"]
     if structs["scenario"].kind == "cold-start":
@@ -296,7 +301,7 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _check_limit(merged: Given, structs: Mapping[str, Any]) -> None:
-    """No trial could end before a limit that is too short."""
+    """Check that stop.limit_ms is long enough for a trial to meet its stop rule."""
     stop: Stop = structs["stop"]
     if stop.on == "duration" and stop.limit_ms < stop.duration_ms:
         bound, needed_ms = "at least", stop.duration_ms
@@ -310,13 +315,16 @@ def _check_limit(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputError]:
-    """Yield an error, to be raised or shown, for each key that was given and has no effect, such as
-    stop.duration_ms if trials end with a leader.
+    """Yield an error for each key that was set but has no effect.
 
-    There is none if the key that it depends on is given in the same layer or a later one: files can
-    have all keys, and `-p timeouts.backoff=none` turns off what a file describes.
+    An example is stop.duration_ms if trials end with the first leader. The caller can raise the
+    errors or show them as warnings.
 
-    This is not one of CHECKS: later layers can still give the key an effect.
+    A key is not reported if the key that disables it is set in the same layer or a higher layer.
+    This lets a file list all keys, and lets `-p timeouts.backoff=none` turn off a backoff that a
+    file configures.
+
+    This function is not in CHECKS, because layers that are added later can still enable the key.
     """
     for key in NEEDS.keys() & merged.rank.keys():
         other, values = NEEDS[key]
@@ -334,7 +342,7 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
 
 
 def _check_persistence(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Without persistence there are no writes that could take time or overlap with requests."""
+    """Check that write times and overlapping writes are configured only with persistence."""
     node: Node = structs["node"]
     if node.persistence == "durable":
         return
@@ -352,7 +360,7 @@ def _check_persistence(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _check_lease(merged: Given, structs: Mapping[str, Any]) -> None:
-    """A holder must not give up before it has tried to renew its lease."""
+    """Check that the holder of a lease has time to try a renewal before it gives up."""
     clients: Clients = structs["clients"]
     if clients.lease == "none":
         return
@@ -360,7 +368,7 @@ def _check_lease(merged: Given, structs: Mapping[str, Any]) -> None:
     if lease.patience_ms <= 0:
         name = "expires_ms" if lease.deadline_ms is None else "deadline_ms"
         least = f"renew_ms ({lease.renew_ms:g})" if lease.deadline_from == "success" else "0"
-        problem = f"{name} must be above {least}, or no renewal is in time"
+        problem = f"{name} must be above {least}, or every renewal comes too late"
         raise merged.error(problem, f"clients.{name}", "clients.renew_ms", "clients.deadline_from")
 
 
@@ -388,4 +396,4 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
     _check_persistence: ("node", "node.persist"),
     _check_lease: ("clients",),
 }  # fmt: skip
-"""The checks in their order, each with the tables and keys that decide its result."""
+"""The checks in the order in which they run, each with the tables and keys that it reads."""

@@ -1,4 +1,4 @@
-"""Distributions of latencies and durations: parsed and validated here, sampled by the engine."""
+"""Parses and validates distributions of latencies and durations. The engine samples them."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ _PAIRS = {
 }
 _SINGLES = ("constant", "exponential")
 FILES = ("samples", "ping")
-"""The distributions that name a file."""
+"""The kinds of distribution whose values are read from a file."""
 _FILE_OPTIONS = {"column": "samples", "unit": "samples", "host": "ping"}
 FILE_KEYS = (*FILES, *_FILE_OPTIONS)
-"""The keys of a distribution whose texts are no quantities."""
+"""The keys of a distribution whose string values are never converted to numbers."""
 _NAMES = (*_SINGLES, *_PAIRS, "mixture", *FILES)
 _OPTIONS = ("plus", "below", *_FILE_OPTIONS)
 _PERCENTILE = re.compile(r"p\d+(\.\d+)?", re.ASCII)
@@ -34,28 +34,32 @@ _EXPECTED = "a number of milliseconds or a table such as { uniform = [1, 5] }"
 _WEIGHT_TOLERANCE = 1e-9
 _REDRAW_SHARE_MIN = 1e-6
 _DEPTH_MAX = 8
-_EXPONENT_MAX = 700.0  # exp of more would overflow
+_EXPONENT_MAX = 700.0  # math.exp overflows for much larger arguments.
 
 
 class Distribution(Struct, frozen=True, rename={"kind": "law"}):
-    """A validated distribution of a latency or duration, in milliseconds; latencies are one-way.
+    """A validated distribution of a one-way latency or a duration, in milliseconds.
 
-    kind: "constant", "uniform", "normal", "exponential", "lognormal", "pareto", "mixture" or
-        "samples" (also for `{ping = ...}`).
-    parameters: constant (value,); uniform (low, high) over [low, high), or always low if they are
-        equal; normal (mean, sigma); exponential (mean,); lognormal (median, sigma of the
-        logarithm); pareto (scale, shape) with P(x > t) = (scale / t) ** shape for t >= scale;
-        mixture its weights, which sum to 1 within 1e-9; samples ().
-    plus_ms: added to every sample, after `below` is applied.
-    below: how a normal sample below zero is handled: "redraw" draws again (at least one draw in a
-        million is accepted), "clamp" replaces it by zero.
-    components: the distributions of a mixture, one per weight.
-    values_ms: the values of samples, in the order of the file; each is equally likely.
-    answered: for `{ping = ...}`, the share of requests that were answered, in (0, 1]; otherwise
-        None, also for a mixture with a ping among its components.
+    Parameters are at most 1e9, but an unbounded distribution can produce larger samples.
 
-    Parameters are at most 1e9; samples of distributions without an upper end can be larger. Results
-    files have `kind` as "law".
+    Attributes:
+        kind: "constant", "uniform", "normal", "exponential", "lognormal", "pareto", "mixture" or
+            "samples". `{ping = ...}` also becomes "samples". Results files store this field as
+            "law".
+        parameters: The numbers that define the distribution. A constant has (value,), an
+            exponential (mean,) and a normal (mean, sigma). A uniform has (low, high) and covers
+            [low, high), or is always low if both are equal. A lognormal has (median, sigma of the
+            logarithm). A pareto has (scale, shape), with P(x > t) = (scale / t) ** shape for t >=
+            scale. A mixture has its weights, which sum to 1 within 1e-9. The kind "samples" has no
+            parameters.
+        plus_ms: A time that is added to every sample, after `below` is applied.
+        below: How a negative sample of a normal distribution is handled. "clamp" replaces it with
+            zero. "redraw" draws again, and requires that at least one draw in a million is
+            accepted.
+        components: The distributions in a mixture, one for each weight.
+        values_ms: The equally likely values of the kind "samples", in the order of the file.
+        answered: The share of ping requests that got a response, in (0, 1]. It is None unless the
+            distribution itself is `{ping = ...}`, so it is None for a mixture that contains pings.
     """
 
     kind: str
@@ -68,24 +72,28 @@ class Distribution(Struct, frozen=True, rename={"kind": "law"}):
 
     @property
     def is_nothing(self) -> bool:
-        """Whether it is the constant 0."""
+        """Whether the distribution is the constant 0."""
         return self.kind == "constant" and self.parameters[0] == 0.0 and self.plus_ms == 0.0
 
 
 def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distribution:
-    """Return the distribution that `spec`, a value from TOML, describes.
+    """Return the distribution that a TOML value describes.
 
-    spec: a number (a constant), or a table with exactly one of constant, uniform, normal,
-        exponential, lognormal, pareto, mixture, samples, ping, or with two percentiles, such as
-        p50 and p99.9, of a lognormal. `plus` can be added to each of them, `below` to normal only,
-        `column` and `unit` to samples, and `host` to ping.
-    at: where `spec` was given, for errors; nested parts extend its key ("...mixture[1].normal").
-    folder: the folder that the paths of `samples` and `ping` are relative to; "~" is expanded.
-    depth: in how many mixtures it is.
+    Args:
+        spec: A number, which is a constant, or a table. The table has exactly one of the keys
+            constant, uniform, normal, exponential, lognormal, pareto, mixture, samples and ping.
+            Alternatively it has two percentiles of a lognormal, such as p50 and p99.9. Any table
+            can also have `plus`. Only a normal can have `below`, only samples can have `column` and
+            `unit`, and only ping can have `host`.
+        at: The origin of `spec`, for error messages. Nested parts extend its key, as in
+            "...mixture[1].normal".
+        folder: The folder to which the paths of `samples` and `ping` are relative. "~" is expanded.
+        depth: The number of mixtures that enclose `spec`.
 
-    Raises InputError, one line, for anything else: wrong types, numbers that are negative, not
-    finite or over 1e9, ranges with low > high, percentiles that decrease, weights that do not sum
-    to 1, unreadable files.
+    Raises:
+        InputError: A value has the wrong type, or a number is negative, not finite or over 1e9. It
+            is also raised if a range has low > high, percentiles decrease, weights do not sum to 1,
+            or a file cannot be read.
     """
     if isinstance(spec, Mapping):
         return _table(spec, at, folder, depth)
@@ -98,9 +106,10 @@ def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distrib
 
 
 def is_valid(distribution: Distribution) -> bool:
-    """Return whether `parse` can return this distribution.
+    """Return whether `parse` could have produced this distribution.
 
-    One from a results file may be damaged or forged, and the engine does not check it again.
+    A distribution from a results file may be damaged or forged, and the engine does not validate
+    it.
     """
     kind, parts = distribution.kind, distribution.components
     if kind == "samples":
@@ -157,8 +166,10 @@ def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: i
 
 
 def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
-    """Return the only distribution that the table names, after checking all its keys; for
-    percentiles, the first of them."""
+    """Check the keys of a table, and return the single kind of distribution that it names.
+
+    If the table gives percentiles, the result is the name of the first percentile.
+    """
     percentiles = _percentiles(spec)
     known = (*_NAMES, *_OPTIONS, *percentiles)
     for name in spec:
@@ -217,7 +228,7 @@ def _of_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Dis
 
 
 def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution:
-    """Return the lognormal with the two percentiles in a table."""
+    """Return the lognormal distribution that matches the two percentiles in a table."""
     from statistics import NormalDist
 
     names = _percentiles(spec)
@@ -236,7 +247,7 @@ def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution
         raise at.wrong(spec, problem)
     sigma = (math.log(high_ms) - math.log(low_ms)) / (high - low)
     median_ms = math.exp(min(math.log(low_ms) - sigma * low, _EXPONENT_MAX))
-    # The last digits depend on the machine's mathematical library.
+    # Round the parameters, because their last digits depend on the machine's math library.
     rounded = [float(f"{number:.12g}") for number in (median_ms, sigma)]
     return Distribution("lognormal", _pair("lognormal", rounded, at))
 
@@ -260,7 +271,10 @@ def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
 def _number(
     value: object, at: Origin, name: str = "", lowest: float = 0.0, highest: float = MS_MAX
 ) -> float:
-    """Return a number of a distribution; `name` tells it apart if its key has several."""
+    """Validate a parameter of a distribution, and return it as a float.
+
+    If one key holds several numbers, `name` identifies the number in error messages.
+    """
     number = math.nan
     if isinstance(value, numbers.Real) and not isinstance(value, bool):
         try:
@@ -304,7 +318,10 @@ def _mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distrib
 
 
 def _with_whole_percentiles(spec: Mapping[object, object]) -> Mapping[object, object]:
-    """Return a table in which `p99.9 = 20` without quotes, a table p99 with a key 9, is one key."""
+    """Return the table with percentile keys such as p99.9 joined back together.
+
+    Without quotes, TOML reads `p99.9 = 20` as a table p99 that contains the key 9.
+    """
     whole: dict[object, object] = {}
     for name, value in spec.items():
         if isinstance(value, Mapping) and _PERCENTILE.fullmatch(str(name)):
@@ -320,7 +337,10 @@ def _percentiles(spec: Mapping[object, object]) -> list[str]:
 
 
 def _longest_ms(distribution: Distribution) -> float:
-    """Return the longest time among the parameters: the upper end, or the mean or median."""
+    """Return the longest time that the parameters specify, including `plus_ms`.
+
+    This is the upper end of a bounded distribution, and otherwise its mean, median or scale.
+    """
     if distribution.components:
         longest_ms = max(map(_longest_ms, distribution.components))
     elif distribution.values_ms:

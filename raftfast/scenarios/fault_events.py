@@ -1,4 +1,4 @@
-"""[[scenario.event]]: the rules for its keys, and the rows that the engine takes."""
+"""Validates the tables [[scenario.event]], and converts them to rows for the engine."""
 
 from __future__ import annotations
 
@@ -31,8 +31,12 @@ _KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 }
 
 FaultRow = tuple[int, int, int, int, int, int, int, int, int]
-"""entry, do, at_low_ns, at_span_ns, every_ms, who or from, to, for_ms, amount. `every_ms` and
-`for_ms` are rows of distributions; `amount` is add_ms in ns, or the index of the groups."""
+"""One fault for the engine.
+
+The fields are entry, do, at_low_ns, at_span_ns, every_ms, who or from, to, for_ms and amount.
+`every_ms` and `for_ms` are row numbers in the table of distributions. `amount` is add_ms in
+nanoseconds or, for a partition, the index at which its groups start.
+"""
 
 
 def check_events(merged: Given, structs: Mapping[str, Any]) -> None:
@@ -49,7 +53,7 @@ def check_events(merged: Given, structs: Mapping[str, Any]) -> None:
             raise merged.error(problem, EVENTS, part=(f"[{i}]", event.do))
     start = structs["scenario"]
     if start.writes_per_s == 0 and any(event.do == "disk-stall" for event in start.event):
-        problem = "must be above 0 for a disk-stall, which is the next write that takes long"
+        problem = "must be above 0 for a disk-stall, because the stall delays the next write"
         raise merged.error(problem, "scenario.writes_per_s", EVENTS)
     if start.kind == "steady" and structs["stop"].on != "duration":
         problem = f'kind "steady" needs stop.on = "duration", not {show(structs["stop"].on)}'
@@ -71,7 +75,7 @@ def _key_problem(event: Event) -> str:
 
 
 def _target_problem(event: Event) -> str:
-    """Return the problem of "leader" or "random", or ""."""
+    """Return an error message if the event misuses "leader" or "random", and otherwise ""."""
     if event.who == "leader" and event.do in ("restart", "resume"):
         return 'who must be "random", an id or a list of ids'
     if event.who not in (None, "leader") and event.do == "transfer":
@@ -91,7 +95,7 @@ def _id_problem(event: Event, nodes: int) -> str:
         if not isinstance(server, str) and server >= nodes:
             return f"ids must be below cluster.nodes ({nodes}), not {server}"
     if event.from_ and not _pairs(event):
-        return "to must be another server than from"
+        return "from and to must be different servers"
     return ""
 
 
@@ -108,10 +112,9 @@ def _transferee_problem(event: Event, cluster: Cluster) -> str:
 def rows(
     events: tuple[Event, ...], nodes: int, add_distribution: Callable[[Distribution], int]
 ) -> tuple[list[FaultRow], list[int]]:
-    """Return the rows for `core.world.faults.Faults`, and the group of each server for every
-    partition.
+    """Return the rows for `core.world.faults.Faults`, and each server's group in each partition.
 
-    `add_distribution` adds a distribution to the engine's table and returns its row.
+    `add_distribution` adds a distribution to the engine's table and returns its row number.
     """
     out: list[FaultRow] = []
     groups: list[int] = []
@@ -126,10 +129,11 @@ def rows(
         ends = [(server, 0) for server in _ids(event.who)] or [(constants.NONE, 0)]
         if event.do == "partition":
             amount = len(groups)
-            # From 1; all servers that are not listed are in group 0.
+            # Groups are numbered from 1. All servers that are not listed are in group 0.
             group_of = {x: i for i, group in enumerate(event.groups, 1) for x in group}
             groups += [group_of.get(server, 0) for server in range(nodes)]
-            # The server that is chosen when the partition begins, and its group.
+            # Record the "leader" or "random" server and its group. The engine chooses that server
+            # when the partition begins.
             ends = [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
             ends = ends or [(constants.NONE, 0)]
         elif event.do == "transfer":
@@ -143,7 +147,7 @@ def rows(
 
 
 def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
-    """Return the ids; those of "leader" and "random" are negative."""
+    """Return server ids as a tuple. "leader" and "random" become special negative ids."""
     return (_TARGETS[servers],) if isinstance(servers, str) else servers or ()
 
 

@@ -1,6 +1,6 @@
-"""Formulas of timeouts: Python expressions that are translated into programs for the engine.
+"""Translates timeout formulas, which are Python expressions, into programs for the engine.
 
-A formula is data. It is parsed with `ast` and is never run by Python.
+A formula is only parsed with `ast`. Python never executes it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ..errors import InputError
 INPUTS = tuple(
     name.removeprefix("INPUT_").lower() for name in vars(constants) if name.startswith("INPUT_")
 )
-"""The names that every formula can use: the fields of `Draw`, in their order."""
+"""The variables that every formula can use. They are the fields of `Draw`, in the same order."""
 
 HISTORY = frozenset(("now_ms", "term", "previous_ms", "campaign_ms", "gap_ms"))
 """The inputs that the engine provides only if a formula uses one of them."""
@@ -30,7 +30,7 @@ HISTORY = frozenset(("now_ms", "term", "previous_ms", "campaign_ms", "gap_ms"))
 FUNCTIONS = ("min", "max", "abs", "sqrt", "log", "exp")
 CHARACTERS_MAX = 1000
 PARTS_MAX = 200
-"""The most numbers, names and operations in a formula."""
+"""The maximum total count of numbers, names and operations in a formula."""
 
 _VARYING = {*HISTORY, "u", "uniform_ms"}
 _ARITHMETIC = {
@@ -45,7 +45,10 @@ _MONOTONIC = {
     constants.OPERATION_MAXIMUM: ("v--", "-v-"),
     constants.OPERATION_SELECT: ("-v-", "--v", "-vv"),
 }
-"""The operands that may vary ("v"), if an operation is to keep or reverse the order of values."""
+"""For each operation, the operand patterns for which the result is monotonic.
+
+In a pattern, "v" marks an operand that varies between draws, and "-" marks a fixed operand.
+"""
 _FORBIDDEN = re.compile(r"[^\w .,+\-*/%()<>=!]", re.ASCII)
 _ADVICE = {"^": "write ** for a power", "?": "write a if condition else b"}
 _ALLOWED = f"a formula has arithmetic, comparisons, a if c else b, {joined(FUNCTIONS)}"
@@ -53,7 +56,10 @@ _ALLOWED = f"a formula has arithmetic, comparisons, a if c else b, {joined(FUNCT
 
 @lru_cache(maxsize=256)  # The points of a sweep mostly have the same formula.
 def parse(text: str) -> ast.expr:
-    """Return the syntax tree of a formula. Raises InputError, with the position of a mistake."""
+    """Return the syntax tree of a formula.
+
+    Raises InputError if the formula is invalid. The message gives the position of the mistake.
+    """
     if len(text) > CHARACTERS_MAX:
         raise InputError(f"has {len(text):,} characters; at most {CHARACTERS_MAX:,} are allowed")
     line = re.sub(r"[\t\r\n]", " ", text)
@@ -84,12 +90,15 @@ def names_in(text: str) -> set[str]:
 
 
 def program(text: str, parameters: Mapping[str, float]) -> FormulaConfig:
-    """Return the program of a formula. Raises InputError, with the position of a mistake."""
+    """Translate a formula into a program for the engine.
+
+    Raises InputError if the formula is invalid. The message gives the position of the mistake.
+    """
     translator = _Translator(parameters)
     result = translator.register_of(parse(text))
     steady, varying = translator.instructions
     if varying[-4:-3] != [result]:
-        # The last instruction must give the result for every timeout.
+        # The engine takes each timeout from the last instruction, so multiply the result by 1.
         translator.varying.add(result)
         translator.product(result, translator.constant(1))
     registers, is_monotonic = tuple(translator.registers), int(result not in translator.irregular)
@@ -101,12 +110,16 @@ def _error(column: int, problem: str) -> InputError:
 
 
 class _Translator:
-    """Gives each part of a formula a register, and collects the instructions that compute them.
+    """Assigns a register to each part of a formula, and collects the instructions that fill it.
 
-    `instructions` are those that the engine need not repeat for every timeout, and the others. All
-    sums and products become x * y + z, which is rounded twice and so gives what Python would.
-    `varying` are the registers that differ from draw to draw, and `irregular` those of them that
-    are not known to be monotonic in the random number.
+    All sums and products become x * y + z. That expression is rounded after each of its two
+    operations, so it gives the same result as Python.
+
+    Attributes:
+        instructions: Two lists. The first has the instructions that the engine need not repeat for
+            every timeout, and the second has the remaining instructions.
+        varying: The registers whose values differ from draw to draw.
+        irregular: The varying registers that are not known to be monotonic in the random number.
     """
 
     def __init__(self, parameters: Mapping[str, float]) -> None:
@@ -117,7 +130,7 @@ class _Translator:
         self.instructions: tuple[list[int], list[int]] = ([], [])
 
     def register_of(self, node: ast.expr) -> int:  # noqa: PLR0911, PLR0912
-        """Return the register that will have the value of an expression."""
+        """Return the register that will hold the value of an expression."""
         part = self.register_of
         match node:
             case ast.Constant(value=int() | float() as number):

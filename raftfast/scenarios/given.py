@@ -1,4 +1,4 @@
-"""The values that files, presets and options give for a scenario, and where each is from."""
+"""The values that files, presets and options set in a scenario, and the source of each value."""
 
 from __future__ import annotations
 
@@ -15,11 +15,22 @@ SETTINGS = "settings"
 
 @dataclass(frozen=True, eq=False)
 class Layer:
-    """Values by dotted key as written, the source that errors name, and the folder of their files.
+    """The scenario values from one source, such as a preset, a file or the -p options.
 
-    `settings` describes the keys for the settings of a system.
+    A scenario is built from a stack of layers, in which higher layers override lower layers.
 
-    The folder of a spec from a results file is a `PurePath`, not a `Path`: no file is read there.
+    Attributes:
+        source: The name of the source in error messages, or None.
+        folder: The folder to which file names in the values are relative. If the layer was restored
+            from a results file, this is a `PurePath` and not a `Path`, and no file is read from it.
+        values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
+            a system's settings.
+
+    Example:
+        >>> from pathlib import Path
+        >>> layer = Layer("example", Path(), {"cluster.nodes": 3})
+        >>> Scenario.from_layers([layer]).cluster.nodes
+        3
     """
 
     source: str | None
@@ -29,12 +40,17 @@ class Layer:
 
 @dataclass(frozen=True)
 class Given:
-    """Merged layers: for every key the value of the highest layer that gives it.
+    """The result of merging layers, in which each key has its value from the highest layer.
 
-    `rank` has the index of that layer in `layers`. Layer 0 has the defaults that are distributions;
-    the others are in the structs. Of keys that exclude each other, only the highest is left.
-    `replaced` has the values that a strategy or a detector had to replace, and `set_by` the
-    setting that the user gave for a key.
+    If several keys exclude each other, only the key from the highest layer remains.
+
+    Attributes:
+        layers: The layers, lowest first. Layer 0 holds the defaults that are distributions. All
+            other defaults are in the structs.
+        values: The value of each dotted key.
+        rank: For each key, the index in `layers` of the layer that sets it.
+        replaced: The original values of the keys that a strategy or a detector had to change.
+        set_by: For each key that was derived from a user's setting, the key of that setting.
     """
 
     layers: tuple[Layer, ...]
@@ -44,27 +60,27 @@ class Given:
     set_by: Mapping[str, str] = field(default_factory=dict)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"replaced": {}, "set_by": {}, **state})  # 0.2.0 pickled neither.
+        vars(self).update({"replaced": {}, "set_by": {}, **state})  # Pickles of 0.2.0 lack both.
 
     def __contains__(self, key: str) -> bool:
-        """Return whether a file, a preset or an option gives the key."""
+        """Return whether a file, a preset or an option sets the key."""
         return self.rank.get(key, 0) > 0
 
     def layer(self, key: str) -> Layer:
-        """Return the layer that gives the value of a key; layer 0 for a default."""
+        """Return the layer that sets a key, or layer 0 if the key has its default value."""
         return self.layers[self.rank.get(key, 0)]
 
     @property
     def declared(self) -> Mapping[str, Any]:
-        """The `Setting` of each name that the preset declares; empty without any."""
+        """The settings that the preset declares, by name. It is empty if there are none."""
         return self.values.get(SETTINGS, {})  # type: ignore[return-value]
 
     def error(self, problem: str, *keys: str, part: tuple[str, object] | None = None) -> InputError:
         """Return an error about a combination of keys.
 
-        It names the key from the highest layer, which the user probably changed last, or the first
-        of several. `part` is the path and value of the wrong part of the first key, for instance
-        ("[0].from", 7) for the links.
+        The error names the key from the highest layer, because the user probably changed that key
+        last. If several keys are in that layer, it names the first. `part` gives the path and the
+        value of the invalid element within the first key, such as ("[0].from", 7) for network.link.
         """
         key = max(keys, key=lambda key: self.rank.get(key, 0))
         at, value = key, self.values.get(key)

@@ -1,4 +1,4 @@
-"""The sources of a scenario's values: presets, files and -p options, each laid over the others."""
+"""Reads a scenario's values from presets, files and -p options, and merges them as layers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from .range_parts import PART_KEYS, PARTS, RANGES
 from .schema import DEFAULT_SPECS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
 
 OVERRIDE = "-p"
-"""The source of the -p options in errors."""
+"""The source that error messages name for values from -p options."""
 
 Pair = tuple[str, object]
 """A dotted key and its value."""
@@ -30,8 +30,9 @@ _PLAIN: tuple[type, ...] = (bool, int, float, str)
 _MIB_MAX = 2  # The parser takes one to three seconds for 1 MiB.
 _PERSIST = tuple(key for key in KEYS if key.startswith("node.persist."))
 
-# Keys that exclude each other, each with its alternative. A layer can use one of the alternatives,
-# which removes the others from lower layers.
+# Groups of keys that exclude each other. Each key maps to the alternative that it belongs to. A
+# layer can use only one alternative of a group, and doing so removes the other alternatives from
+# lower layers.
 _ALTERNATIVES: tuple[Mapping[str, str], ...] = (
     {key: key for key in ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")},
     {"node.persist_ms": "node.persist_ms", **dict.fromkeys(_PERSIST, "node.persist")},
@@ -43,7 +44,7 @@ _MISPLACED: Mapping[str, str] = {
     **dict.fromkeys(("point", "sample", "adaptive"), _SWEEPS),
     "thresholds": "this is a key of a file of checks; use raftfast check FILE",
 }
-"""Advice for names that belong elsewhere."""
+"""Advice for each key that belongs in another kind of file than a scenario file."""
 
 _TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
 _POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
@@ -53,7 +54,10 @@ _POSITION = re.compile(r" ?\(at (?:line (\d+), column (\d+)|end of document)\)$"
 _CURLY = "\u2018\u2019\u201a\u201b\u201c\u201d\u201e\u201f\u00ab\u00bb"
 
 _KEY_PARTS_MAX = 32
-"""The parser's time grows with the square of the parts of a key, such as network.loss."""
+"""The maximum number of dot-separated parts in a key.
+
+The time that the TOML parser needs grows with the square of this number.
+"""
 _LONG_KEY = re.compile(rf"""(?<![\w"'-])(?:[\w"'-]++[ \t]*+\.[ \t]*+){{{_KEY_PARTS_MAX}}}""")
 
 
@@ -61,16 +65,16 @@ _DEFAULTS = Layer(None, Path(), DEFAULT_SPECS)
 
 
 def merge_layers(layers: Iterable[Layer]) -> Given:
-    """Lay layers over the defaults, each over the ones before it.
+    """Merge layers on top of the defaults, so that later layers override earlier layers.
 
-    Raises InputError where one layer gives two keys that exclude each other.
+    Raises InputError if one layer sets two keys that exclude each other.
     """
     *below, last = (_DEFAULTS, *layers)
     return _over(_merged(tuple(below)), last)
 
 
 def with_derived_keys(merged: Given) -> Given:
-    """Return the values with those that follow from settings, parts of ranges and strategies."""
+    """Return the merged values plus the keys derived from settings, range parts and strategies."""
     return named_strategies.apply(range_parts.apply(settings.apply(merged)))
 
 
@@ -90,7 +94,7 @@ def _over(merged: Given, layer: Layer) -> Given:
 
 
 def _replaced_by(layer: Layer) -> list[str]:
-    """Return the keys that a layer removes from lower layers, because its own exclude them."""
+    """Return the keys of lower layers that conflict with this layer and must be removed."""
     replaced = [f"{key}.{part}" for key in RANGES if key in layer.values for part in PARTS]
     for ways in _ALTERNATIVES:
         if ways.keys().isdisjoint(layer.values):
@@ -105,10 +109,10 @@ def _replaced_by(layer: Layer) -> list[str]:
 
 
 def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, object]:
-    """Return the values of nested tables by dotted key, in the types of TOML.
+    """Return the values of nested tables by dotted key, converted to the types of TOML.
 
-    "cluster.nodes" = 3 and cluster.nodes = 3 are the same. Raises InputError for an unknown key or
-    table, and for a key given twice.
+    The quoted key "cluster.nodes" is equivalent to the key nodes in the table cluster. Raises
+    InputError if a key or table is unknown, or if a key is given twice.
     """
     try:
         pairs = [*_walk(tables, "", source)]
@@ -151,7 +155,10 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
 
 
 def _whole_name(key: str, value: object) -> str:
-    """Return a key as it was typed. The dots in some systems' settings begin tables."""
+    """Return a key as the user typed it, although TOML has turned its dots into nested tables.
+
+    The settings of some systems have dots in their names.
+    """
     while isinstance(value, Mapping) and len(value) == 1:
         ((part, value),) = value.items()
         key = dotted(key, str(part))
@@ -167,9 +174,9 @@ def _is_close_to_a_key(name: str) -> bool:
 
 
 def _has_parts(key: str, value: object) -> bool:
-    """Return whether a range is given by its parts, such as { low = 150, ratio = 2 }.
+    """Return whether a value is given as separate parts, such as { low = 150, ratio = 2 }.
 
-    Parameters always are, so that a layer can replace one of them.
+    Strategy parameters always count as parts, so that a layer can replace a single parameter.
     """
     if key == PARAMETERS:
         return True
@@ -177,7 +184,7 @@ def _has_parts(key: str, value: object) -> bool:
 
 
 def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
-    """Yield [settings]: a number is the value of a setting, a table in it a declaration."""
+    """Yield the entries of [settings]. A number sets a setting, and a table declares a setting."""
     table = dict(_names(Origin(SETTINGS, source).table(table, "[settings]")))
     declared = {name: value for name, value in table.items() if isinstance(value, Mapping)}
     if declared:
@@ -188,7 +195,10 @@ def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
 
 
 def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
-    """Yield the entries of [settings]. Some names have dots, which begin tables without quotes."""
+    """Yield the entries of [settings] under their full names.
+
+    Some names contain dots, which TOML reads as nested tables unless the name is quoted.
+    """
     for name, value in table.items():
         key = dotted(start, str(name))
         if isinstance(value, Mapping) and any(
@@ -217,7 +227,7 @@ def plain(value: object) -> object:
 
 
 def _unknown(table: str, name: str, value: object) -> str:
-    """Return the problem of an unknown key, with the key or table that was probably meant."""
+    """Return the error message for an unknown key, suggesting a similar key or table."""
     if not table and name == "preset":
         return f"value {show(value)}: cannot be changed; create another scenario from the preset"
     if not table and name in _MISPLACED:
@@ -247,7 +257,7 @@ def _unknown(table: str, name: str, value: object) -> str:
 
 
 def nested(values: Mapping[str, object]) -> dict[str, Any]:
-    """Return the nested tables with these values by dotted key."""
+    """Convert a mapping of dotted keys to nested tables."""
     tables: dict[str, Any] = {}
     for key, value in values.items():
         *parts, name = key.removesuffix(".").split(".")
@@ -259,11 +269,14 @@ def nested(values: Mapping[str, object]) -> dict[str, Any]:
 
 
 def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
-    """Return the last value of each key; parts of one value, such as network.latency_ms.uniform and
-    .plus, are combined."""
+    """Return the last value given for each key.
+
+    Parts of one value, such as network.latency_ms.uniform and network.latency_ms.plus, are
+    combined.
+    """
     values: dict[str, object] = {}
     for key, value in pairs:
-        # The common case, for every point of a sweep: no nested tables to build and flatten.
+        # This fast path runs for every point of a sweep, and avoids building nested tables.
         if key in PART_KEYS or (key in KEYS and not _has_parts(key, value)):
             values[key] = in_numbers(key, plain(value))
             continue
@@ -277,19 +290,20 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
 
 
 def from_keys(keys: Mapping[str, object], *, source: str | None, folder: PurePath) -> Layer:
-    """Return the layer of values by dotted key.
+    """Return a layer for a mapping of dotted keys to values.
 
-    A table replaces only the keys it has; parts of one value, such as network.latency_ms.plus, are
-    combined. Raises InputError for unknown keys.
+    A table replaces only the keys that it contains. Parts of one value, such as
+    network.latency_ms.plus, are combined. Raises InputError if a key is unknown.
     """
     return Layer(source, folder, _values(keys.items(), source))
 
 
 def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
-    """Return the layer of `-p KEY=VALUE` options, or () without options.
+    """Return a tuple with the layer of `-p KEY=VALUE` options, or () if there are no options.
 
-    The last value of a key counts; parts of one value, such as network.latency_ms.plus, are
-    combined. Files are relative to the working directory. Raises InputError with the source "-p".
+    If a key is repeated, its last value wins. Parts of one value, such as network.latency_ms.plus,
+    are combined. File names are relative to the working directory. Raises InputError with the
+    source "-p" if an option is invalid.
     """
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
@@ -298,7 +312,7 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
 
 
 def split_override(text: str) -> tuple[str, str]:
-    """Split KEY=VALUE. Raises InputError with the source "-p" for anything else."""
+    """Split KEY=VALUE into key and value. Raises InputError for any other form."""
     key, _, value = text.partition("=")
     parts = [part.strip() for part in key.split(".")]
     key = ".".join(parts)
@@ -316,8 +330,11 @@ def _override(text: str) -> Pair:
 
 
 def parse_value(text: str, key: str, source: str) -> object:
-    """Parse the value of an option: TOML, but strings need no quotes, which shells remove, and .5
-    is a number. Raises InputError with the key and source."""
+    """Parse the value of a command-line option as TOML, with two relaxations.
+
+    Strings need no quotes, because shells remove them, and a number may start with a point, as in
+    .5. Raises InputError, naming `key` and `source`, if the value cannot be parsed.
+    """
     if _POINT.fullmatch(text):
         return float(text)
     if (problem := ambiguous(text)) and takes_whole_numbers(settings.whole_key(key)):
@@ -356,10 +373,11 @@ def _quoted(match: re.Match[str]) -> str:
 
 
 def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict[str, object]:
-    """Return the tables of a TOML file with at least one key.
+    """Return the tables of a TOML file, which must have at least one key.
 
-    Raises InputError with the name of the file if it cannot be read, has no keys, or is not valid
-    TOML, then with line and column. `what` describes the expected contents in errors.
+    Raises InputError, naming the file, if it cannot be read, has no keys or is not valid TOML. A
+    syntax error includes the line and column. `what` describes the expected contents in error
+    messages.
     """
     import tomllib
 
@@ -380,7 +398,7 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
 
 
 def _syntax(text: str, message: str) -> str:
-    """Return the message of tomllib, with the line and column first."""
+    """Reword an error message of tomllib so that it starts with the line and column."""
     match = _POSITION.search(message)
     if not match:
         return f"is not valid TOML: {message}"
@@ -391,5 +409,5 @@ def _syntax(text: str, message: str) -> str:
     if wrong and wrong in _CURLY:
         return f"{where}: has a curly quote ({wrong}); write \" or '"
     if wrong == "\u00a0":
-        return f"{where}: has a no-break space, as web pages have; write a space"
+        return f"{where}: has a no-break space, probably copied from a web page; write a space"
     return f"{where}: is not valid TOML: {message[: match.start()]}"

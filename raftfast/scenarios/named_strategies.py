@@ -1,7 +1,7 @@
-"""The key `strategy`: the named strategies, and the other keys that a strategy sets.
+"""Interprets the key `strategy`, and sets the other keys that a strategy implies.
 
-Its value is a name from `named_strategies.toml`, a formula, or the reference of Python or C code
-that the command line or a Python argument has loaded (`strategy_code`).
+The value of `strategy` is a name from `named_strategies.toml`, a formula, or a reference to Python
+or C code. Only the command line or a Python argument can load such code (see `strategy_code`).
 """
 
 from __future__ import annotations
@@ -24,24 +24,28 @@ from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
 from .value_types import rounded
 
 CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
-"""FILE.py:Class, as the command line names a strategy in Python."""
+"""The pattern FILE.py:Class, with which the command line names a strategy written in Python."""
 
 _NAME = re.compile(r"[A-Za-z][\w-]*")
 _TIMER, _TICK, _DETECTOR = "timeouts.timer", "timeouts.tick_ms", "timeouts.detector"
 _ELECTION = "timeouts.election_ms"
 _DEFAULTS = {"timeouts": Timeouts(), "protocol": Protocol()}
 _RIVAL_RULES = ("timeouts.backoff", _DETECTOR, "timeouts.rank_ms", "timeouts.first_ms")
-"""A named strategy turns off these rules of a preset, because they also choose timeouts."""
+"""The keys of a preset that a named strategy resets, because they also choose timeouts."""
 
 
 class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
     """A strategy in `named_strategies.toml`.
 
-    what, source: its description, and where the idea is from.
-    timers: the values of timeouts.timer that it works with. The first one replaces any other.
-    formula, parameters: the values of these keys of [timeouts].
-    keys: other keys that it sets.
-    widths: times that it sets, as multiples of the width of timeouts.election_ms.
+    Attributes:
+        what: The description of the strategy.
+        source: The system or paper that the idea comes from.
+        timers: The values of timeouts.timer that the strategy works with. If the scenario has
+            another timer, the first of these values replaces it.
+        formula: The value of timeouts.formula.
+        parameters: The value of timeouts.parameters.
+        keys: The values of other keys that the strategy sets.
+        widths: The times that the strategy sets, as multiples of the width of timeouts.election_ms.
     """
 
     what: str
@@ -65,19 +69,22 @@ def is_parameter(key: str) -> bool:
 
 
 def is_code(strategy: str | None) -> bool:
-    """Return whether a value of `strategy` is the reference of code: its name, "@" and a hash."""
+    """Return whether a value of `strategy` refers to code, in the form NAME@HASH."""
     return strategy is not None and "@" in strategy
 
 
 def name_of(timeouts: Timeouts) -> str | None:
-    """Return the name of a scenario's strategy, or its formula; None if it has neither."""
+    """Return the name or the formula of a scenario's strategy, or None if there is neither."""
     text = timeouts.strategy or timeouts.formula
     return text and " ".join((text.rpartition("@")[0] or text).split())
 
 
 def apply(merged: Given) -> Given:
-    """Return the values with the keys that the strategy and the detector set, and with all
-    parameters in one value. Raises InputError for an invalid strategy or parameter."""
+    """Return the merged values plus the keys that the strategy and the detector set.
+
+    All parameters are collected into the single key timeouts.parameters. Raises InputError if the
+    strategy or a parameter is invalid.
+    """
     if merged.values.get(STRATEGY) is not None:
         merged = _with_strategy(merged)
     if merged.values.get(_DETECTOR, "none") != "none":
@@ -139,14 +146,15 @@ def _formula(text: str, at: Origin) -> str:
 
 
 def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
-    """Return the values with those of a named strategy, which the layer `rank` gives."""
+    """Return the merged values plus the keys of a named strategy that layer `rank` selects."""
     low, high = checked(_ELECTION, _value(merged, _ELECTION), merged.layer(_ELECTION).source)
     tick_ms = checked(_TICK, _value(merged, _TICK), merged.layer(_TICK).source)
     keys: dict[str, Any] = {}
     if _value(merged, _TIMER) not in strategy.timers:
         keys[_TIMER] = strategy.timers[0]
     if low == high and strategy.timers != ["fixed"]:
-        # A single timeout T leaves no choice. Raft's usual range is from T to 2 T.
+        # Widen a fixed timeout T to Raft's usual range from T to 2 T, so that the strategy has a
+        # range to choose from.
         high = min(2 * low, MS_MAX)
         keys[_ELECTION] = [rounded(low), rounded(high)]
     keys |= {key: _default(key) for key in _RIVAL_RULES} | strategy.keys
@@ -154,7 +162,8 @@ def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
         keys[key] = rounded(min(max(widths * (high - low), tick_ms), MS_MAX))
     merged = _with_keys(merged, keys, rank)
 
-    # Parameters of a formula or a strategy in a lower layer have another meaning.
+    # Drop parameters that belong to a formula or strategy in a lower layer, because they meant
+    # something else there.
     layers = enumerate(merged.layers[:rank])
     below = max((i for i, x in layers if not x.values.keys().isdisjoint((STRATEGY, FORMULA))),
                 default=0)  # fmt: skip
@@ -167,7 +176,10 @@ def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
 
 
 def _with_keys(merged: Given, keys: Mapping[str, object], rank: int) -> Given:
-    """Return the values with some others, unless the layer `rank` or a higher one names the key."""
+    """Return the merged values with `keys` applied.
+
+    A key keeps its value if layer `rank` or a higher layer sets it explicitly.
+    """
     values, ranks, replaced = dict(merged.values), dict(merged.rank), dict(merged.replaced)
     for key, value in keys.items():
         before = _value(merged, key)
@@ -189,7 +201,7 @@ def _default(key: str) -> Any:
 
 
 def _parameter(key: str, merged: Given) -> tuple[str, float]:
-    """Return the name and the value of a parameter. Raises InputError for an invalid one."""
+    """Return the name and value of a parameter. Raises InputError if either is invalid."""
     from .formulas import FUNCTIONS, INPUTS
 
     name, value = key.removeprefix(f"{PARAMETERS}."), merged.values[key]

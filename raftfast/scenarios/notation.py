@@ -1,6 +1,6 @@
-"""Values of a scenario as people write them: "150ms", "5%", "2/min", "10k", or 1e3 for 1000.
+"""Converts values such as "150ms", "5%", "2/min", "10k" and 1e3 to plain numbers.
 
-Numbers without a unit mean what they always mean: times are in milliseconds.
+A number without a unit is in the key's own unit, which is milliseconds for times.
 """
 
 from __future__ import annotations
@@ -18,14 +18,15 @@ from .schema import KEYS, checked
 from .value_types import integer
 
 _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
-"""A key that takes one way to write a switch takes the other one, too."""
+"""The equivalent spellings of a switch. A key that accepts one spelling also accepts the other."""
 
 
 def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
-    """Return the value of a scenario key or a setting with numbers in place of texts with units.
+    """Return the value of a scenario key or a setting, with strings that have units as numbers.
 
-    is_time: whether a setting, which has no key, is in milliseconds. Texts that are none of this,
-    and those that the key takes as they are, stay. Raises InputError for an ambiguous number.
+    A string stays unchanged if it is not a quantity, or if the key accepts it as it is. For a
+    setting, `key` is empty and `is_time` specifies whether the setting is in milliseconds. Raises
+    InputError if a number is ambiguous.
     """
     try:
         return _in_numbers(key, value, is_time)
@@ -54,7 +55,7 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
 
 @cache
 def takes_whole_numbers(key: str) -> bool:
-    """Return whether a key takes no fractions; those of settings never do."""
+    """Return whether a key accepts only whole numbers, as all settings do."""
     if key not in KEYS:
         return key.startswith("settings.")
     return _takes(key, 2) and not _takes(key, 2.5)

@@ -1,6 +1,6 @@
-"""The presets that come with raftfast: scenario files in `raftfast/scenarios/presets`.
+"""The presets that come with raftfast, which are scenario files in `raftfast/scenarios/presets`.
 
-As any scenario file, one can start from another preset. Then it has only what differs.
+Like any scenario file, a preset can be based on another preset. It then lists only the differences.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
 
 SOURCE_PREFIX = "preset "
-"""The source of a preset's layer is this prefix and its name."""
+"""The prefix that, followed by the preset's name, forms the source of a preset's layer."""
 
 _SUFFIX = ".toml"
 _LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer):")
@@ -28,15 +28,20 @@ GROUPS = ("systems", "libraries", "papers")
 
 
 class About(NamedTuple):
-    """The comments of a preset: its description, the source of its values, what it leaves out of
-    the system it describes, and a note for everybody who uses it, which is shown under results.
+    """The information in the comment at the top of a preset's file.
 
-    `group` is one of GROUPS, and `newer` names the preset of the system's current version.
-    `caveats` are notes that apply only under a condition, by the conditions of `caveats.py`.
+    A preset that is based on another preset inherits its caveats and, by default, its group. If the
+    preset names no source, it also inherits `source` and `left_out`. A missing entry is None.
 
-    Without a source of its own, it has the source and what is left out from the preset that it
-    starts from. It always has that preset's caveats, and by default its group. What nobody says is
-    None.
+    Attributes:
+        description: The system or experiment that the preset describes.
+        source: Where the preset's values come from.
+        left_out: The behaviour of the real system that the preset does not simulate.
+        note: A note that is shown below all results of the preset.
+        group: One of GROUPS.
+        newer: The name of the preset for the system's current version.
+        caveats: Notes that apply only to some scenarios, by the name of their condition in
+            `caveats.py`.
     """
 
     description: str
@@ -87,7 +92,10 @@ def is_preset(source: str | None) -> bool:
 
 
 def is_file(word: str) -> bool:
-    """Whether a word is the name of a file, not of a preset. Raises InputError if it is neither."""
+    """Return whether an argument names a file rather than a preset.
+
+    Raises InputError if it names neither.
+    """
     if word.endswith(_SUFFIX) or os.path.basename(word) != word:
         return True
     if word in names():
@@ -98,15 +106,18 @@ def is_file(word: str) -> bool:
 
 
 def suggest(name: str) -> str:
-    """Return advice for an unknown name: the presets probably meant, or all of them."""
+    """Return advice for an unknown preset name, listing similar presets or else all presets."""
     if near := suggestions(name, names()):
         return f"did you mean {joined(near, 'or')}? `raftfast presets` lists all"
     return f"presets: {', '.join(names())}"
 
 
 def load(name: str) -> dict[str, Any]:
-    """Return the tables of a preset, with those of the preset that it starts from. Its settings
-    replace all others. Raises InputError as `text` does."""
+    """Return the tables of a preset, merged over the tables of the preset that it is based on.
+
+    If the preset has a table [settings], it replaces the inherited table entirely. Raises
+    InputError if the name is unknown.
+    """
     import tomllib
 
     tables = tomllib.loads(text(name))
@@ -120,9 +131,11 @@ def load(name: str) -> dict[str, Any]:
 
 
 def earlier_values(name: str) -> list[dict[str, Any]]:
-    """Return what was replaced each time when a preset was corrected, the latest first: dotted keys
-    with the values from before, None for those that were unset, and "settings" with the earlier
-    declarations if these have changed."""
+    """Return the values that each correction of a preset replaced, latest correction first.
+
+    Each entry maps dotted keys to their previous values, with None for a key that was unset. If the
+    declarations of settings changed, the key "settings" holds the previous declarations.
+    """
     changes = []
     for corrected in packaged_toml("earlier_presets.toml")["corrected"]:
         declarations = [x for x in corrected.pop("settings", ()) if name in x.pop("presets")]
@@ -138,7 +151,7 @@ def earlier_values(name: str) -> list[dict[str, Any]]:
 
 @cache
 def describe(name: str) -> About:
-    """Return the comment block at the top of a preset's file. Raises InputError as `text` does.
+    """Parse the comment at the top of a preset's file. Raises InputError for an unknown name.
 
     An empty comment line begins a new paragraph, and so does each label, such as "Source:".
     """

@@ -1,7 +1,8 @@
-"""The parts of a range, such as timeouts.election_ms.low: keys that change it, or describe it.
+"""Keys such as timeouts.election_ms.low, which read or change one part of a range.
 
-Any two parts determine a range. If only `low` is given, the ratio stays as it was; if only another
-part is given, the low end stays.
+The parts are low, high, width and ratio, and any two of them determine a range. If only `low` is
+given, the range keeps its ratio. If only one of the other parts is given, the range keeps its low
+end.
 """
 
 from __future__ import annotations
@@ -23,21 +24,21 @@ RANGES = tuple(key for key, shape in KEYS.items() if shape.is_range)
 PART_KEYS: Mapping[str, tuple[str, str]] = {
     f"{key}.{part}": (key, part) for key in RANGES for part in PARTS
 }
-"""The key of the range and the name of the part, by the key of that part."""
+"""For each key of a range part, the key of the whole range and the name of the part."""
 
 
 def short_name(key: str) -> str:
-    """Return any key without its table: "loss", but "election_ms.low" for the part of a range."""
+    """Return a key without its table, such as "loss", or "election_ms.low" for a range part."""
     return key.partition(".")[2] if key in PART_KEYS else key.rpartition(".")[2]
 
 
 def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:
-    """Return the range of one of RANGES; an unset range is the range of election timeouts."""
+    """Return the value of a key in RANGES, or the range of election timeouts if it is unset."""
     return getattr(timeouts, key.partition(".")[2]) or timeouts.election_ms
 
 
 def part_of(ends: tuple[float, float], part: str) -> float | None:
-    """Return a part of a range; None for the ratio of a range that begins at 0."""
+    """Return a part of a range. The ratio of a range that begins at 0 is None."""
     low, high = ends
     if part == "ratio":
         return _tidy(high / low) if low else None
@@ -45,23 +46,26 @@ def part_of(ends: tuple[float, float], part: str) -> float | None:
 
 
 def apply(merged: Given) -> Given:
-    """Return the values with the ranges that their parts describe, and without the parts.
+    """Return the merged values with all range parts replaced by the ranges that they describe.
 
-    Of three parts, the two from the highest layers count. Raises InputError if they are not two,
-    and for parts that no range has.
+    If more than two parts of a range are given, the two from the highest layers are used. Raises
+    InputError if the layers do not single out two parts, or if the parts describe no valid range.
     """
     if merged.values.keys().isdisjoint(PART_KEYS):
         return merged
     values = {key: value for key, value in merged.values.items() if key not in PART_KEYS}
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
-        # A setting of a higher layer, which is not merged like a key, may have replaced the range.
+        # Ignore parts from layers below the range itself. Merging removes most such parts, but not
+        # if a setting in a higher layer has replaced the range.
         part_keys, lowest = [f"{key}.{part}" for part in PARTS], merged.rank.get(key, 0)
         keys = [part_key for part_key in part_keys if merged.rank.get(part_key, -1) >= lowest]
         keys.sort(key=lambda part_key: -merged.rank[part_key])
         if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
             names = joined([PART_KEYS[key][1] for key in keys])
-            raise merged.error(f"{names} are given; two parts determine a range", keys[2])
+            raise merged.error(
+                f"{names} are given; two parts determine a range, so omit one", keys[2]
+            )
         if keys:
             ends = range_of(_timeouts(values, merged), key)
             values[key], rank[key] = _changed(ends, keys[:2], merged), merged.rank[keys[0]]
@@ -69,7 +73,7 @@ def apply(merged: Given) -> Given:
 
 
 def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
-    """Return the default timeouts with the ranges among some values."""
+    """Return a `Timeouts` that has the ranges in `values`, and defaults for everything else."""
     keys = [key for key in RANGES if key in values]
     ranges = {
         key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys
@@ -78,7 +82,7 @@ def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
 
 
 def _changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
-    """Return a range after one or two of its parts were changed."""
+    """Return the range that results from changing one or two parts of `ends`."""
     parts = {PART_KEYS[key][1]: _number(key, merged) for key in keys}
     if len(parts) == 1 and "low" in parts:
         parts["ratio"] = ends[1] / ends[0] if ends[0] else 1.0
@@ -112,6 +116,6 @@ def _number(key: str, merged: Given) -> float:
 
 
 def _tidy(number: float) -> float:
-    """Return a number without errors of rounding, and a whole number as an integer."""
+    """Round to 12 digits, which removes floating-point errors. Whole numbers become integers."""
     rounded = float(f"{number:.12g}")
     return int(rounded) if rounded.is_integer() else rounded

@@ -1,4 +1,4 @@
-"""Turns the values given for a scenario into validated structs, and back into a file's tables."""
+"""Converts a scenario's input values to validated structs, and the structs back to TOML tables."""
 
 from __future__ import annotations
 
@@ -28,29 +28,38 @@ if TYPE_CHECKING:
     from .strategy_code import Code
 
 ParsedFiles = dict[tuple[str, str], Any]
-"""Distributions and matrices read from files, by (the value as written, the layer's folder)."""
+"""A cache of the distributions and latency matrices that were read from files.
 
-_MATRICES = {"network.matrix_ms": False, "network.matrix_rtt_ms": True}  # key: is it a round trip
+Each key is the value as it was written, together with the folder of its layer.
+"""
+
+_MATRICES = {"network.matrix_ms": False, "network.matrix_rtt_ms": True}  # True means round trips.
 _PLACES = "network.places"
 _FIELDS = {"from": "from_"}
-"""The fields of structs whose names differ from those in files."""
+"""The struct field for each key whose name in files is a Python keyword."""
 _ABSENT = object()
 _ZERO = Distribution("constant", (0.0,))
 ORDER = {key: number for number, key in enumerate(KEYS)}
-"""The place of each key in a file that has all of them."""
+"""The position of each key in a scenario file that lists all keys."""
 _TABLE_AND_NAME = {key: (key.rpartition(".")[0], key.rpartition(".")[2]) for key in KEYS}
 _KEYS_OF = {table: [key for key in KEYS if _TABLE_AND_NAME[key][0] == table] for table in TABLES}
 # [node] contains [node.persist], and the defaults of [stop] depend on [scenario].
 _BUILD_ORDER = sorted(TABLES, key=lambda table: table in ("node", "stop"))
 DEPENDENT = {"node.persist": "node", "scenario": "stop", "cluster": "network"}
-"""By table: another one whose struct depends on it."""
+"""For each table, another table whose struct must be rebuilt when the first table changes."""
 
 
 @dataclass(frozen=True)
 class Resolved:
-    """A valid scenario: the values given, each of them as its struct has it, and the struct of
-    every table. Of a file with latencies, `parsed` has the whole table. `codes` are the
-    strategies in Python or C that were loaded for it, by their references."""
+    """A validated scenario, together with the inputs from which it was built.
+
+    Attributes:
+        given: The merged input values.
+        parsed: Each input value, converted to the type of its struct field. For a latency file, the
+            value is the file's whole table.
+        structs: The struct of each table.
+        codes: The Python or C strategies that were loaded for the scenario, by reference.
+    """
 
     given: Given
     parsed: Mapping[str, Any]
@@ -67,17 +76,23 @@ def resolve(
     like: Resolved | None = None,
     codes: Mapping[str, Code] | None = None,
 ) -> Resolved:
-    """Lay layers over the defaults, each over the ones before it, and validate the result.
+    """Merge layers on top of the defaults, and validate the result.
 
-    Files whose contents are in `parsed_files` are not read. What is the same in the scenario `like`
-    is not parsed, built and checked again, and its `codes` are the default. Raises InputError,
-    naming the layer and the key, for an invalid value or combination of values.
+    Args:
+        layers: The layers, lowest first.
+        parsed_files: The contents of files that need not be read again.
+        like: A similar scenario. Values that are unchanged from it are not parsed or checked again.
+        codes: The loaded strategies, by reference. The default is the `codes` of `like`.
+
+    Raises:
+        InputError: A value or a combination of values is invalid. The error names the layer and the
+            key.
     """
     merged = with_derived_keys(merge_layers(layers))
     try:
         return _resolve(merged, parsed_files, like, codes)
     except InputError as error:
-        # The user has never given such a key, so name the setting that they did give.
+        # If the key was derived from a setting, name that setting, because the user typed it.
         if (setting := merged.set_by.get(error.key or "")) is None:
             raise
         value = merged.values[error.key or ""]
@@ -118,7 +133,7 @@ def _resolve(
 
 
 def _changes(merged: Given, before: Given) -> set[str]:
-    """Return the keys that only one of the two has, or with another value or another file."""
+    """Return the keys that were added or removed, or whose value or file has changed."""
     values, others = merged.values, before.values
     changed = others.keys() - values.keys()
     for key, value in values.items():
@@ -147,11 +162,10 @@ def names_file(key: str, value: object) -> bool:
 
 
 def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> Any:
-    """Return the value that a layer gives for a key, as its struct has it; `Latencies` for a file
-    of them.
+    """Convert a layer's value for a key to the type of its struct field.
 
-    Files whose contents are in `files` are not read; the contents of others are added to it. Raises
-    InputError.
+    A latency file becomes a `Latencies`. Files that are already in `files` are not read again, and
+    newly read files are added to it. Raises InputError if the value is invalid.
     """
     if key in DISTRIBUTIONS and (value is not None or key not in UNSETTABLE):
         return _distribution(value, Origin(key, layer.source), layer.folder, files)
@@ -168,7 +182,7 @@ def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles
         return parse(spec, at, folder)
     name = repr(spec), str(folder)
     read = files.get(name)
-    # A damaged results file may have the contents of another kind of file here.
+    # Check the type, because a damaged results file may have stored another kind of file here.
     if not isinstance(read, Distribution):
         read = files[name] = parse(spec, at, folder)
     return read
@@ -205,7 +219,7 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
 def _record(
     shapes: Mapping[str, Key], entry: object, at: Origin, folder: PurePath, files: ParsedFiles
 ) -> dict[str, Any]:
-    """Parse the values of such a table, by their names in the file."""
+    """Parse one entry of a list of tables, and return its values by their names in the file."""
     entry = at.table(entry, keys=[*shapes])
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
@@ -220,10 +234,10 @@ def _record(
 
 
 def _share_lost(distribution: Distribution) -> float:
-    """Return the one-way loss measured by ping files; 0 for distributions without any.
+    """Return the one-way loss rate that ping files measured, or 0 if there are no ping files.
 
-    A ping is answered if neither its request nor its reply is lost: answered = (1 - loss)^2. For a
-    mixture, this is the weighted mean of its components.
+    A ping is answered if neither its request nor its reply is lost, so answered = (1 - loss)^2. The
+    loss of a mixture is the weighted mean of the losses of its components.
     """
     if distribution.answered is not None:
         return 1.0 - math.sqrt(distribution.answered)
@@ -254,13 +268,13 @@ def _struct(
 
 
 def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
-    """Replace a table of latencies by the name of its file and the matrix of the servers."""
+    """Replace a parsed latency table with its file name and the server-to-server latency matrix."""
     key = next((key for key in _MATRICES if key in merged), "")
     places = network.get("places")
     if not key:
         if places is not None:
             if merged.rank[_PLACES] > merged.rank.get("network.latency_ms", 0):
-                raise merged.error("needs a table, network.matrix_rtt_ms", _PLACES)
+                raise merged.error("needs a table of latencies; set network.matrix_rtt_ms", _PLACES)
             network["places"] = None  # A higher layer has replaced the table.
         return
     name = _TABLE_AND_NAME[key][1]
@@ -270,7 +284,7 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
     if places is None:
         if len(table.matrix) > nodes and table.names:
             shown = ", ".join(map(show, table.names[:nodes]))
-            problem = f"has {len(table.names)} places for {nodes} servers; say where these are, "
+            problem = f"has {len(table.names)} places for {nodes} servers; place each server, "
             raise merged.error(f"{problem}such as {_PLACES} = [{shown}]", key, "cluster.nodes")
         return
     if len(places) != nodes:
@@ -287,7 +301,7 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
 
 
 def _default_loss(network: dict[str, Any], merged: Given) -> None:
-    """Set the loss measured by a ping file, unless its layer or a higher one sets the loss."""
+    """Use the loss that a ping file measured, unless its layer or a higher layer sets the loss."""
     latency, rank = network.get("latency_ms"), merged.rank
     lost = 0.0 if latency is None else _share_lost(latency)
     if lost and rank.get("network.loss", 0) < rank["network.latency_ms"]:
@@ -295,7 +309,7 @@ def _default_loss(network: dict[str, Any], merged: Given) -> None:
 
 
 def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) -> None:
-    """Set the stop rule of a steady cluster, and a limit that is long enough for the stop rule."""
+    """Choose the stop rule for a steady cluster, and a time limit long enough for the stop rule."""
     if start.kind == "steady":
         fields.setdefault("on", "duration")
     if "stop.limit_ms" not in merged or is_preset(merged.layer("stop.limit_ms").source):
@@ -307,13 +321,13 @@ def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) ->
 
 
 def written(resolved: Resolved) -> dict[str, Any]:
-    """Return the tables of a file with every key that is set, defaults included."""
+    """Return the scenario as TOML tables with every key that has a value, including defaults."""
     values = {key: written_value(resolved, key) for key in KEYS}
     return nested({key: value for key, value in values.items() if value is not None})
 
 
 def written_value(resolved: Resolved, key: str) -> Any:
-    """Return the value of a key as a file would have it; None if it is unset."""
+    """Return the value of a key as it would be written in a file, or None if it is unset."""
     table, name = _TABLE_AND_NAME[key]
     value = getattr(resolved.structs[table], name, None)
     if not value and (value is None or key in RECORDS):
@@ -323,7 +337,7 @@ def written_value(resolved: Resolved, key: str) -> Any:
     written, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
     if key not in RECORDS:
         return _as_written(KEYS[key], value, written, folder)
-    # Links have what is derived for them, too.
+    # For links, also write the values that were derived or defaulted.
     return [
         {
             name: _as_written(shape, part, entry.get(name), folder)
@@ -336,8 +350,11 @@ def written_value(resolved: Resolved, key: str) -> Any:
 
 
 def _as_written(shape: Key, value: Any, written: object, folder: PurePath) -> Any:
-    """Return a value as a file would have it: a distribution as given, a fixed range as one
-    number, and a single id without a list."""
+    """Return a value as it would be written in a file.
+
+    A distribution keeps its original form, a range with equal ends becomes one number, and a single
+    id is not put in a list.
+    """
     if shape.is_distribution:
         return _tidy(written, folder)
     value = _tidy(short_ids(value) if shape.is_ids else value)
@@ -345,8 +362,10 @@ def _as_written(shape: Key, value: Any, written: object, folder: PurePath) -> An
 
 
 def _tidy(value: Any, folder: PurePath | None = None) -> Any:
-    """Return a value as a file would have it: lists instead of tuples, 7 instead of 7.0, and with
-    a folder, absolute paths."""
+    """Return a value with lists instead of tuples and 7 instead of 7.0, as in a file.
+
+    If `folder` is given, file names become absolute paths.
+    """
     if isinstance(value, str | int | None):
         return value
     if isinstance(value, Mapping):

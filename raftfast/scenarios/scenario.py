@@ -33,11 +33,16 @@ TOP_TABLES = tuple(table for table in TABLES if table and "." not in table)
 
 @dataclass(frozen=True, repr=False)
 class Scenario(Simulated):
-    """A validated scenario: immutable, picklable, hashable.
+    """A validated scenario. It is immutable, picklable and hashable.
 
-    Create one with `load`, `from_dict` or `preset`. The attributes are the tables of a scenario
-    file, with its keys as attributes (see `schema`), defaults included. Ranges are (low, high).
-    Scenarios are equal if all these values are.
+    Create a scenario with `load`, `from_dict` or `preset`. Each table of a scenario file is an
+    attribute, and each key is an attribute of its table, with the default filled in. Ranges are
+    tuples (low, high). Two scenarios are equal if all of these values are equal. `Simulated` lists
+    the tables.
+
+    Attributes:
+        name: The name to show in reports.
+        trials: The number of trials to simulate.
 
     Example:
         >>> Scenario.preset("etcd-3.5").replace(**{"cluster.nodes": 3}).cluster.nodes
@@ -55,15 +60,22 @@ class Scenario(Simulated):
         overrides: Sequence[str] = (),
         preset: str | None = None,
     ) -> Scenario:
-        """Read the scenario in a TOML file.
+        """Read a scenario from a TOML file.
 
-        overrides: "KEY=VALUE" as for -p; they replace values of the file.
-        preset: the name of a preset for the keys that the file does not have, instead of the file's
-            own preset.
-        File names in the file are relative to its folder, those in overrides to the working
-        directory. Raises InputError, one line, for an invalid scenario.
+        Args:
+            path: The scenario file. File names inside it are relative to its folder.
+            overrides: "KEY=VALUE" strings, as for -p, which replace values of the file. File names
+                in them are relative to the working directory.
+            preset: The name of a preset to use instead of the file's own preset. It supplies the
+                keys that the file does not set.
+
+        Returns:
+            The validated scenario.
+
+        Raises:
+            InputError: The file cannot be read, or the scenario is invalid.
         """
-        if is_preset(os.fspath(path)):  # Otherwise its layer would be taken for a preset.
+        if is_preset(os.fspath(path)):  # Add "./", so that the file is not taken for a preset.
             path = f"./{os.fspath(path)}"
         source = os.fspath(path)
         tables = read_toml(path)
@@ -85,11 +97,20 @@ class Scenario(Simulated):
         folder: str | os.PathLike[str] = ".",
         overrides: Sequence[str] = (),
     ) -> Scenario:
-        """Read a scenario from tables as a TOML file has them; they can include `preset`, and
-        dotted keys such as "cluster.nodes".
+        """Create a scenario from a dict with the same structure as a scenario file.
 
-        `source` is their name in errors; file names are relative to `folder`. Missing keys have
-        their defaults. Raises InputError for an invalid scenario.
+        Args:
+            tables: The tables of the scenario. They can include `preset` and dotted keys such as
+                "cluster.nodes". Missing keys get their defaults.
+            source: The name of the input in error messages.
+            folder: The folder to which file names in `tables` are relative.
+            overrides: "KEY=VALUE" strings, as for -p, which replace values of `tables`.
+
+        Returns:
+            The validated scenario.
+
+        Raises:
+            InputError: The scenario is invalid.
         """
         layers = table_layers(tables, source, Path(os.path.abspath(folder)))
         return cls.from_layers(_with_overrides(layers, overrides))
@@ -102,11 +123,20 @@ class Scenario(Simulated):
         like: Scenario | None = None,
         codes: Mapping[str, Code] | None = None,
     ) -> Scenario:
-        """Return the scenario of layers over the defaults, each laid over the ones before it.
+        """Create a scenario by merging layers on top of the defaults.
 
-        Files whose contents are in `parsed_files` are not read, nor those that the scenario `like`
-        has. The more it has in common with the new one, the less time this takes. `codes` are
-        the loaded strategies by their references, by default those of `like`. Raises InputError.
+        Args:
+            layers: The layers, lowest first. Later layers override earlier layers.
+            parsed_files: The contents of files that need not be read again.
+            like: A similar scenario whose files and parsed values are reused. The more it has in
+                common with the new scenario, the faster the call is.
+            codes: The loaded strategies, by reference. The default is the strategies of `like`.
+
+        Returns:
+            The validated scenario.
+
+        Raises:
+            InputError: The scenario is invalid.
         """
         before = None if like is None else like._resolved
         resolved = rules.resolve(layers, parsed_files, before, codes)
@@ -116,14 +146,34 @@ class Scenario(Simulated):
 
     @classmethod
     def preset(cls, name: str, overrides: Sequence[str] = ()) -> Scenario:
-        """Return the scenario of a preset. Raises InputError for an unknown name or a wrong
-        override."""
+        """Create a scenario from a preset.
+
+        Args:
+            name: The name of the preset, such as "etcd-3.5".
+            overrides: "KEY=VALUE" strings, as for -p, which replace values of the preset.
+
+        Returns:
+            The validated scenario.
+
+        Raises:
+            InputError: The name is unknown, or an override is invalid.
+        """
         return cls.from_layers(_with_overrides(preset_layers(name), overrides))
 
     @classmethod
     def of(cls, given: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None) -> Scenario:
-        """Return the scenario that is given as such, by the name of a preset or the path of a file,
-        or by its tables; None stands for the defaults. Raises InputError."""
+        """Convert any supported description of a scenario to a `Scenario`.
+
+        Args:
+            given: A `Scenario`, the name of a preset, the path of a scenario file, or a dict of
+                tables. None stands for the defaults.
+
+        Returns:
+            The validated scenario. A `Scenario` is returned unchanged.
+
+        Raises:
+            InputError: The preset or file is not found, or the scenario is invalid.
+        """
         if isinstance(given, Scenario):
             return given
         if isinstance(given, str) and not is_file(given):
@@ -133,42 +183,79 @@ class Scenario(Simulated):
         return cls.from_dict({} if given is None else given)
 
     def under(self, name: str, overrides: Sequence[str] = ()) -> Scenario:
-        """Return the same cluster in a built-in scenario, such as "rolling-restart".
+        """Apply a built-in scenario to this cluster.
 
-        Raises InputError for an unknown name and for a wrong override.
+        Args:
+            name: The name of the built-in scenario, such as "rolling-restart".
+            overrides: "KEY=VALUE" strings, as for -p, which are applied afterwards.
+
+        Returns:
+            A new scenario with the faults of the built-in scenario.
+
+        Raises:
+            InputError: The name is unknown, the cluster is too small, or an override is invalid.
         """
         tables = builtin.tables(name, self.cluster, self.timeouts.election_ms[1])
         over = table_layers(tables, f"scenario {name}", Path())
         return self._over((*over, *from_overrides(overrides)))
 
     def replace(self, **keys: Any) -> Scenario:
-        """Return the same scenario with other values: replace(**{"cluster.nodes": 7}).
+        """Return a copy of the scenario with some values changed.
 
-        A table replaces only the keys it has. Files are relative to the working directory. Raises
-        InputError if the new scenario is invalid.
+        Args:
+            **keys: The new values, by dotted key or by table. A table replaces only the keys that
+                it contains. File names are relative to the working directory.
+
+        Raises:
+            InputError: The new scenario is invalid.
+
+        Example:
+            >>> Scenario.preset("paper").replace(**{"cluster.nodes": 7}).cluster.nodes
+            7
         """
         return self.layered(keys, source=_REPLACED, folder=".")
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:
-        """Like `replace`, for "KEY=VALUE" as for -p."""
+        """Return a copy of the scenario with command-line overrides applied.
+
+        Args:
+            overrides: "KEY=VALUE" strings, as for -p.
+
+        Raises:
+            InputError: The new scenario is invalid.
+        """
         layers = self._resolved.given.layers[1:]
         return self.from_layers(_with_overrides(layers, overrides), like=self)
 
     def layered(
         self, keys: Mapping[str, Any], *, source: str | None, folder: str | os.PathLike[str]
     ) -> Scenario:
-        """Like `replace`, for values from a file: `source` is its name in errors, `folder` the one
-        that file names are relative to. The files of this scenario are not read again."""
+        """Return a copy of the scenario with values that were read from a file.
+
+        The files that this scenario already uses are not read again.
+
+        Args:
+            keys: The new values, as for `replace`.
+            source: The name of the file in error messages.
+            folder: The folder to which file names in `keys` are relative.
+
+        Raises:
+            InputError: The new scenario is invalid.
+        """
         with settings.of_preset(_preset_of(self._resolved.given.layers)):
             layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
         return self._over((layer,))
 
     def with_strategy(self, strategy: object) -> Scenario:
-        """Return the same scenario with another timeout strategy.
+        """Return a copy of the scenario with another timeout strategy.
 
-        strategy: a name such as "slots", a formula, a class with a method `timeout_ms(draw)`, an
-        instance of one, "FILE.py:Class", or a compiled function (`raftfast.callbacks.SIGNATURE`).
-        Raises InputError for anything else.
+        Args:
+            strategy: A name such as "slots", a formula, a class with a method `timeout_ms(draw)`,
+                an instance of such a class, "FILE.py:Class", or a compiled function with
+                `raftfast.callbacks.SIGNATURE`.
+
+        Raises:
+            InputError: The strategy is invalid or cannot be loaded.
         """
         from .strategy_code import loaded
 
@@ -181,24 +268,29 @@ class Scenario(Simulated):
             raise InputError(error.problem, key="strategy") from None
 
     def with_code(self, codes: Mapping[str, Code]) -> Scenario:
-        """Return the same scenario with the code that its strategy refers to, if `codes` has it."""
+        """Return the scenario with the code of its strategy attached, if `codes` contains that
+        code.
+
+        Args:
+            codes: The loaded strategies, by reference.
+        """
         layers = self._resolved.given.layers[1:]
         return self.from_layers(layers, like=self, codes=codes) if codes else self
 
     @property
     def strategy(self) -> str | None:
-        """The name of the timeout strategy, or its formula; None without either."""
+        """The name or the formula of the timeout strategy, or None if there is neither."""
         return named_strategies.name_of(self.timeouts)
 
     @property
     def parameters(self) -> dict[str, float]:
-        """The values of those timeouts.parameters that the strategy uses."""
+        """The entries of timeouts.parameters that the strategy uses."""
         pairs = self.timeouts.parameters or ()
         return {name: x for name, x in pairs if consistency.uses_parameter(self.timeouts, name)}
 
     @property
     def strategy_note(self) -> str | None:
-        """A sentence on how the strategy or the detector affects the timer; None if it does not."""
+        """A note on how the strategy or the detector interacts with the timer, or None."""
         timer = self.timeouts.timer
         is_own = self.strategy and self.timeouts.strategy not in named_strategies.named()
         if is_own and POLICIES[timer].free_running:
@@ -210,43 +302,53 @@ class Scenario(Simulated):
         return named_strategies.changes(self._resolved.given)
 
     def with_earlier_presets(self) -> Iterator[Scenario]:
-        """Yield the same scenario with each earlier version of its preset, the latest first."""
+        """Yield this scenario as it would be with each earlier version of its preset.
+
+        The latest version comes first.
+        """
         layers = [*self._resolved.given.layers[1:]]
         name = _preset_of(layers)
         for replaced in earlier_values(name) if name else ():
             layers = [_before_correction(x, replaced) if is_preset(x.source) else x for x in layers]
-            # A value of today's may be impossible with those of then.
+            # Skip a version whose old values conflict with the current values.
             with suppress(InputError):
                 yield self.from_layers(layers, like=self)
 
     def check_effects(self) -> None:
-        """Raise InputError if a key was given that has no effect."""
+        """Check that every key that was set has an effect.
+
+        Raises:
+            InputError: A key was set but has no effect.
+        """
         for error in self.without_effect():
             raise error
 
     def without_effect(self) -> list[InputError]:
-        """Return an error for each key that was given and has no effect."""
+        """Return an error for each key that was set but has no effect."""
         return [*consistency.without_effect(self._resolved.given, self._resolved.structs)]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the tables of the scenario ready for JSON, with all keys that are set, defaults
-        included.
+        """Convert the scenario to tables that can be written as JSON.
 
-        File names are absolute. `from_dict` turns the tables back into an equal scenario.
+        Returns:
+            Every key that has a value, including defaults. File names are absolute. `from_dict`
+            turns the tables back into an equal scenario.
         """
         return rules.written(self._resolved)
 
     @property
     def settings(self) -> dict[str, float]:
-        """The system's own settings, such as election-timeout, whether given or implied.
+        """The values of the real system's own settings, such as election-timeout.
 
-        Without those whose keys were given instead, and empty without a preset that has settings.
+        A setting that the user did not give has the value that the preset implies. A setting is
+        omitted if the user has set its underlying keys directly. The dict is empty unless the
+        preset declares settings.
         """
         return settings.in_force(self._resolved.given)
 
     @property
     def given_settings(self) -> dict[str, float]:
-        """The `settings` that a file or an option gives. The others come from the preset."""
+        """The entries of `settings` that come from a file or an option, not from the preset."""
         return settings.given(self._resolved.given)
 
     @property
@@ -255,27 +357,31 @@ class Scenario(Simulated):
         return {key for key in self._resolved.given.values if key in self._resolved.given}
 
     def is_given(self, key: str) -> bool:
-        """Return whether a file or an option, not just a preset, gives a key or a part of it."""
+        """Return whether a file or an option, rather than just a preset, sets a key or part of it.
+
+        Args:
+            key: A dotted key, or the name of a table.
+        """
         layers = self._resolved.given.layers[1:]
         own = (name for x in layers if not is_preset(x.source) for name in x.values)
         return any(name == key or name.startswith(f"{key}.") for name in own)
 
     @property
     def system(self) -> str:
-        """The name of the preset that declares the settings; that of the scenario without any."""
+        """The name of the preset that declares the settings, or else the scenario's own name."""
         layer = self._resolved.given.layer(SETTINGS)
         return str(layer.values.get("name", self.name))
 
     @property
     def note(self) -> str | None:
-        """The preset's note on all of its results, followed by `caveats`; None without either."""
+        """The preset's general note followed by its `caveats`, or None if there is neither."""
         name = _preset_of(self._resolved.given.layers)
         general = describe(name).note if name else None
         return " ".join(filter(None, [general, *self.caveats])) or None
 
     @property
     def caveats(self) -> list[str]:
-        """Notes on where the preset may differ from its system in this particular scenario."""
+        """Notes on how the preset may differ from the real system in this scenario."""
         name = _preset_of(self._resolved.given.layers)
         texts = describe(name).caveats if name else {}
         left_out = (text for condition, text in texts.items() if CONDITIONS[condition](self))
@@ -283,18 +389,23 @@ class Scenario(Simulated):
 
     @property
     def late_events(self) -> list[str]:
-        """A warning for each event that begins after the end of every trial."""
+        """A warning for each event that would begin only after every trial has ended."""
         return [*late_events(self.scenario, self.stop)]
 
     @property
     def declared_settings(self) -> Mapping[str, Setting]:
-        """The settings that the system of this scenario offers, by name."""
+        """The declarations of the real system's settings, by name."""
         return self._resolved.given.declared
 
     def value(self, key: str) -> Any:
-        """Return the value of a dotted key as a file would have it, or None if it is unset.
+        """Return the value of one key, as it would be written in a file.
 
-        File names are as they were given. Without tables, a key for a list of tables gives [].
+        Args:
+            key: A dotted key, a part of a range, or the name of a setting.
+
+        Returns:
+            The value, or None if the key is unset. File names are returned as they were given. An
+            empty list of tables is returned as [].
         """
         key = settings.whole_key(key)
         if named_strategies.is_parameter(key):
@@ -314,9 +425,10 @@ class Scenario(Simulated):
         return toml.file_text(toml_sections(self.to_dict()))
 
     def to_short_toml(self) -> str:
-        """Like `to_toml`, with the preset by its name, and only what was given beside it.
+        """Return a TOML file that names the preset and lists only the values that override it.
 
-        Settings of the system keep their own names, so that `-p` can replace them.
+        The system's settings keep their own names, so that `-p` can replace them. If the scenario
+        cannot be written in this form, the result is the same as for `to_toml`.
         """
         base, *others = self._resolved.given.layers[1:]
         name = (base.source or "").removeprefix(SOURCE_PREFIX)
@@ -338,14 +450,14 @@ class Scenario(Simulated):
         return toml.file_text([top, ["[settings]", *toml.pairs(own)] if own else [], *tables])
 
     def __repr__(self) -> str:
-        """One line for a reader; `to_dict` returns the scenario in full."""
+        """Return a one-line summary. `to_dict` returns the scenario in full."""
         return (
             f"<Scenario {self.name!r}: {self.cluster.nodes} nodes, {self.scenario.kind}, "
             f"stop on {self.stop.on}, {self.trials} trials, seed {self.seed}>"
         )
 
     def _over(self, layers: Iterable[Layer]) -> Scenario:
-        """Return the scenario with more layers over its own, without reading its files again."""
+        """Return the scenario with more layers on top, without reading its files again."""
         return self.from_layers((*self._resolved.given.layers[1:], *layers), like=self)
 
 
@@ -355,15 +467,15 @@ def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
         return _preset_layers(name)
 
 
-@cache  # To parse the file takes most of the time of a scenario.
+@cache  # Parsing the file takes most of the time needed to create a scenario.
 def _preset_layers(name: str) -> tuple[Layer, ...]:
     return table_layers(load_preset(name), f"{SOURCE_PREFIX}{name}", Path())
 
 
 def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) -> tuple[Layer, ...]:
-    """Return the layer of a scenario's tables, after that of the preset if they name one.
+    """Return the layer for a scenario's tables, preceded by the layer of their preset, if any.
 
-    Raises InputError for an unknown key or preset.
+    Raises InputError if a key or the preset is unknown.
     """
     tables = Origin(None, source).table(tables)
     base: tuple[Layer, ...] = ()
@@ -378,7 +490,7 @@ def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) ->
 
 
 def _preset_of(layers: Iterable[Layer]) -> str | None:
-    """Return the name of the preset among some layers; None without one."""
+    """Return the name of the preset among the layers, or None if there is no preset."""
     sources = (layer.source or "" for layer in layers)
     return next((x.removeprefix(SOURCE_PREFIX) for x in sources if is_preset(x)), None)
 
@@ -389,7 +501,7 @@ def _with_overrides(layers: Sequence[Layer], overrides: Sequence[str]) -> tuple[
 
 
 def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:
-    """Return the layer of a preset with the values that one of its corrections has replaced."""
+    """Return a preset's layer with the values that a correction replaced put back."""
     merged = merge_layers([layer, Layer(layer.source, layer.folder, replaced)])
     values = {key: value for key, value in merged.values.items() if key in merged}
     if SETTINGS in replaced:
@@ -398,7 +510,7 @@ def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:
 
 
 def toml_sections(table: Mapping[str, Any], name: str = "") -> list[list[str]]:
-    """Return the TOML lines of a table of a scenario: its keys first, then each table in it."""
+    """Return the TOML lines of a scenario table, first for its keys and then for each subtable."""
     lines = [f"[{name}]"] if name else []
     below: list[list[str]] = []
     for key, value in table.items():

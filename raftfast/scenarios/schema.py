@@ -1,11 +1,13 @@
-"""The tables and keys of a scenario: the type, the limits, the default and the effect of each.
+"""The tables and keys of a scenario, with the type, limits, default and effect of each key.
 
-All else that is said of a key comes from here: the messages about wrong values, the preset
-"default", and the tables of docs/reference/scenarios.md. `RAFTFAST_UPDATE_DOCS=1 pytest
-tests/project/test_docs.py` writes the last two, with the entries of the docstrings in their order.
+The error messages about invalid values, the preset "default" and the tables in
+docs/reference/scenarios.md are all derived from this module. `RAFTFAST_UPDATE_DOCS=1 pytest
+tests/project/test_docs.py` regenerates the preset and the tables, and keeps the order of the
+entries in the docstrings.
 """
 
-# No `from __future__ import annotations` here: msgspec would compile each of them at every start.
+# Do not add `from __future__ import annotations`, because msgspec would then compile every
+# annotation at each start.
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
@@ -45,7 +47,7 @@ else:
     Timer = Literal[tuple(POLICIES)]
 _Terms = Annotated[
     tuple[Annotated[int, Meta(ge=0, le=100_000)], ...],
-    Meta(description="a list of terms from 0 to 100000, one a server, such as [3, 6, 3]"),
+    Meta(description="a list of terms from 0 to 100000, one per server, such as [3, 6, 3]"),
 ]
 _Parameters = Annotated[
     tuple[tuple[str, int | float], ...],
@@ -57,8 +59,8 @@ class Top(Struct, frozen=True, kw_only=True):
     """The keys before the first table.
 
     name: A name to show in reports.
-    seed: Random seed. Equal seeds give equal results: trial k depends only on the scenario, the
-        seed and k.
+    seed: Random seed. Equal seeds give equal results, because trial k depends only on the scenario,
+        the seed and k.
     trials: How many trials to simulate.
     """
 
@@ -70,21 +72,24 @@ class Top(Struct, frozen=True, kw_only=True):
 
 
 class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[cluster]. `down` is sorted.
+    """[cluster]: the servers and their initial state. The ids in `down` are sorted.
 
     nodes: Number of servers.
     down: Servers that never run. At least one server must run.
     witnesses: Servers that vote but never become leader.
     learners: Servers that follow the leader and neither vote nor lead. They do not count
         towards a majority.
-    log: Length of each server's log, such as `[3, 3, 2, 1, 1]`; `"equal"`; or `"distinct"`, a
-        random order in each trial. Nobody votes for a candidate with a shorter log.
-    quorum: Votes needed to win: `"majority"`, a number, or `"gist"` (half of the other voters and
-        one's own vote: wrong for an even number of voters). A quorum below a majority is unsafe;
-        the safety check reports the violations.
-    leader: The server that leads at the start. Unset: a random one of those with the longest log.
-    terms: The term of each server at the start, such as `[3, 6, 3]`. A server in another term than
-        the leader's does not know the leader. Unset: 0, or 1 if the trial starts with a leader.
+    log: The logs of the servers: a list of lengths such as `[3, 3, 2, 1, 1]`, `"equal"`, or
+        `"distinct"` for different lengths in a random order in each trial. No server votes for a
+        candidate whose log is shorter than its own.
+    quorum: Votes needed to win: `"majority"`, a number, or `"gist"`. `"gist"` is half of the other
+        voters plus the candidate's own vote, which is too few for an even number of voters. A
+        quorum below a majority is unsafe, and the safety check reports the violations.
+    leader: The server that leads at the start. If unset, it is chosen at random from the servers
+        with the longest log.
+    terms: The term of each server at the start, such as `[3, 6, 3]`. A server whose term differs
+        from the leader's term does not know the leader. If unset, all terms are 0, or 1 if the
+        trial starts with a leader.
     """
 
     nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 5
@@ -109,19 +114,19 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def running(self) -> tuple[int, ...]:
-        """The ids of the running servers, ascending; at least one."""
+        """The ids of the running servers, in ascending order. There is always at least one."""
         down = set(self.down)
         return tuple(server for server in range(self.nodes) if server not in down)
 
     @property
     def voters(self) -> tuple[int, ...]:
-        """The ids of the servers that vote, ascending; at least one of them is running."""
+        """The ids of the voting servers, in ascending order. At least one voter is running."""
         learners = set(self.learners)
         return tuple(server for server in range(self.nodes) if server not in learners)
 
     @property
     def possible_leaders(self) -> tuple[int, ...]:
-        """The ids of the running servers that can lead and have the longest log among these."""
+        """The ids of the servers with the longest log among the running servers that can lead."""
         able = [i for i in self.running if i not in (*self.witnesses, *self.learners)]
         logs = dict(enumerate(self.log)) if isinstance(self.log, tuple) else {}
         longest = max((logs.get(i, 0) for i in able), default=0)
@@ -129,11 +134,11 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def votes_needed(self) -> int:
-        """The votes a candidate needs to win, its own included.
+        """The number of votes that a candidate needs to win, including its own vote.
 
-        "gist" is half of the other voters, rounded down, plus its own, as in the program of
-        scenarios/presets/gist-2015.toml: a majority of an odd number of voters, one vote less of an
-        even one.
+        The quorum "gist" is half of the other voters, rounded down, plus the candidate's own vote
+        (see scenarios/presets/gist-2015.toml). That is a majority if the number of voters is odd,
+        and one vote short of a majority if it is even.
         """
         voters = len(self.voters)
         if self.quorum == "majority":
@@ -142,11 +147,12 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Server(Struct, frozen=True, kw_only=True):
-    """One [[timeouts.server]]: the timeouts of one server, also for its leases.
+    """One [[timeouts.server]]: one server's own timeouts, which also determine its leases.
 
     id: The server that has these timeouts.
-    election_ms: Range of its election timeout. Unset: the range in `[timeouts]`.
-    candidate_ms: Range of its timeout as a candidate.
+    election_ms: Range of this server's election timeout. If unset, the range in `[timeouts]`
+        applies.
+    candidate_ms: Range of this server's timeout while it is a candidate.
     """
 
     id: Annotated[NodeId, Meta(description="an id, a whole number from 0")]
@@ -160,36 +166,41 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     `code` is the `strategy_code.Code` that `strategy` refers to, if it was loaded.
 
     election_ms: Range of the election timeout.
-    candidate_ms: Range for candidates. Unset: the same as `election_ms`.
-    strategy: A [named strategy](../guides/strategies.md) or a formula. `strategy` before the first
-        table, or in an option, is the same key.
+    candidate_ms: Range of the timeout of candidates. If unset, `election_ms` applies.
+    strategy: A [named strategy](../guides/strategies.md) or a formula. The key can also be written
+        as just `strategy`, before the first table or in an option.
     formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
-    parameters: Numbers for the formula or the class of a strategy, by name.
-    heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, it must
-        be below the lowest election timeout.
-    timer: When a timeout is drawn again: `"redraw"` at every contact with the leader, `"keep"`
-        (etcd) at a change of term or role.
-    tick_ms: Length of a tick. If set, timeouts are whole numbers of ticks. 0: no ticks.
-    tick_phase: `"aligned"`: all servers tick at the same moments. `"random"`: each at its own.
-    poll_ms: Range of the interval at which timers are checked. 0: at once.
+    parameters: Named numbers that are passed to the strategy's formula or class.
+    heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, the
+        interval must be below the lowest election timeout.
+    timer: When a server draws a new timeout. With `"redraw"`, it does so at every contact with the
+        leader. With `"keep"` (etcd), it does so when its term or role changes.
+    tick_ms: Length of a tick. If set, timeouts are whole numbers of ticks. 0 means no ticks.
+    tick_phase: With `"aligned"`, all servers tick at the same moments. With `"random"`, each
+        server's ticks have a random offset.
+    poll_ms: Range of the interval at which timers are checked. With 0, a timer fires as soon as it
+        expires.
     polled_by: With `poll_ms`, each `"server"` checks its own timer, or one `"loop"` [visits all
         servers](../background/model.md#timers) in random order and then sleeps.
-    poll_step_ms: The loop sleeps for the lowest interval plus a multiple of this time. 0: for any
-        time in the range.
-    first_ms: Range for the first timeout after a start. Unset: `election_ms`.
+    poll_step_ms: The polling loop sleeps for the lowest interval plus a multiple of this time. With
+        0, it can sleep for any time in the range.
+    first_ms: Range of a server's first timeout after it starts. If unset, `election_ms` applies.
     fast_forward_ms: How much of the first timeout has already passed when a server starts.
-    start_factor: After a start, timeouts are this many times as long, until one has passed or the
-        server campaigns.
-    rank_ms: Added to a server's timeouts for each server that has a longer log and could lead.
-    detector: Learns the lowest timeout from the heartbeats received: `"ewma"`, `"phi"`, `"aten"`,
-        or `"dynatune"`, which follows round trips and losses and tunes the heartbeat interval, too.
-        `"none"`: `election_ms` applies. A detector replaces a preset's timer and ticks by
-        `timer = "redraw"` and `tick_ms = 0`.
-    backoff: Longer timeouts after lost elections.
-    backoff_factor: Factor for each lost election.
-    backoff_ms: Time added per lost election; with `"kafka-2024"`, the unit of the delay.
-    backoff_max_ms: The longest timeout or delay that a backoff gives.
-    escape_ms: Added for each step of priority below the highest.
+    start_factor: After a server starts, its timeouts are multiplied by this factor. This lasts for
+        the length of one such timeout, or until the server campaigns.
+    rank_ms: Time added to a server's timeouts for each other server that has a longer log and could
+        lead.
+    detector: A failure detector that learns the lowest timeout from the heartbeats received:
+        `"ewma"`, `"phi"`, `"aten"` or `"dynatune"`. `"dynatune"` tracks round trips and losses, and
+        also tunes the heartbeat interval. With `"none"`, `election_ms` applies. A detector
+        overrides a preset's timer and ticks with `timer = "redraw"` and `tick_ms = 0`.
+    backoff: How timeouts grow after lost elections.
+    backoff_factor: Factor by which each lost election multiplies the timeout.
+    backoff_ms: Time added to the timeout for each lost election. With `"kafka-2024"`, the delay is
+        a multiple of this time.
+    backoff_max_ms: The longest timeout or delay that a backoff can produce.
+    escape_ms: Time added to a server's timeouts for each step by which its priority is below the
+        highest priority.
     """
 
     election_ms: Range = (150.0, 300.0)
@@ -236,41 +247,45 @@ Quirk = Literal[
 
 
 class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[protocol].
+    """[protocol]: the variant of Raft's election rules.
 
-    pre_vote: Ask before an election whether it could be won. `"on"`: refused while a leader was
-        heard from within the lowest timeout; `"log"`: only logs count; `"heartbeat-dead"`: refused
-        while the voter knows a leader; `"dry-run"` (MongoDB); `"off"`.
-    check_quorum: `true`: a leader steps down if no quorum has answered it for a while.
-        `"periodic"` (etcd): it checks this only once in that time.
-    check_quorum_ms: How long a leader goes on without answers. 0: `check_quorum_factor` times its
-        lowest election timeout.
+    pre_vote: Whether a server asks for pre-votes before it starts an election. With `"on"`, a voter
+        refuses if it has heard from a leader within the lowest timeout. With `"heartbeat-dead"`, it
+        refuses as long as it knows a leader. With `"log"` and `"dry-run"` (MongoDB), it does not
+        consider whether there is a leader. `"off"` disables pre-vote.
+    check_quorum: With `true`, a leader steps down if no quorum has responded to it within
+        `check_quorum_ms`. With `"periodic"` (etcd), the leader checks this only once per
+        `check_quorum_ms`.
+    check_quorum_ms: How long a leader stays without responses from a quorum. 0 means
+        `check_quorum_factor` times the leader's lowest election timeout.
     check_quorum_factor: The factor that applies if `check_quorum_ms` is 0.
-    recheck_ms: A distribution: a leader without a quorum first sends heartbeats, and looks again
-        after this time. Unset: it steps down at once.
-    catch_up_ms: A new leader first waits for an answer of the old one, at most until it has not
-        heard from it for this long. A crashed one counts as an answer: its host refuses at once.
-    sticky: Refuse votes for some time after hearing from a leader: `"min"` or `"max"` of the
-        election timeout, `"until-own-timer"`, or a number of milliseconds. `"off"`: do not.
-    refusals: `"silent"`: a server does not respond to a request that `sticky` refuses, or to a vote
-        request of an older term. `"explicit"`: it responds with a refusal.
+    recheck_ms: If set, a leader that finds no quorum first sends heartbeats, and checks again after
+        this time, which is a distribution. If unset, the leader steps down at once.
+    catch_up_ms: A new leader first waits for a response from the old leader, but stops waiting once
+        it has not heard from the old leader for this long. A crashed leader causes no wait, because
+        its host refuses the connection at once.
+    sticky: How long a server refuses votes after hearing from a leader: the `"min"` or `"max"` of
+        the election timeout, `"until-own-timer"` expires, or a number of milliseconds. `"off"`
+        disables this rule.
+    refusals: With `"silent"`, a server does not respond to a request that `sticky` refuses, or to a
+        vote request from an older term. With `"explicit"`, it responds with a refusal.
     repoll_ms: Interval at which a candidate repeats its request to voters that have not responded.
-        0: never.
+        0 means never.
     repoll_denied: Also repeat the request to voters that have refused.
-    step_down_timer: Timer of a candidate that steps down for a higher term: `"keep"` lets it run
-        on, `"redraw"` starts it anew.
-    redraw_on_precandidate: Whether a pre-candidate draws a new timeout. Unset: depends on
-        `timeouts.timer`.
-    on_rejection: `"follower"`: a candidate that can no longer win becomes a follower at once.
-        `"wait"`: it waits until its timeout ends.
+    step_down_timer: What happens to the timer of a candidate that steps down because of a higher
+        term. `"keep"` lets the timer continue, and `"redraw"` restarts it with a new timeout.
+    redraw_on_precandidate: Whether a server draws a new timeout when it becomes a pre-candidate. If
+        unset, `timeouts.timer` decides.
+    on_rejection: What a candidate does once it can no longer win. With `"follower"`, it becomes a
+        follower at once. With `"wait"`, it waits until its timeout expires.
     outdated_wait_ms: A candidate that is refused by a server with a longer log waits this much
         longer before its next campaign.
-    wait_for: Answers a candidate waits for, until its timeout ends: a `"quorum"`, `"all"`, or those
-        of `"higher"` priority, which can veto.
-    priority: Prefer some servers as leaders.
-    priorities: One number for each server; higher is preferred. Empty: server 0 has the highest,
-        which is the number of servers, and each one after it has one less.
-    quirks: Known deviations of some implementations.
+    wait_for: Whose responses a candidate waits for, at most until its timeout expires: a
+        `"quorum"`, `"all"` voters, or the voters of `"higher"` priority, which can veto it.
+    priority: The rule by which servers with a higher priority are preferred as leaders.
+    priorities: The priority of each server. Higher numbers are preferred. If the list is empty,
+        priorities count down from the number of servers, starting at server 0.
+    quirks: Known ways in which some implementations deviate from Raft.
     """
 
     pre_vote: Literal["off", "on", "log", "heartbeat-dead", "dry-run"] = "off"
@@ -297,7 +312,7 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     priorities: Annotated[
         tuple[Annotated[int, Meta(ge=0, le=1_000_000)], ...],
         Meta(
-            description="a list of whole numbers from 0 to 1000000, one a server, such as [2, 1, 1]"
+            description="a list of one whole number from 0 to 1000000 per server, such as [2, 1, 1]"
         ),
     ] = ()
     quirks: Annotated[
@@ -307,18 +322,18 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 def directed(from_: Sequence[int], to: Sequence[int], one_way: bool) -> list[tuple[int, int]]:
-    """Return each link between these servers once, and those back unless `one_way`."""
+    """Return each directed link from `from_` to `to` once, plus the reverse unless `one_way`."""
     forth = [(a, b) for a in from_ for b in to if a != b]
     back = [] if one_way else [(b, a) for a, b in forth]
     return [*dict.fromkeys(forth + back)]
 
 
 class Link(Struct, frozen=True, kw_only=True):
-    """One [[network.link]]; None for the value of [network] or of an earlier entry.
+    """One [[network.link]]. A field that is None inherits from an earlier entry or [network].
 
-    from: A server, or a list of servers.
-    to: A server, or a list of servers.
-    one_way: Only in this direction, not back.
+    from: The sending server, or a list of servers.
+    to: The receiving server, or a list of servers.
+    one_way: Whether the entry applies only in this direction, and not to the way back.
     latency_ms: One-way latency, a distribution.
     loss: Share of messages that are lost.
     duplicate: Share of messages that arrive twice.
@@ -332,30 +347,30 @@ class Link(Struct, frozen=True, kw_only=True):
     duplicate: Share | None = None
 
     def pairs(self) -> Iterator[tuple[int, int]]:
-        """Yield each (sender, receiver) of this entry once; no server has a link to itself."""
+        """Yield each (sender, receiver) pair of two different servers in this entry once."""
         yield from directed(self.from_, self.to, self.one_way)
 
 
 class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[network]. Either `latency_ms` or `matrix` is set; later entries of `link` take precedence.
 
-    `matrix[i][j]` is the one-way latency from server i to server j in ms, also if it was read from
-    the round trips of `matrix_rtt_ms`, and if that has regions, and `places` those of the servers.
+    `matrix[i][j]` is the one-way latency from server i to server j in ms. This holds even if the
+    file lists round trips (`matrix_rtt_ms`), or lists regions that `places` assigns to servers.
 
     latency_ms: One-way latency, a distribution.
-    loss: Share of messages that are lost. By default, a latency from `{ ping = "ping.txt" }` sets
-        it, too: (1 - loss)^2 of the pings were answered.
+    loss: Share of messages that are lost. If the latency is `{ ping = "ping.txt" }`, the default is
+        derived from that file, so that (1 - loss)^2 is the share of answered pings.
     duplicate: Share of messages that arrive twice.
-    ordered: Messages on one link arrive in the order in which they were sent.
-    transport: `"tcp"`: lost messages are [sent again](../background/model.md#messages), and arrive
-        late. `"datagram"`: they are not.
-    idle_timeout_ms: A server that has heard nothing from another for this long loses its next
-        message to it. 0: never.
+    ordered: Whether messages on one link arrive in the order in which they were sent.
+    transport: With `"tcp"`, lost messages are [sent again](../background/model.md#messages) and
+        arrive late. With `"datagram"`, they never arrive.
+    idle_timeout_ms: If a server has heard nothing from a peer for this long, its next message to
+        that peer is lost. 0 means never.
     matrix_ms: File with a table of one-way latencies between all servers, instead of `latency_ms`.
     matrix_rtt_ms: Like `matrix_ms`, but with round trips, which are halved.
-    places: Where each server is, if the table has regions: `["eu-west-1", "eu-west-1",
-        "us-east-1"]`. Two servers at one place have the latency on the diagonal, or half a
-        millisecond.
+    places: The region of each server, if the latency table lists regions, such as `["eu-west-1",
+        "eu-west-1", "us-east-1"]`. The latency between two servers in one region is the value on
+        the table's diagonal, or else half a millisecond.
     """
 
     latency_ms: Distribution | None = None
@@ -391,13 +406,14 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     process_ms: Time to process a message or an expired timer, a distribution.
     persist_ms: Time to write a term, a vote or a client's entry to disk, a distribution.
-    writes_block: What [waits](../background/model.md#logs-and-clients) while clients' entries are
-        written: `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
-    candidacy: `"before"`: a candidate writes its own vote before it starts its timer and asks for
-        votes. `"timer-first"`: it starts its timer, writes, and then asks. `"overlapped"`: it asks
-        while it writes.
-    persistence: `"none"`: nothing is written, and a restarted server has forgotten its term and
-        vote. This is unsafe; the safety check reports the violations. `"durable"`: both are kept.
+    writes_block: What a server [blocks](../background/model.md#logs-and-clients) while it writes
+        clients' entries: `"everything"`, `"sending"` (etcd), or `"nothing"` (hashicorp/raft).
+    candidacy: When a candidate writes its own vote. With `"before"`, it writes the vote before it
+        starts its timer and requests votes. With `"timer-first"`, it starts its timer, writes, and
+        then requests votes. With `"overlapped"`, it requests votes while it writes.
+    persistence: With `"durable"`, a server keeps its term and vote across a restart. With `"none"`,
+        it writes nothing and forgets both. That is unsafe, and the safety check reports the
+        violations.
     drift_ppm: Each server's clock is fast or slow by up to this many parts per million.
     """
 
@@ -411,25 +427,28 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Event(Struct, frozen=True, kw_only=True):
-    """One [[scenario.event]]. Either `at_ms` or `every_ms` is set, and the keys that `do` needs.
+    """One [[scenario.event]]. It has `at_ms` or `every_ms`, and the keys that its `do` needs.
 
     `who`, `from_` and `to` are "leader", "random" or a tuple of ids. Each id is in at most one of
-    the `groups`, which can have one "leader" or "random".
+    the `groups`. All groups together can contain "leader" or "random" only once.
 
-    do: `"crash"`, `"restart"`, `"pause"`, `"resume"` of a server; `"disk-stall"`: its next write
-        takes `for_ms`; `"isolate"`: all its links are cut; `"transfer"` of leadership;
-        `"partition"`, `"heal"`; `"block"`, `"unblock"`, `"slow"` of links.
+    do: The kind of event. `"crash"`, `"restart"`, `"pause"` and `"resume"` act on a server.
+        `"disk-stall"` makes a server's next write take `for_ms`, and `"isolate"` cuts all of its
+        links. `"transfer"` hands over the leadership. `"partition"` splits the network, and
+        `"heal"` repairs it. `"block"`, `"unblock"` and `"slow"` act on links.
     at_ms: The time of the event, or a range from which that time is drawn.
     every_ms: Repeat the event at random intervals with this mean, instead of `at_ms`.
-    for_ms: Undo the event after this time, a distribution. Unset: it is never undone.
-    who: `"leader"`, `"random"`, a server, or a list of servers. A random server is chosen from
-        the running ones, or for a restart or resumption from those that are down or paused.
-    from: Servers at one end of the links, `"leader"`, or `"random"` for one server.
-    to: Servers at the other end, `"leader"` or `"random"`; of a transfer, the new leader. If both
-        ends are random, they are two different servers.
-    one_way: Only in this direction, not back.
-    groups: Sides of a partition, such as `[[0, 1], [2, 3, 4]]`. Servers that are not listed form
-        one more side. One of them can be `"leader"` or `"random"`.
+    for_ms: Undo the event after this time, which is a distribution. If unset, the event is never
+        undone.
+    who: The affected servers: `"leader"`, `"random"`, an id, or a list of ids. `"random"` picks a
+        running server, except that a restart picks a crashed server and a resume picks a paused
+        server.
+    from: The servers at one end of the links, `"leader"`, or `"random"` for one random server.
+    to: The servers at the other end of the links, `"leader"` or `"random"`. If both ends are
+        random, they are two different servers. For a transfer, this is the new leader.
+    one_way: Whether the event affects only this direction, and not the way back.
+    groups: The sides of a partition, such as `[[0, 1], [2, 3, 4]]`. Servers that are not listed
+        form one more side. One of the listed servers can be `"leader"` or `"random"`.
     add_ms: Latency added by `"slow"`.
     """
 
@@ -470,8 +489,8 @@ class Start(Struct, frozen=True, kw_only=True, cache_hash=True):
     kind: How a trial starts. `"cold-start"`: all servers start. `"leader-crash"`: the leader has
         just crashed. `"steady"`: there is a leader.
     writes_per_s: How many entries clients write each second.
-    crash_phase: `"synchronised"`: the last heartbeat before the crash reaches all servers at once.
-        `"uniform"`: it takes the latency of each link.
+    crash_phase: With `"synchronised"`, the last heartbeat before the crash reaches all servers at
+        once. With `"uniform"`, it is delayed by the latency of each link.
     """
 
     kind: Literal["cold-start", "leader-crash", "steady"] = "cold-start"
@@ -485,13 +504,13 @@ class Start(Struct, frozen=True, kw_only=True, cache_hash=True):
 class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[stop]: when a trial ends.
 
-    on: When a trial ends: with the first `"leader"`; when all reachable servers have `"followed"`
-        it; when it has been `"stable"` for `stable_ms`; or after a `"duration"`. With
-        `kind = "steady"` it is always `"duration"`.
-    stable_ms: How long a leader must stay.
+    on: When a trial ends: as soon as there is a `"leader"`, when all reachable servers have
+        `"followed"` that leader, when the leader has been `"stable"` for `stable_ms`, or after a
+        fixed `"duration"`. With `kind = "steady"`, the value is always `"duration"`.
+    stable_ms: How long a server must remain leader to count as stable.
     duration_ms: How long a trial lasts.
-    limit_ms: A trial without a leader by then is ended and counted as censored. Raised as needed if
-        `duration_ms` or `stable_ms` is longer.
+    limit_ms: A trial that has no leader by this time is ended and counted as censored. The default
+        is raised as needed if `duration_ms` or `stable_ms` is longer.
     """
 
     on: Literal["leader", "followed", "stable", "duration"] = "leader"
@@ -506,7 +525,7 @@ class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def horizon_ms(self) -> float:
-        """The time at which a trial ends at the latest."""
+        """The latest time at which a trial can end, in ms."""
         return min(self.limit_ms, self.lasting_ms or self.limit_ms)
 
 
@@ -515,7 +534,7 @@ DEFAULT_SPECS: Mapping[str, object] = {
     "node.process_ms": 0,
     "node.persist_ms": 0,
 }
-"""The defaults that are distributions, as a file would have them."""
+"""The defaults of the keys that are distributions, as they would be written in a file."""
 
 TABLES: Mapping[str, type[Struct]] = {
     "": Top,
@@ -529,7 +548,7 @@ TABLES: Mapping[str, type[Struct]] = {
     "stop": Stop,
     "clients": Clients,
 }
-"""The struct of every table of a file by its dotted name; "" is for the keys before the first."""
+"""The struct of each table, by dotted name. The name "" stands for the top-level keys."""
 
 LINKS = "network.link"
 EVENTS = "scenario.event"
@@ -548,12 +567,12 @@ def keys_of(table: type[Struct]) -> dict[str, Key]:
 
 
 def dotted(table: str, key: str) -> str:
-    """Return the dotted name of a key of a table; the table "" has the keys before the first."""
+    """Return the dotted name of a key in a table. The table "" stands for the top level."""
     return f"{table}.{key}" if table else key
 
 
 RECORDS: Mapping[str, type[Struct]] = {LINKS: Link, SERVERS: Server, EVENTS: Event}
-"""The keys whose value is a list of tables, with the struct of such a table."""
+"""The keys whose value is a list of tables, each with the struct for one entry of the list."""
 
 RECORD_KEYS: Mapping[str, Mapping[str, Key]] = {
     key: keys_of(struct) for key, struct in RECORDS.items()
@@ -573,5 +592,8 @@ DISTRIBUTIONS = frozenset(key for key, shape in KEYS.items() if shape.is_distrib
 
 
 def checked(key: str, value: object, source: str | None = None) -> Any:
-    """Return a value of one of KEYS as its struct has it. Raises InputError as `convert` does."""
+    """Validate the value of a key in KEYS, and convert it to the type of its struct field.
+
+    Raises InputError if the value is invalid.
+    """
     return convert(KEYS[key], value, Origin(key, source))

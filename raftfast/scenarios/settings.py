@@ -1,8 +1,8 @@
-"""Settings: what a system lets one set, by its own names, such as etcd's election-timeout.
+"""Settings, which are a real system's own options, such as etcd's election-timeout.
 
-A preset declares each in a table [settings.NAME], with the keys of a scenario that it sets and the
-limits of the system. In the values of layers, the key "settings" has the declarations, and
-"settings.NAME" the value of a setting.
+A preset declares each setting in a table [settings.NAME]. The table lists the scenario keys that
+the setting determines and the limits that the system enforces. In a layer, the key "settings" holds
+the declarations, and "settings.NAME" holds the value of one setting.
 """
 
 from __future__ import annotations
@@ -46,28 +46,44 @@ _ELECTION, _CANDIDATE = "timeouts.election_ms", "timeouts.candidate_ms"
 _HEARTBEAT = "timeouts.heartbeat_ms"
 
 Limit = int | dict[str, float]
-"""A number, or multiples of other settings: { heartbeat-interval = 5 }."""
+"""A limit on a setting: a number, or multiples of other settings as in { heartbeat-interval = 5 }.
+"""
 
 
 class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_defaults=True):
-    """A declaration, [settings.NAME]. It can refer to the settings declared above it.
+    """The declaration of a real system's setting, from a table [settings.NAME] in a preset.
 
-    sets: the keys that the setting gives, each its value times a factor, or [low, high] times two.
-    plus: what the system adds to some of these keys, in ms: a number, or [low, high].
-    part: "high" or "width" if the setting gives only that part of a range, whose lower end is given
-        by a setting above it.
-    caps: keys that are at most the setting's value times a factor.
-    unit: the setting that has the unit of this one, such as the length of a tick.
-    whole: the value is rounded down to a multiple of this setting.
-    zero: the value that 0 stands for; without it, 0 is refused.
-    min, above, max: what the system accepts; `above` excludes the limit itself.
-    advised_min_ms: `raftfast tune` recommends no shorter election timeout, as the system refuses it
-        unless a setting that is not declared changes, too.
-    documented_max: a limit that the system's documentation states but its code does not check.
-        `raftfast tune` respects it, and a larger value is simulated with a note.
-    flag, environment, line: how a command line, the environment, and a configuration file or a
-        program give the value, which replaces {}; {2} is twice the value.
-    apply: how a change takes effect, if not by a restart of one member after the other.
+    A declaration can refer to the settings that are declared above it.
+
+    Attributes:
+        sets: The scenario keys that the setting determines, each with a factor. The key becomes the
+            setting's value times the factor. A range has two factors, for its low and high end.
+        plus: The times in ms that the system adds to some of these keys, each as a number or as
+            [low, high].
+        unit: The name of the setting that defines this setting's unit, such as the length of a
+            tick.
+        whole: The name of a setting to a multiple of which the value is rounded down.
+        zero: The value that 0 stands for. If this is not set, 0 is rejected.
+        min: The lowest value that the system accepts.
+        above: A limit that the value must exceed.
+        max: The highest value that the system accepts.
+        advised_min_ms: The shortest election timeout that `raftfast tune` recommends. The system
+            rejects a shorter timeout unless another, undeclared setting is changed too.
+        flag: The template for giving the value on the command line. In a template, {} stands for
+            the value, and {2} for twice the value.
+        environment: The template for giving the value in an environment variable.
+        line: The template for giving the value in a configuration file or a program.
+        apply: Instructions for applying a change, unless it is applied by a rolling restart.
+        part: "high" or "width" if the setting determines only that part of a range. A setting above
+            it must then determine the low end.
+        caps: The keys that the setting limits, each with a factor. The key is at most the setting's
+            value times the factor.
+        documented_max: A maximum that the system's documentation states but its code does not
+            enforce. `raftfast tune` respects it, and a larger value is simulated with a note.
+
+    Example:
+        >>> Scenario.preset("etcd-3.5").declared_settings["election-timeout"].whole
+        'heartbeat-interval'
     """
 
     sets: dict[str, float | tuple[float, float]]
@@ -90,12 +106,16 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
     @property
     def unit_ms(self) -> float:
-        """By how much a step of 1 raises the first of its keys, if it has no `unit`."""
+        """The time in ms that one unit of the setting adds to its first key, if `unit` is empty."""
         return _parts(next(iter(self.sets.values())))[0]
 
     @cached_property
     def limits(self) -> list[tuple[str, float, str]]:
-        """Each limit: a key of `_BOUNDS`, a factor, and the setting it multiplies; "" for 1."""
+        """The limits on the value, as tuples (comparison, factor, setting).
+
+        The comparison is "at least", "above" or "at most". The limit is the factor times the value
+        of the named setting, or just the factor if the name is "".
+        """
         limits = {"at least": self.min, "above": self.above, "at most": self.max}
         return [
             (bound, factor, other)
@@ -110,7 +130,10 @@ def election_setting(declared: Mapping[str, Setting]) -> str | None:
 
 
 def heartbeat_setting(declared: Mapping[str, Setting]) -> str | None:
-    """Return the name of a setting for the heartbeat interval alone, if there is one."""
+    """Return the name of a setting that sets the heartbeat interval but not the election timeout.
+
+    The result is None if there is no such setting.
+    """
     names = (name for name, setting in declared.items() if _HEARTBEAT in setting.sets)
     return next((name for name in names if _ELECTION not in declared[name].sets), None)
 
@@ -131,8 +154,10 @@ def known() -> Mapping[str, tuple[str, ...]]:
 
 @cache
 def _own_names() -> Mapping[str, str]:
-    """Return the names of settings by their others, in small letters: those in capital letters, and
-    those of their environment variables."""
+    """Return a mapping from the lower-case aliases of settings to their declared names.
+
+    The aliases of a setting are its own name and the names of its environment variables.
+    """
     return {
         other.lower(): name
         for _, name, lines in _declarations()
@@ -141,7 +166,7 @@ def _own_names() -> Mapping[str, str]:
 
 
 def _declarations() -> Iterator[tuple[str, str, str]]:
-    """Yield the preset, the name and the lines of every declaration."""
+    """Yield the preset, the setting's name and the TOML text of every declaration."""
     for system in preset.names():
         # Much faster than parsing the file.
         for name, lines in _DECLARATION.findall(preset.text(system)):
@@ -149,8 +174,10 @@ def _declarations() -> Iterator[tuple[str, str, str]]:
 
 
 def whole_key(key: str) -> str:
-    """Return settings.NAME for a name of a setting, timeouts.strategy for "strategy", and any
-    other key unchanged."""
+    """Expand a shorthand to a full dotted key, and return any other key unchanged.
+
+    The name of a setting becomes settings.NAME, and "strategy" becomes timeouts.strategy.
+    """
     if key == "strategy":
         return STRATEGY
     if key in _KEYS or key.partition(".")[0] in _TABLES:
@@ -160,7 +187,7 @@ def whole_key(key: str) -> str:
 
 
 def read(tables: object, source: str | None) -> dict[str, Setting]:
-    """Return the declarations in tables by name. Raises InputError for an invalid one."""
+    """Parse the tables [settings.NAME]. Raises InputError if a declaration is invalid."""
     declared: dict[str, Setting] = {}
     for name, table in tables.items() if isinstance(tables, Mapping) else ():
         at = Origin(SETTINGS, source).part(name)
@@ -190,11 +217,14 @@ def _is_valid(key: str, factor: float | tuple[float, float]) -> bool:
 
 
 def apply(merged: Given) -> Given:
-    """Return the values with the keys behind the settings.
+    """Return the merged values plus the keys that the system's settings determine.
 
-    As soon as one setting is given, all of the system determine their keys; those not given have
-    the value that the preset implies. A key from a higher layer than the setting's stays. Raises
-    InputError for what the system refuses, and for a layer with a setting and a key behind it.
+    If any setting is given, all settings of the system are applied. A setting that is not given has
+    the value that the preset implies. A key that is set in a higher layer than its setting keeps
+    its value.
+
+    Raises InputError if the system would reject a value, or if one layer has both a setting and a
+    key that this setting determines.
     """
     used = [*filter(is_setting, merged.values.keys() - _KEYS)]
     if not used:
@@ -233,7 +263,7 @@ def apply(merged: Given) -> Given:
 
 
 def _value(merged: Given, name: str, key: str, number: float, before: object) -> object:
-    """Return the value of a key if its setting is `number`. `before` is its value so far."""
+    """Return the value of a key if its setting is `number`. `before` is its previous value."""
     setting = merged.declared[name]
     factors, added = _parts(setting.sets[key]), _added(setting, key)
     if len(added) != len(factors):
@@ -250,7 +280,7 @@ def _value(merged: Given, name: str, key: str, number: float, before: object) ->
 
 
 def beyond_documentation(merged: Given) -> Iterator[str]:
-    """Yield a sentence for each setting whose value its system's documentation does not permit."""
+    """Yield a note for each setting that exceeds the maximum in its system's documentation."""
     for name, value in in_force(merged).items():
         if value > (limit := merged.declared[name].documented_max):
             yield (
@@ -260,8 +290,11 @@ def beyond_documentation(merged: Given) -> Iterator[str]:
 
 
 def in_force(merged: Given) -> dict[str, float]:
-    """Return the values of a system's settings, given or implied by the preset, without those whose
-    keys a higher layer gives. Empty without a preset that declares any."""
+    """Return the value of each of the system's settings, whether given or implied by the preset.
+
+    A setting is omitted if a higher layer overrides one of its keys. The result is empty unless the
+    preset declares settings.
+    """
     return {
         name: number
         for name, number in _numbers(merged).items()
@@ -270,7 +303,7 @@ def in_force(merged: Given) -> dict[str, float]:
 
 
 def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
-    """Return the keys that the settings declared in some layers set, with its settings.NAME."""
+    """Return each key that a setting declared in the layers determines, with that setting's key."""
     return {
         key: _DOT + name
         for layer in layers
@@ -280,22 +313,22 @@ def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
 
 
 def without_advice(declared: Any) -> dict[str, Setting]:
-    """Return the declarations of a layer without what only `raftfast tune` uses."""
+    """Return the declarations with the fields reset that only `raftfast tune` uses."""
     defaults = {"advised_min_ms": 0.0, "documented_max": _VALUE_MAX, "apply": ""}
     return {name: structs.replace(setting, **defaults) for name, setting in declared.items()}
 
 
 def declared(name: str) -> dict[str, Setting]:
-    """Return the settings that a preset declares. Empty for an unknown preset."""
+    """Return the settings that a preset declares, or an empty dict if the preset is unknown."""
     tables = preset.load(name) if name in preset.names() else {}
     return read(tables.get(SETTINGS, {}), f"preset {name}")
 
 
 @contextmanager
 def of_preset(name: object) -> Iterator[None]:
-    """Let an UnknownKeyError from within list the settings of this preset, if it has any.
+    """Reword an UnknownKeyError from the block so that it lists the settings of preset `name`.
 
-    Such a key is probably a real setting of the system, which raftfast does not simulate.
+    The unknown key is probably a real setting of the system that raftfast does not simulate.
     """
     try:
         yield
@@ -315,7 +348,7 @@ def of_preset(name: object) -> Iterator[None]:
 
 
 def is_time(name: str) -> bool:
-    """Return whether a setting is in ms, in the presets that have it."""
+    """Return whether a setting is measured in milliseconds in any preset that declares it."""
     return any(
         not setting.unit and any(1 in _parts(factor) for factor in setting.sets.values())
         for setting in (declared(setting)[name] for setting in known().get(name, ()))
@@ -323,20 +356,20 @@ def is_time(name: str) -> bool:
 
 
 def in_numbers(name: str, value: object) -> object:
-    """Return the value of a setting as a number, if it is a text with a unit, or 1e3."""
+    """Convert a setting's value to a whole number if it has a unit or a form such as 1e3."""
     if type(value) is int:
         return value
     return notation.in_numbers("", value, is_time=isinstance(value, str) and is_time(name))
 
 
 def given(values: Given) -> dict[str, float]:
-    """Return the settings in force that a file or an option gives, and not just the preset."""
+    """Return the settings in force that come from a file or an option, not from the preset."""
     numbers = in_force(values)
     return {name: number for name, number in numbers.items() if _DOT + name in values.values}
 
 
 def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str, float]) -> range:
-    """Return the values of a setting that its system permits, if the others are these."""
+    """Return the values that the system permits for a setting, given the values of the others."""
     own = declared[setting]
     limits = {bound: factor * others.get(other, 1) for bound, factor, other in own.limits}
     low = max(math.ceil(limits["at least"]), math.floor(limits["above"]) + 1)
@@ -346,9 +379,10 @@ def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str
 
 
 def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, str]:
-    """Return values of some of the settings as their system reads them, ready to paste.
+    """Return the values of settings in the system's own syntax, ready to paste.
 
-    The keys are those of "flags", "environment" and "configuration" that the system has.
+    The result has the keys "flags", "environment" and "configuration", but only for the forms that
+    the system supports.
     """
 
     def fill(form: str, value: int) -> str:
@@ -367,7 +401,7 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
 
 
 def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
-    """Return the problem of a setting that the preset of a scenario does not declare."""
+    """Return the error message for a setting that the preset does not declare."""
     if name in known():
         presets = joined(known()[name], "or")
         own = f"; this preset has {joined([*declared])}" if declared else ""
@@ -378,17 +412,20 @@ def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
 
 
 def _is_mistyped(name: str, names: Iterable[str]) -> bool:
-    """Return whether a name is closer to one of `names` than two real settings are to each other,
-    such as election_timeout_min and election_timeout_max."""
+    """Return whether `name` is so close to one of `names` that it is probably a typing error.
+
+    The threshold is strict, because distinct settings can be as similar as election_timeout_min and
+    election_timeout_max.
+    """
     from difflib import get_close_matches
 
     return bool(get_close_matches(name, [*names], cutoff=0.92))
 
 
 def _rank(merged: Given, name: str) -> int:
-    """Return the rank of the layer that gives a setting, or else of the one that declares it.
+    """Return the rank of the layer that sets a setting, or else of the layer that declares it.
 
-    Settings that are parts of one range share the highest of their ranks.
+    Settings that determine parts of the same range share the highest of their ranks.
     """
     keys = merged.declared[name].sets.keys()
     parts = (other for other, setting in merged.declared.items() if keys & setting.sets.keys())
@@ -396,7 +433,7 @@ def _rank(merged: Given, name: str) -> int:
 
 
 def _numbers(merged: Given) -> dict[str, float]:
-    """Return the value of every setting: as given, or as implied by the layer that declares it."""
+    """Return the value of every setting, either as given or as the declaring layer implies."""
     layer, declared = merged.layer(SETTINGS), merged.declared
     implied: dict[str, float] = {}
     for name, setting in declared.items():
@@ -412,14 +449,14 @@ def _numbers(merged: Given) -> dict[str, float]:
 
 
 def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
-    """Return the range of a key in a layer; a single value is both ends."""
-    # Without timeouts of their own, candidates have those of followers.
+    """Return both ends of a key's range in a layer. A single number counts as both ends."""
+    # Candidates use the timeouts of followers unless they have their own range.
     key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
     if key in layer.values:
         ends = _parts(checked(key, layer.values[key], layer.source))
         if ends[0]:
             return ends[0], ends[-1]
-    problem = f"needs {key} above 0 in the same file, for its default"
+    problem = f"takes its default from {key}, so the same file must set that key above 0"
     raise InputError(problem, key=_DOT + name, source=layer.source)
 
 
@@ -431,7 +468,7 @@ def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, flo
             times = "" if factor == 1 else f"{factor:g} times "
             problem = f"must be {bound} {f'{times}{other} ({end})' if other else end}"
             error = merged.error(problem, _DOT + name, _DOT + other)
-            if error.key == _DOT + other:  # It was given, or changed last.
+            if error.key == _DOT + other:  # The user set the other setting last, so name both.
                 error = merged.error(f"{name} ({numbers[name]}) {problem}", _DOT + other)
             raise error
 
@@ -441,7 +478,7 @@ def _parts(factor: float | tuple[float, float]) -> tuple[float, ...]:
 
 
 def _added(setting: Setting, key: str) -> tuple[float, ...]:
-    """Return what is added to the parts of a key."""
+    """Return the times in ms that the system adds to each number in a key's value."""
     if key in setting.plus:
         return _parts(setting.plus[key])
     return (0,) * len(_parts(setting.sets[key]))

@@ -10,8 +10,26 @@ from .clients import Clients
 
 @dataclass(frozen=True)
 class Simulated:
-    """The values that decide the results of a trial: the seed and the tables of a valid
-    scenario."""
+    """The part of a valid scenario that determines the results of its trials.
+
+    This is the base class of `Scenario`. docs/reference/scenarios.md describes the keys of each
+    table.
+
+    Attributes:
+        seed: The random seed.
+        cluster: The table [cluster], with the servers and their initial state.
+        timeouts: The table [timeouts], with election timeouts, heartbeats and timers.
+        protocol: The table [protocol], with the variant of Raft's election rules.
+        network: The table [network], with latencies and losses.
+        node: The table [node], with processing times, disks and clocks.
+        scenario: The table [scenario], with the start of a trial and its faults.
+        stop: The table [stop], with the rule that ends a trial.
+        clients: The table [clients], with the lease that clients hold.
+
+    Example:
+        >>> isinstance(Scenario.preset("paper"), Simulated)
+        True
+    """
 
     seed: int
     cluster: schema.Cluster
@@ -25,8 +43,8 @@ class Simulated:
 
     @property
     def outage_ms(self) -> float | None:
-        """The length of an outage to assume if none was seen: the longest election timeout.
+        """The outage length in ms to assume if no trial had an outage.
 
-        None unless trials end after a fixed duration.
+        It is the longest election timeout if trials have a fixed duration, and otherwise None.
         """
         return None if self.stop.lasting_ms is None else self.timeouts.election_ms[1]

@@ -1,4 +1,4 @@
-"""The strategies for timeouts and votes, from `strategies.toml`."""
+"""The catalog of timeout and voting strategies, which is read from `strategies.toml`."""
 
 from __future__ import annotations
 
@@ -17,9 +17,15 @@ _IGNORED = re.compile(r"[\s\"']")
 
 
 class CatalogEntry(NamedTuple):
-    """One value of a scenario key, as an alternative to others.
+    """One possible value of a scenario key, described as a strategy.
 
-    `what` it does, `who` uses it, when it `hurts`, and the `toml` lines that enable it.
+    Attributes:
+        key: The dotted key.
+        value: The value of the key.
+        what: What the strategy does.
+        who: The systems that use the strategy.
+        hurts: The situations in which the strategy does harm.
+        toml: The lines of a scenario file that enable the strategy.
     """
 
     key: str
@@ -31,17 +37,20 @@ class CatalogEntry(NamedTuple):
 
     @property
     def label(self) -> str:
-        """The value as TOML, a string without its quotation marks."""
+        """The value in TOML syntax, except that a string has no quotation marks."""
         return self.value if isinstance(self.value, str) else inline(self.value)
 
     @property
     def name(self) -> str:
-        """KEY=VALUE, as `-p` takes it."""
+        """The entry in the form KEY=VALUE, as `-p` accepts it."""
         return f"{self.key}={self.label}"
 
     @property
     def words(self) -> tuple[str, ...]:
-        """The names for `find`: the key with or without its table, the value, or both."""
+        """The names under which `find` finds the entry.
+
+        They are the key with or without its table, the value, and KEY=VALUE.
+        """
         keys = self.key, self.key.rpartition(".")[2]
         return (*keys, self.label, *(f"{key}={self.label}" for key in keys))
 
@@ -64,17 +73,20 @@ def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
 
 
 def costs() -> dict[str, dict[str, tuple[float, float]]]:
-    """Return by situation what each strategy, by name, and the "default" cost there: the ms until
-    there is a new leader after a crash, and needless elections a month."""
+    """Return the costs of each strategy and of "default", first by situation and then by name.
+
+    Each cost is a pair: the time in ms from a crash until there is a new leader, and the number of
+    needless elections per month.
+    """
     file = packaged_toml("strategy_prices.toml")
     places = enumerate(file["situations"])
     return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
 
 
 def find(name: str) -> tuple[CatalogEntry, ...]:
-    """Return the strategies with this name, one or more; see `CatalogEntry.words`.
+    """Return all catalog entries that have this name among their `CatalogEntry.words`.
 
-    Spaces, quotation marks and case are ignored. Raises InputError for an unknown name.
+    Spaces, quotation marks and case are ignored. Raises InputError if no entry matches.
     """
     known = entries()
     wanted = _plain(name)
@@ -87,9 +99,9 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
 
 
 def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
-    """Return the named strategy and the entries with a name, or all of both for None.
+    """Return the named strategies and the catalog entries that match a name.
 
-    Raises InputError if there is neither.
+    If `name` is None, everything matches. Raises InputError if nothing matches.
     """
     if name is None:
         return named(), entries()

@@ -1,7 +1,7 @@
-"""Strategies in Python or C: loading them, and telling one version of their code from another.
+"""Loads strategies that are written in Python or C, and identifies the version of their code.
 
-Only the command line and Python arguments call this module. A scenario has only the `reference` of
-its code, so that opening a scenario, a results file or a baseline never runs anything.
+Code is loaded only for command-line options and Python arguments. A scenario stores only the
+`reference` of its code, so opening a scenario, a results file or a baseline never runs any code.
 """
 
 from __future__ import annotations
@@ -29,9 +29,21 @@ _MIB_MAX = 2
 
 @dataclass(frozen=True, eq=False)
 class Code:
-    """A class, an instance or a compiled function that draws timeouts.
+    """A loaded strategy, which is a class, an instance or a compiled function that draws timeouts.
 
-    version: a hash of its source. origin: the arguments of `_from_source`, if a file was loaded.
+    Attributes:
+        name: The name of the strategy in reports.
+        version: A hash of the strategy's source code, or "compiled" if there is no source.
+        implementation: The class, instance or function itself.
+        origin: The file's path, its source code and the name of the class, if the strategy was
+            loaded from a file. Otherwise it is None.
+
+    Example:
+        >>> class Constant:
+        ...     def timeout_ms(self, draw):
+        ...         return 200
+        >>> Scenario.preset("paper").with_strategy(Constant).timeouts.code.is_python
+        True
     """
 
     name: str
@@ -46,16 +58,20 @@ class Code:
 
     @property
     def has_source(self) -> bool:
-        """Whether the version changes with the code. That of a compiled function does not."""
+        """Whether `version` changes with the code. It does not for a compiled function."""
         return self.version != _UNVERSIONED
 
     @property
     def is_python(self) -> bool:
-        """Whether it is a Python class or an instance of one."""
+        """Whether the strategy is a Python class or an instance of a Python class."""
         return callbacks.is_python(self.implementation)
 
     def takes(self, parameter: str) -> bool:
-        """Return whether the strategy is a class whose constructor accepts this parameter."""
+        """Return whether the strategy is a class whose constructor accepts a parameter.
+
+        Args:
+            parameter: The name of the parameter.
+        """
         if not isinstance(self.implementation, type):
             return False
         try:
@@ -65,17 +81,18 @@ class Code:
         return True
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # A worker cannot import the file, which may also have changed since it was read.
+        # Pickle the source, because a worker cannot import the file, which may have changed.
         if self.origin is not None:
             return _from_source, self.origin
         return Code, (self.name, self.version, self.implementation)
 
 
 def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
-    """Return the value of the key `strategy` for an argument, and any code by its reference.
+    """Load a strategy, and return its value for the key `strategy` and its code by reference.
 
-    strategy: a name, a formula, "FILE.py:Class", a class, an instance or a compiled function.
-    Raises InputError for anything else, and if the file cannot be read or run.
+    `strategy` is a name, a formula, "FILE.py:Class", a class, an instance or a compiled function. A
+    name or a formula has no code. Raises InputError if the argument is anything else, or if the
+    file cannot be read or run.
     """
     if not isinstance(strategy, str):
         code = _of_object(strategy)
@@ -97,7 +114,7 @@ def _of_object(strategy: object) -> Code:
 
 @lru_cache(maxsize=16)
 def _from_source(path: str, source: str, name: str) -> Code:
-    """Run the source of a file, and return the strategy that it defines under a name."""
+    """Run the source code of a file, and return the strategy that it defines as `name`."""
     version = _hash(source.replace("\r\n", "\n"))
     module = ModuleType(f"raftfast_strategy_{version}")
     module.__file__ = path
@@ -130,10 +147,11 @@ def _hash(text: str) -> str:
 
 
 def _description(value: object, seen: set[int]) -> Iterator[str]:
-    """Yield what determines the behaviour of a class or an instance, without the rest of its file.
+    """Yield strings that describe the behaviour of a class or instance, for hashing.
 
-    That is the source of its methods and the values of its attributes, and the same for the global
-    names that the methods use. Modules are not included.
+    The strings cover the source code of its methods and the values of its attributes and,
+    recursively, the global names that the methods use. Modules and the rest of the file are not
+    covered.
     """
     if inspect.ismodule(value) or id(value) in seen:
         return
@@ -143,7 +161,7 @@ def _description(value: object, seen: set[int]) -> Iterator[str]:
         seen.add(id(value))
         try:
             yield inspect.getsource(value)
-        except OSError:  # It was typed into an interpreter.
+        except OSError:  # There is no source file, as in an interactive session.
             yield repr((value.__code__.co_code, value.__code__.co_consts, value.__code__.co_names))
         used = inspect.getclosurevars(value)
         members = {**used.globals, **used.nonlocals, "defaults": value.__defaults__}

@@ -1,8 +1,8 @@
-"""Timer policies: which events draw a new election timeout, restart the timer, or leave it running.
+"""Timer policies, which define the events that draw a new election timeout or restart the timer.
 
-`redraw` is the policy of the Raft paper (Ongaro and Ousterhout 2014, section 5.2) and LogCabin,
-`keep` that of etcd, and `fixed` is `redraw` with followers that do not draw at random.
-strategies.toml describes the others and names the systems that use them.
+`redraw` is the policy of the Raft paper (Ongaro and Ousterhout 2014, section 5.2) and of LogCabin.
+`keep` is the policy of etcd. `fixed` is like `redraw`, except that the timeouts of followers are
+not random. strategies.toml describes the other policies and names the systems that use them.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from ..core import constants
 from ..core.config import TimersConfig
 
-# Events of `core.constants`, as bits. If several happen at once, a redraw takes precedence; those
-# that a policy does not name leave the timer running.
+# Bit masks of the events in `core.constants`. If several events happen at once, a redraw takes
+# precedence over a restart. An event that a policy does not list leaves the timer running.
 _HEARD = constants.ON_CONTACT | constants.ON_VOTE_GRANTED
 _EXPIRED = constants.ON_CAMPAIGN_SKIPPED | constants.ON_PRE_CAMPAIGN
 _BEGINS = constants.ON_START | constants.ON_LEADER_STEP_DOWN
@@ -40,10 +40,10 @@ POLICIES: Mapping[str, TimersConfig] = {
     ),
     "redraw-each-tick": replace(_REDRAW, each_tick=1),
 }
-"""Every timer policy by its name in a scenario, for `step_down_timer = "keep"`."""
+"""Every timer policy by its name in a scenario, assuming `step_down_timer = "keep"`."""
 
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
-"""The policies that `runs.live.machine.Raft` offers: they need no part of the simulator."""
+"""The policies that work without the simulator, which `runs.live.machine.Raft` offers."""
 
 _STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 
@@ -51,11 +51,11 @@ _STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 def policy(
     timer: str, step_down_timer: str, redraw_on_precandidate: bool | None = None
 ) -> TimersConfig:
-    """One of POLICIES, with what happens to the timer of a candidate that steps down.
+    """Return the timer policy `timer`, adjusted for candidates that step down and for pre-votes.
 
     `redraw_on_precandidate` overrides what the policy does when a server asks for pre-votes. No
     policy covers the events HEARTBEAT_SENT and TIMER_EXPIRED. Raises ValueError, naming the
-    argument, for an unknown `timer` or `step_down_timer`.
+    argument, if `timer` or `step_down_timer` is unknown.
     """
     if timer not in POLICIES:
         raise ValueError(f"timer: must be one of {', '.join(POLICIES)}, not {timer!r}")
@@ -74,11 +74,11 @@ def policy(
 def ranges(
     timer: str, election: tuple[float, float], candidate: tuple[float, float] | None
 ) -> tuple[tuple[float, float], tuple[float, float]]:
-    """The timeout ranges of followers and of candidates, in the unit of the arguments.
+    """Return the timeout ranges of followers and of candidates, in the unit of the arguments.
 
-    Candidates without a range of their own (None) use that of followers. Under `fixed`, followers
-    always wait the maximum, as in scenarios/presets/gist-2015.toml; candidates still draw from
-    their own range.
+    If `candidate` is None, candidates use the range of followers. With the timer `fixed`, followers
+    always wait for the maximum, as in scenarios/presets/gist-2015.toml. Candidates that have their
+    own range still draw from it.
     """
     if timer == "fixed":
         election = (election[1], election[1])

@@ -1,6 +1,7 @@
-"""The types of a scenario's values, each with its limits and what errors say must be given."""
+"""The types of a scenario's values, each with its limits and its description for error messages."""
 
-# No `from __future__ import annotations` here: msgspec would compile each of them at every start.
+# Do not add `from __future__ import annotations`, because msgspec would then compile every
+# annotation at each start.
 
 import re
 from functools import cached_property
@@ -16,10 +17,10 @@ from .._util.wording import joined
 from .distributions import Distribution
 
 DURATION_MS_MAX = 3.2e11
-"""The longest trial, and the longest time between two events (ten years)."""
+"""The maximum length of a trial and of the time between two events, in ms (ten years)."""
 
 NANOSECOND_MS = 1e-6
-"""The shortest time above 0: the engine counts whole nanoseconds, so less would be rounded to 0."""
+"""The shortest positive time, in ms. The engine counts whole nanoseconds."""
 
 _UNPRINTABLE = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 
@@ -78,11 +79,14 @@ UNSETTABLE = (
     "protocol.recheck_ms",
     "protocol.redraw_on_precandidate",
 )
-"""The keys that None unsets if a lower layer gives them. TOML has no None, Python has."""
+"""The keys that accept None, which unsets the value from a lower layer.
+
+Only Python callers can do this, because TOML has no null value.
+"""
 
 
 class Key(Struct, frozen=True, dict=True):
-    """The type of a key's value, and its description for errors ("must be ...")."""
+    """The type of a key's value, and the description that follows "must be" in error messages."""
 
     kind: Any
     expected: str
@@ -93,13 +97,16 @@ class Key(Struct, frozen=True, dict=True):
 
     @cached_property
     def box(self) -> Any:
-        """A struct with one such value: msgspec caches the types of a struct, but analyses a bare
-        type anew for every value."""
+        """A struct type whose only field has the type of this key.
+
+        Converting to a struct is faster, because msgspec caches the types of a struct but analyses
+        a bare type again for every value.
+        """
         return msgspec.defstruct("Box", [("value", self.kind)], array_like=True)
 
 
 def _choices(kind: Any) -> tuple[str, ...]:
-    """Return the strings that a type accepts by a Literal."""
+    """Return the strings that the `Literal` parts of a type accept."""
     if get_origin(kind) is Literal:
         return tuple(get_args(kind))
     return tuple(choice for part in get_args(kind) for choice in _choices(part))
@@ -122,7 +129,7 @@ def _described(kind: Any) -> str:
 
 
 def key_of(kind: Any, needed: bool) -> Key:
-    """Return the key of a field with this type; `needed` if it has no default."""
+    """Return the `Key` for a struct field of this type. `needed` means that it has no default."""
     kinds = (kind, *get_args(kind))
     return Key(
         kind,
@@ -145,15 +152,16 @@ def rounded(value: float) -> float:
 
 
 def short_ids(ids: tuple[int, ...]) -> object:
-    """Return ids as people write them: a single one without a list."""
+    """Return a single id as a number, and several ids as a tuple."""
     return ids[0] if len(ids) == 1 else ids
 
 
 def convert(shape: Key, value: object, at: Origin) -> Any:
-    """Check the type and range of one key's value, and return it as its struct has it.
+    """Check the type and limits of a key's value, and convert it to the type of its struct field.
 
-    A range becomes a pair, a single id a tuple; None is valid for `UNSETTABLE` keys. Raises
-    InputError with the source, the key, the value, and what it must be.
+    A range becomes a pair, and a single id becomes a tuple. None is valid for the `UNSETTABLE`
+    keys. An invalid value raises an InputError that names the source, the key, the value and what
+    is expected.
     """
     if value is None:
         if at.key in UNSETTABLE:
@@ -163,7 +171,7 @@ def convert(shape: Key, value: object, at: Origin) -> Any:
         converted = msgspec.convert((_prepared(str(at.key), shape, value),), shape.box).value
     except msgspec.ValidationError:
         raise at.mismatch(value, shape.expected, _choices(shape.kind)) from None
-    # What msgspec cannot check.
+    # Check the rules that msgspec cannot express.
     if at.key == "seed" and converted > SEED_MAX:
         raise at.mismatch(value, shape.expected)
     if at.key == "timeouts.tick_ms" and 0 < converted < NANOSECOND_MS:

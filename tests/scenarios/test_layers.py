@@ -110,7 +110,7 @@ def test_servers_have_places_in_a_table_of_regions(tmp_path: Path) -> None:
     ):
         with pytest.raises(InputError, match=problem):
             Scenario.load(file(tmp_path, f"{three}network.places = {places}"))
-    with pytest.raises(InputError, match=r"has 3 places for 2 servers; say where .*Tokyo"):
+    with pytest.raises(InputError, match=r"has 3 places for 2 servers; place each .*Tokyo"):
         Scenario.load(file(tmp_path, three.replace("3", "2")))
     with pytest.raises(InputError, match="needs a table"):
         Scenario.from_dict({"network": {"places": ["a"]}})

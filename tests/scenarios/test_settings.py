@@ -232,7 +232,7 @@ def test_a_copied_preset_keeps_its_settings(tmp_path: Path) -> None:
         ),
         (
             "sets = { 'timeouts.tick_ms' = 1 }",
-            "settings.x: needs timeouts.tick_ms above 0 in the same file, for its default",
+            "settings.x: takes its default from timeouts.tick_ms, so the same file must set",
         ),
     ],
 )

@@ -1,1 +1,1 @@
-"""The Raft state machine for other programs, and a cluster of them on the real clock."""
+"""The Raft state machine for use in other programs, and a cluster that runs on the real clock."""

@@ -1,4 +1,4 @@
-"""`live`: a cluster of `Raft` servers in one process, on the real clock."""
+"""Runs a cluster of `Raft` servers in one process, on the real clock."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ _CAMPAIGN_REASONS = {
     Role.CANDIDATE: "timed out without enough votes",
     Role.PRE_CANDIDATE: "pre-vote won",
 }
-"""Why a server campaigns, by its role before."""
+"""The reason to log when a server starts a campaign, by the server's previous role."""
 
 _COSTS = ("process_ms", "persist_ms", "persist")
 
@@ -99,33 +99,38 @@ def live(
     *,
     engine: str | None = None,
 ) -> dict[str, Any]:
-    """Run the scenario's servers on the real clock, and pass one line per event to `write`.
+    """Run the scenario's servers on the real clock, and log one line for each event.
 
     Each running server is a `raftfast.runs.live.machine.Raft` with the scenario's timeouts, timer,
     pre-vote, quorum and log. Messages pass through a queue in this process, with the latency, loss
     and duplicates of the scenario's network. If `scenario.kind` is "leader-crash", the crashed
-    leader restarts like a killed one.
+    leader restarts in the same way as a killed leader.
 
-    duration_s: seconds to run; None to run until KeyboardInterrupt, which always ends the run but
-        is not passed on.
-    kill_leader_every_s: seconds after which each new leader crashes. It restarts as a follower with
-        its term and vote once there is another leader, but at the latest after the longest election
-        timeout.
-    seed: seeds timeouts, latencies and losses, 0 to 2**64 - 1. The real clock still makes runs
-        differ.
-    engine: "compiled" or "python"; None for the compiled one if available.
+    With `timeouts.polled_by = "loop"`, a single loop checks all timers once per pass, as in the
+    program that the preset gist-2015 describes.
 
-    Returns "elections" (won), "leaders" ([term, server] of each), "kills" (without the crash at the
-    start of "leader-crash"), "heartbeats_followed" (append requests that a follower accepted),
-    "violations" (second leaders in a term, which a quorum below a majority allows) and
-    "duration_s".
+    Args:
+        scenario: The scenario to run. Its `trials`, `seed` and [stop] have no effect.
+        duration_s: The number of seconds to run, or None to run until Ctrl-C. Ctrl-C always ends
+            the run normally, without raising KeyboardInterrupt.
+        kill_leader_every_s: The number of seconds after which each new leader crashes. The server
+            restarts as a follower with its term and vote as soon as there is another leader, or at
+            the latest after the longest election timeout.
+        write: The function that receives each line.
+        seed: The seed for timeouts, latencies and losses, from 0 to 2**64 - 1. Runs with the same
+            seed can still differ because of the real clock.
+        engine: "compiled" or "python". None selects the compiled engine if it is available.
 
-    With `timeouts.polled_by = "loop"`, timers are checked only in the passes of one loop, as in the
-    main program of the preset gist-2015.
+    Returns:
+        A dict of totals. "elections" counts the elections that were won, and "leaders" lists [term,
+        server] for each. "kills" counts the killed leaders, excluding the initial crash of
+        "leader-crash". "heartbeats_followed" counts the append requests that followers accepted.
+        "violations" counts additional leaders in one term, which a quorum below a majority allows.
+        "duration_s" is the elapsed time.
 
-    Raises InputError with the key of an unsupported value: ticks, clock drift, processing and
-    persist times, and rules that `Raft` does not have. `trials`, `seed` and [stop] of the scenario
-    have no effect.
+    Raises:
+        InputError: An argument is invalid, or the scenario uses ticks, clock drift, processing or
+            write times, or a rule that `Raft` does not implement. The error names the key.
     """
     _check_supported(scenario)
     for key, value in (("duration_s", duration_s), ("kill_leader_every_s", kill_leader_every_s)):
@@ -149,7 +154,7 @@ def _check_supported(scenario: Scenario) -> None:
             problem = f"value {show(value)}: not supported on the real clock; must be {right}"
             raise InputError(problem, key=key)
     if scenario.timeouts.poll_ms[1] and scenario.timeouts.polled_by != "loop":
-        problem = 'not supported on the real clock; must be 0, or have polled_by = "loop"'
+        problem = 'not supported on the real clock; must be 0 unless polled_by = "loop"'
         raise InputError(problem, key="timeouts.poll_ms")
     for name in _COSTS:
         cost = getattr(scenario.node, name)
@@ -184,7 +189,10 @@ class Links:
         return int(self.distributions.sample(latency, key, ordinal))
 
     def arrivals(self, sender: int, to: int, now_ns: int) -> list[int]:
-        """Return the times at which a message sent now arrives: none, one or two."""
+        """Return the arrival times of a message that is sent now.
+
+        A lost message has no arrival time, and a duplicated message has two.
+        """
         p = self.config
         pair, link = sender * p.nodes + to, make_packet(0, sender, to, 0)
         ordinal = self.sent[pair] = self.sent.get(pair, -1) + 1
@@ -205,11 +213,16 @@ class Links:
 
 @dataclass
 class _Server:
-    """A server. While it is crashed, `raft` is None and `persisted` has its term and vote.
+    """A server in the live cluster.
 
-    followed: heartbeats of its current leadership that followers accepted. reported: those already
-    reported by a line. following: the term and leader that it follows. requests: those of its
-    current campaign that it may have to repeat, by their receivers.
+    Attributes:
+        raft: The server's state machine, or None while the server is crashed.
+        persisted: The term and vote with which the server restarts.
+        followed: The number of heartbeats that followers have accepted since the server became
+            leader.
+        reported: The part of `followed` that has already been logged.
+        following: The term and the leader that the server follows.
+        requests: The requests of the current campaign that may have to be repeated, by receiver.
     """
 
     id: int
@@ -225,12 +238,12 @@ class _Server:
     requests: dict[int, Message] = field(default_factory=dict)
 
     def leads(self, term: int) -> bool:
-        """Return whether it is the leader of this term."""
+        """Return whether the server is the leader of this term."""
         return self.raft is not None and (self.raft.role, self.raft.term) == (Role.LEADER, term)
 
 
 class _Cluster:
-    """The servers, and the agenda: messages in transit, crashes, restarts and reports by time."""
+    """The servers, and an agenda of pending deliveries, crashes, restarts and reports."""
 
     def __init__(
         self, scenario: Scenario, write: Callable[[str], object], seed: int, engine: str | None
@@ -258,7 +271,7 @@ class _Cluster:
     # The clock.
 
     def run(self, duration_ns: int) -> dict[str, Any]:
-        """Run for this long, or until KeyboardInterrupt."""
+        """Run the cluster for `duration_ns`, or until KeyboardInterrupt."""
         began = time.monotonic_ns()
         until = min(began + duration_ns, constants.NEVER)
         with suppress(KeyboardInterrupt):
@@ -278,7 +291,10 @@ class _Cluster:
         }
 
     def loop(self, until: int) -> None:
-        """Run the agenda and the timers, the agenda first if both are due; sleep in between."""
+        """Handle agenda items and timers as they become due, and sleep in between.
+
+        If both are due, the agenda item is handled first.
+        """
         while (now := time.monotonic_ns()) < until:
             if self.agenda and self.agenda[0][0] <= now:
                 heappop(self.agenda)[2](now)
@@ -310,7 +326,7 @@ class _Cluster:
         self.next_pass_ns = time.monotonic_ns() + low_ns + extra_ns // step_ns * step_ns
 
     def next_timer(self) -> tuple[int, _Server]:
-        """Return the earliest deadline and its server; NEVER if no timer is running."""
+        """Return the earliest deadline and its server. The deadline is NEVER if no timer runs."""
         first, due = next(iter(self.servers.values())), constants.NEVER
         for server in self.servers.values():
             deadline = server.raft.deadline_ns if server.raft is not None else None
@@ -319,7 +335,7 @@ class _Cluster:
         return due, first
 
     def schedule(self, at_ns: int, action: Callable[[int], None]) -> None:
-        """Put `action` on the agenda; it is called with the current time."""
+        """Schedule `action` for `at_ns`. It will be called with the current time."""
         heappush(self.agenda, (at_ns, next(self.sequence), action))
 
     def log(self, server: _Server | None, line: str) -> None:
@@ -330,7 +346,7 @@ class _Cluster:
     # Starts and crashes.
 
     def start(self, now: int) -> None:
-        """Start all servers as followers, except the one that crashes in a leader crash."""
+        """Start all servers as followers, except for the leader in a leader-crash scenario."""
         low, high = self.scenario.timeouts.election_ms
         timeout = f"{low:g}" if low == high else f"{low:g} to {high:g}"
         rhythm = f"heartbeat every {self.scenario.timeouts.heartbeat_ms:g} ms"
@@ -348,7 +364,10 @@ class _Cluster:
                 self.boot(server, now)
 
     def start_after_crash(self, now: int) -> _Server:
-        """Send the last heartbeats of a leader of term 1, and crash it within one interval."""
+        """Send the last heartbeats of a leader in term 1, and schedule that leader's crash.
+
+        The crash happens within one heartbeat interval. Returns the leader.
+        """
         longest = max(self.logs[i] for i in self.servers)
         able = [server for server in self.servers.values() if self.logs[server.id] == longest]
         leader = able[int(self.links.random(constants.DRAW_LEADER, 0, 0) * len(able))]
@@ -366,14 +385,15 @@ class _Cluster:
         return leader
 
     def boot(self, server: _Server, now: int) -> None:
-        """Start a server with its persisted term and vote; each start has a new seed."""
+        """Start a server with its persisted term and vote. Each start uses a new seed."""
         timeouts, protocol = self.scenario.timeouts, self.scenario.protocol
         server.raft = Raft(
             server=server.id,
             nodes=self.scenario.cluster.nodes,
             election_ms=timeouts.election_ms,
             candidate_ms=timeouts.candidate_ms,
-            # A server that sees the crash of its leader at the start has been running for long.
+            # Skip `first_ms` for the followers in a leader-crash scenario, because they are assumed
+            # to have been running for a long time.
             first_ms=None if server.persisted[0] and not server.has_crashed else timeouts.first_ms,
             heartbeat_ms=timeouts.heartbeat_ms,
             pre_vote=protocol.pre_vote == "on",
@@ -420,7 +440,7 @@ class _Cluster:
         self.apply_ready(server, raft, before, raft.on_timeout(now), now)
 
     def deliver(self, message: Message, now: int) -> None:
-        """Deliver a message; it is lost if the server is down."""
+        """Deliver a message, or drop it if the receiver is down."""
         server = self.servers.get(message.to)
         if server is None or server.raft is None:
             return
@@ -442,7 +462,7 @@ class _Cluster:
     def apply_ready(
         self, server: _Server, raft: Raft, before: tuple[Role, int], ready: Ready, now: int
     ) -> None:
-        """Log what changed in a handler, and send its messages."""
+        """Log the state changes that a handler made, and send the handler's messages."""
         role, term = before
         if ready.became is Role.FOLLOWER:
             what = "steps down as leader of" if role is Role.LEADER else "ends its campaign for"
@@ -470,7 +490,10 @@ class _Cluster:
                 self.schedule(arrival, partial(self.deliver, message))
 
     def repoll(self, server: _Server, requests: dict[int, Message], now: int) -> None:
-        """Repeat the open requests of a campaign, unless it is over. A loop does so in a pass."""
+        """Repeat the pending requests of a campaign, unless the campaign is over.
+
+        If a loop polls the timers, the requests wait for its next pass.
+        """
         if server.raft is None or server.requests is not requests:
             return
         at_ns = self.next_pass_ns
@@ -498,7 +521,7 @@ class _Cluster:
                 self.restart(other, other.starts, now)
 
     def follow(self, server: _Server, leader: int, term: int) -> None:
-        """Count a heartbeat that a server accepted, and log a new leader."""
+        """Count a heartbeat that a server accepted, and log when it follows a new leader."""
         self.followed += 1
         if self.servers[leader].leads(term):
             self.servers[leader].followed += 1
@@ -511,7 +534,7 @@ class _Cluster:
         if server.leads(term):
             fresh = server.followed - server.reported
             server.reported = server.followed
-            if fresh or not self.config.polled_by_loop:  # A loop sleeps for seconds.
+            if fresh or not self.config.polled_by_loop:  # A polling loop can sleep for seconds.
                 line = f"leads term {term}, {fresh} heartbeats followed in the last second"
                 self.log(server, line)
             self.schedule(now + _REPORT_NS, partial(self.report, server, term))

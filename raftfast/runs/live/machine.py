@@ -1,8 +1,9 @@
-"""`Raft`: the state machine of leader election for use without the simulator.
+"""The state machine of Raft's leader election, for use without the simulator.
 
-It implements leader election of "the paper" (Ongaro and Ousterhout, "In Search of an Understandable
-Consensus Algorithm", 2014) with the same code as the simulator. It has no clock and does no I/O:
-every call takes the current time, and returns what to persist and to send.
+It implements leader election as described in the Raft paper (Ongaro and Ousterhout, "In Search of
+an Understandable Consensus Algorithm", 2014), with the same code as the simulator. It has no clock
+and does no I/O. Every call takes the current time, and returns what the caller must persist and
+send.
 """
 
 from __future__ import annotations
@@ -52,11 +53,22 @@ _TIMER_EVENTS = (
     | constants.ON_HEARTBEAT_SENT
     | constants.ON_TIMER_EXPIRED
 )
-"""The others follow from options that `Raft` does not have."""
+"""The timer events that `Raft` handles. Other events need options that `Raft` does not offer."""
 
 
 class Role(IntEnum):
-    """The role of a server (the paper, section 5.1). Pre-candidates are waiting for pre-votes."""
+    """The role of a server (Raft paper, section 5.1).
+
+    Attributes:
+        FOLLOWER: The server responds to leaders and candidates.
+        PRE_CANDIDATE: The server is waiting for pre-votes.
+        CANDIDATE: The server is waiting for votes.
+        LEADER: The server has won the election of its term.
+
+    Example:
+        >>> Raft(server=0, nodes=3).role is Role.FOLLOWER
+        True
+    """
 
     FOLLOWER = constants.ROLE_FOLLOWER
     PRE_CANDIDATE = constants.ROLE_PRE_CANDIDATE
@@ -67,10 +79,17 @@ class Role(IntEnum):
 class Ready(NamedTuple):
     """The work that the caller must do after a call to `Raft`.
 
-    messages: to be sent, in any order. Messages may be lost.
-    must_persist: if true, write `term` and `voted_for` to stable storage before sending any message
-        (the paper, figure 2).
-    became: the new role, or None if the role did not change.
+    Attributes:
+        messages: The messages to send. They may be sent in any order, and may be lost.
+        must_persist: Whether the caller must write the server's `term` and `voted_for` to stable
+            storage before it sends any message (Raft paper, figure 2).
+        became: The new role, or None if the role did not change.
+
+    Example:
+        >>> node = Raft(server=0, nodes=3)
+        >>> ready = node.on_timeout(node.deadline_ns)
+        >>> len(ready.messages), ready.must_persist, ready.became.name
+        (2, True, 'CANDIDATE')
     """
 
     messages: tuple[Message, ...] = ()
@@ -79,36 +98,45 @@ class Ready(NamedTuple):
 
 
 class Raft:
-    """One server, `server` of 0 .. `nodes` - 1, of a cluster that elects a leader.
+    """One server of a cluster that elects a leader.
 
-    Pass each message that arrives to `receive`, call `on_timeout` at `deadline_ns`, and carry out
-    each `Ready` that they return. Messages may be lost, delayed, duplicated and reordered. All
-    servers of the cluster vote.
+    Pass each incoming message to `receive`, and call `on_timeout` at `deadline_ns`. Both methods
+    return a `Ready` with the work that you must then do. Messages may be lost, delayed, duplicated
+    and reordered. All servers of the cluster vote.
 
-    election_ms, candidate_ms: the timeouts of followers, and those of candidates waiting for votes:
-        random in [low, high) milliseconds, or one number. None for `candidate_ms` means as
-        followers. Random timeouts make split votes rare (the paper, section 5.2).
-    first_ms: the first timeout after the start, in the same form. None means `election_ms`.
-    heartbeat_ms: the interval between the heartbeats of a leader.
-    pre_vote: ask whether a campaign could succeed before it begins (Ongaro's dissertation, section
-        9.6).
-    timer: "redraw": every contact with a leader and every granted vote draws a new timeout. "keep":
-        they restart the timer with the same timeout, and a new term or role draws another one (as
-        in etcd). "fixed": followers always wait the upper end of `election_ms`.
-    step_down_timer: whether the timer of a candidate that sees a higher term continues ("keep") or
-        restarts with a new timeout ("redraw").
-    quorum: the votes needed to win, including the candidate's own; None for a majority. Fewer are
-        not safe.
-    log: how up to date the log is (the paper, section 5.4.1): its length, or any number that orders
-        logs as that section does. It can be changed later.
-    term, voted_for: the persisted values of a server that restarts; 0 and None for a new one.
-    seed: 0 to 2**64 - 1. Servers with the same seed still draw different timeouts, so a cluster can
-        share one. A restarted server repeats its timeouts unless it gets another seed.
-    now_ns: the time of the start, when the server is a follower that has just heard from a leader.
-        Any clock can be used; if it goes backwards, the time stands still.
-    engine: "compiled" or "python"; None for the compiled one if available.
+    Args:
+        server: The id of this server, from 0 to `nodes` - 1.
+        nodes: The number of servers in the cluster.
+        election_ms: The timeout of a follower in ms, as one number or as a range [low, high) to
+            draw from. Random timeouts make split votes rare (Raft paper, section 5.2).
+        candidate_ms: The timeout of a candidate that waits for votes, in the same form. None means
+            the same timeout as for a follower.
+        first_ms: The first timeout after the start, in the same form. None means `election_ms`.
+        heartbeat_ms: The interval between the heartbeats of a leader.
+        pre_vote: Whether the server asks if it could win before it starts a campaign (Ongaro's
+            dissertation, section 9.6).
+        timer: When the server draws a new timeout. With "redraw", every contact with a leader and
+            every granted vote draws a new timeout. With "keep" (as in etcd), these events restart
+            the timer with the same timeout, and only a new term or role draws a new timeout. With
+            "fixed", followers always wait for the upper end of `election_ms`. With "boot", the
+            server draws only once, at its start.
+        step_down_timer: Whether the timer of a candidate that sees a higher term continues ("keep")
+            or restarts with a new timeout ("redraw").
+        quorum: The number of votes needed to win, including the candidate's own vote. None means a
+            majority. A smaller quorum is unsafe.
+        log: How up to date the log is. Use its length, or any number that orders logs as section
+            5.4.1 of the Raft paper does. The value can be changed later.
+        term: The persisted term of a server that restarts, or 0 for a new server.
+        voted_for: The persisted vote of a server that restarts, or None for a new server.
+        seed: The random seed, from 0 to 2**64 - 1. Servers with the same seed still draw different
+            timeouts, so a cluster can share a seed. A restarted server repeats its timeouts unless
+            it gets a new seed.
+        now_ns: The start time. The server starts as a follower that has just heard from a leader.
+            Any clock can be used. If the clock goes backwards, the server's time stands still.
+        engine: "compiled" or "python". None selects the compiled engine if it is available.
 
-    Raises ValueError with the name of the argument for an invalid value.
+    Raises:
+        ValueError: An argument is invalid. The message names the argument.
 
     Example:
         >>> node = Raft(server=0, nodes=3, seed=42)
@@ -185,7 +213,7 @@ class Raft:
 
     @property
     def nodes(self) -> int:
-        """The number of servers, this one included."""
+        """The number of servers in the cluster, including this server."""
         return self._nodes
 
     @property
@@ -195,24 +223,24 @@ class Raft:
 
     @property
     def term(self) -> int:
-        """The latest term the server has seen. It never decreases (the paper, section 5.1)."""
+        """The latest term that the server has seen, which never decreases."""
         return int(self._raft.term[self._server])
 
     @property
     def voted_for(self) -> int | None:
-        """The server that got this one's vote in `term`, possibly itself; None without a vote."""
+        """The server that this server voted for in `term`, possibly itself, or None."""
         return _server_or_none(self._raft.voted_for[self._server])
 
     @property
     def leader(self) -> int | None:
-        """The leader of `term`, possibly the server itself; None while it is unknown."""
+        """The leader of `term`, possibly this server, or None while the leader is unknown."""
         return _server_or_none(self._raft.leader[self._server])
 
     @property
     def log(self) -> int:
-        """How up to date the log is; set it when the log grows.
+        """A number that shows how up to date the log is. Set it whenever the log grows.
 
-        Raises ValueError for anything but an integer from 0 to 2**36 - 1.
+        Setting it to anything but an integer from 0 to 2**36 - 1 raises ValueError.
         """
         return int(self._raft.log[self._server])
 
@@ -222,17 +250,18 @@ class Raft:
 
     @property
     def votes(self) -> int:
-        """The votes received, its own included; pre-votes for a pre-candidate, 0 for a follower.
+        """The number of votes that the server has received, including its own vote.
 
-        For a leader, the votes with which it was elected.
+        A pre-candidate counts pre-votes, and a follower has 0 votes. A leader keeps the count with
+        which it was elected.
         """
         return 0 if self._role == Role.FOLLOWER else int(self._raft.votes_granted[self._server])
 
     @property
     def deadline_ns(self) -> int | None:
-        """The time to call `on_timeout`; every other call can change it.
+        """The time at which to call `on_timeout`. Read it again after every call.
 
-        None for a leader without peers, which has no timer.
+        It is None for a leader without peers, which needs no timer.
         """
         due = int(self._timeouts.deadline(self._server))
         return None if due >= constants.NEVER else due
@@ -244,12 +273,20 @@ class Raft:
     # Handlers.
 
     def receive(self, message: Message, now_ns: int) -> Ready:
-        """Call the handler for the type of a message.
+        """Handle an incoming message of any type.
 
-        Raises TypeError for anything but the six messages. Raises ValueError, without changing
-        anything, for a message to another server, from this one or an unknown one, or with a number
-        that is out of range. Messages of old terms are valid. If `now_ns` is less than in an
-        earlier call, the earlier time is used.
+        Args:
+            message: One of the six message types. A message from an old term is valid.
+            now_ns: The current time. If an earlier call passed a later time, that time is used.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: `message` is not one of the six message types.
+            ValueError: The message is addressed to another server, comes from this server or an
+                unknown server, or has a number that is out of range. The server's state is
+                unchanged.
         """
         for kind in FORMATS:
             if isinstance(message, kind):
@@ -258,12 +295,17 @@ class Raft:
         raise TypeError(f"message: must be a message of leader election, not {name}")
 
     def on_timeout(self, now_ns: int) -> Ready:
-        """Handle the timer: a leader sends heartbeats, any other server campaigns.
+        """Handle an expired timer. A leader sends heartbeats, and any other server campaigns.
 
-        A candidate begins the next term and votes for itself (the paper, section 5.2); with
-        `pre_vote` it first asks for pre-votes, in its current term. If its own vote is enough, it
-        becomes leader at once. Before `deadline_ns` the call has no effect. `now_ns` is as in
-        `receive`.
+        A candidate begins the next term and votes for itself (Raft paper, section 5.2). With
+        `pre_vote`, the server first asks for pre-votes without leaving its current term. If its own
+        vote is a quorum, it becomes leader at once. A call before `deadline_ns` has no effect.
+
+        Args:
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
         """
         now_ns = self._advance(now_ns)
         if now_ns < self._timeouts.deadline(self._server):
@@ -272,55 +314,122 @@ class Raft:
         return self._finish(now_ns)
 
     def on_vote_request(self, message: VoteRequest, now_ns: int) -> Ready:
-        """Answer a candidate.
+        """Respond to a candidate's request for a vote.
 
-        The server first adopts a higher term (the paper, section 5.1). It grants its vote if the
-        request is for its term, it has not voted for another candidate in that term, and the
-        candidate's log is at least as up to date as its own (sections 5.2 and 5.4.1). Granting a
-        vote restarts the timer (figure 2, rules for followers). Raises the errors of `receive`.
+        The server first adopts the request's term if that is higher (Raft paper, section 5.1). It
+        grants its vote if the request is for its current term, it has not voted for another
+        candidate in that term, and the candidate's log is at least as up to date as its own
+        (sections 5.2 and 5.4.1). Granting a vote restarts the timer (figure 2, rules for
+        followers).
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, VoteRequest, now_ns)
 
     def on_vote_response(self, message: VoteResponse, now_ns: int) -> Ready:
-        """Count a vote, and become leader once there are enough (the paper, section 5.2).
+        """Count a vote, and become leader once a quorum has voted (Raft paper, section 5.2).
 
-        Only votes for the current term count, one per server. A new leader sends heartbeats at
-        once. On a higher term, the server becomes a follower (section 5.1). Raises the errors of
-        `receive`.
+        Only votes for the current term count, and only one per server. A new leader sends
+        heartbeats at once. If the response has a higher term, the server becomes a follower
+        (section 5.1).
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, VoteResponse, now_ns)
 
     def on_append_request(self, message: AppendRequest, now_ns: int) -> Ready:
-        """Follow the leader of this or a higher term; reject one of an older term.
+        """Follow a leader of the current or a higher term, and reject a leader of an older term.
 
-        A candidate also becomes a follower of the leader of its term (the paper, section 5.2). The
-        timer restarts. A leader of an older term gets the server's term as an answer (section 5.1).
-        A leader does not follow another one in its own term. Raises the errors of `receive`.
+        A candidate also becomes a follower of the leader of its own term (Raft paper, section 5.2).
+        Following a leader restarts the timer. A leader of an older term receives this server's term
+        in the response (section 5.1). A leader never follows another leader of the same term.
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, AppendRequest, now_ns)
 
     def on_append_response(self, message: AppendResponse, now_ns: int) -> Ready:
-        """Step down if the answer has a higher term (the paper, section 5.1).
+        """Step down if the response has a higher term (Raft paper, section 5.1).
 
-        `success` has no effect on elections. Raises the errors of `receive`.
+        The field `success` has no effect on elections.
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, AppendResponse, now_ns)
 
     def on_pre_vote_request(self, message: PreVoteRequest, now_ns: int) -> Ready:
-        """Answer whether the server would vote for the sender, without changing any state.
+        """Respond whether this server would vote for the sender, without changing any state.
 
-        It would if the proposed term is higher than its own, the log is at least as up to date, and
-        it has not heard from a leader within the minimum election timeout (Ongaro's dissertation,
-        sections 9.6 and 4.2.3). A leader would not. Works without `pre_vote`, too. Raises the
-        errors of `receive`.
+        The server grants the pre-vote if the proposed term is higher than its own, the sender's log
+        is at least as up to date as its own, and it has not heard from a leader within the minimum
+        election timeout (Ongaro's dissertation, sections 9.6 and 4.2.3). A leader always refuses.
+        The method works even if `pre_vote` is off.
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, PreVoteRequest, now_ns)
 
     def on_pre_vote_response(self, message: PreVoteResponse, now_ns: int) -> Ready:
-        """Count a pre-vote, and campaign once there are enough (dissertation, section 9.6).
+        """Count a pre-vote, and campaign once a quorum agrees (Ongaro's dissertation, section 9.6).
 
-        Only pre-votes for the proposed term count, one per server. On a denial from a higher term,
-        the server becomes a follower. Raises the errors of `receive`.
+        Only pre-votes for the proposed term count, and only one per server. If a refusal has a
+        higher term, the server becomes a follower.
+
+        Args:
+            message: The incoming message.
+            now_ns: The current time, as for `receive`.
+
+        Returns:
+            The work that the caller must do.
+
+        Raises:
+            TypeError: The message has another type.
+            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, PreVoteResponse, now_ns)
 
@@ -338,9 +447,10 @@ class Raft:
         return self._now_ns
 
     def _finish(self, now_ns: int) -> Ready:
-        """Update the timer after a handler, and collect its messages.
+        """Update the timer after a handler has run, and collect the handler's messages.
 
-        Raises NotImplementedError for what only a simulation can handle.
+        Raises NotImplementedError if the handler produced a timer event or a message that only the
+        simulator supports.
         """
         raft = self._raft
         became = None
@@ -353,7 +463,7 @@ class Raft:
                 self._role = became = role
             if role == Role.LEADER and not self._peers:
                 self._timeouts.stop(self._server)
-        # PERSIST_LEAD stands for an entry of a new leader, which is no part of `Ready`.
+        # Ignore PERSIST_LEAD, because `Ready` does not cover a new leader's first log entry.
         must_persist = (raft.to_persist & ~constants.PERSIST_LEAD) > 0
         return Ready(self._outbox() if raft.has_message else (), must_persist, became)
 

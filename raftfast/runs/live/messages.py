@@ -1,4 +1,4 @@
-"""The messages of leader election, and checks of the values that callers pass in."""
+"""The messages of leader election, and the validation of values that callers pass in."""
 
 from __future__ import annotations
 
@@ -11,12 +11,23 @@ from ...core import constants
 from ...core.primitives.functions import kind_of, make_packet, payload_of, sender_of
 
 COUNT_MAX = constants.TRANSFER_FLAG - 1
-"""The largest term and log length: the engine packs them together with ids into 64 bits."""
+"""The largest term and log length. The engine stores each in 64 bits together with server ids."""
 
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """The fields of every message: two server ids, and a term, by default the sender's."""
+    """The base class of all messages between `Raft` servers.
+
+    Attributes:
+        sender: The id of the sending server.
+        to: The id of the receiving server.
+        term: The sender's current term, unless the subclass specifies otherwise.
+
+    Example:
+        >>> node = Raft(server=0, nodes=3)
+        >>> [message.to for message in node.on_timeout(node.deadline_ns).messages]
+        [1, 2]
+    """
 
     sender: int
     to: int
@@ -25,48 +36,102 @@ class Message:
 
 @dataclass(frozen=True, slots=True)
 class VoteRequest(Message):
-    """A candidate of `term` requests a vote; `log` is the length of its log."""
+    """A candidate's request for a vote in `term`.
+
+    Attributes:
+        log: The length of the candidate's log.
+
+    Example:
+        >>> request = VoteRequest(sender=0, to=1, term=1, log=0)
+        >>> Raft(server=1, nodes=3).receive(request, 0).messages
+        (VoteResponse(sender=1, to=0, term=1, granted=True),)
+    """
 
     log: int
 
 
 @dataclass(frozen=True, slots=True)
 class VoteResponse(Message):
-    """`granted` says whether the sender votes for `to` in `term`."""
+    """The response to a `VoteRequest`.
+
+    Attributes:
+        granted: Whether the sender votes for server `to` in `term`.
+
+    Example:
+        >>> node = Raft(server=0, nodes=3)
+        >>> requests = node.on_timeout(node.deadline_ns).messages
+        >>> node.receive(VoteResponse(sender=1, to=0, term=1, granted=True), 0).became.name
+        'LEADER'
+    """
 
     granted: bool
 
 
 @dataclass(frozen=True, slots=True)
 class AppendRequest(Message):
-    """A heartbeat of the sender, the leader of `term`."""
+    """A heartbeat from the leader of `term`.
+
+    Example:
+        >>> node = Raft(server=1, nodes=3)
+        >>> ready = node.receive(AppendRequest(sender=0, to=1, term=1), 0)
+        >>> node.leader
+        0
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class AppendResponse(Message):
-    """`success` says whether the sender follows `to` in `term`."""
+    """The response to an `AppendRequest`.
+
+    Attributes:
+        success: Whether the sender follows server `to` in `term`.
+
+    Example:
+        >>> Raft(server=1, nodes=3).receive(AppendRequest(sender=0, to=1, term=1), 0).messages
+        (AppendResponse(sender=1, to=0, term=1, success=True),)
+    """
 
     success: bool
 
 
 @dataclass(frozen=True, slots=True)
 class PreVoteRequest(Message):
-    """The sender asks whether it would get a vote in `term`, before it begins that term."""
+    """A request that asks whether the sender would get a vote in `term`.
+
+    The sender has not entered that term yet.
+
+    Attributes:
+        log: The length of the sender's log.
+
+    Example:
+        >>> node = Raft(server=0, nodes=3, pre_vote=True)
+        >>> node.on_timeout(node.deadline_ns).messages[0]
+        PreVoteRequest(sender=0, to=1, term=1, log=0)
+    """
 
     log: int
 
 
 @dataclass(frozen=True, slots=True)
 class PreVoteResponse(Message):
-    """`granted` is the term in which the sender would vote for `to`, or 0 if it would not."""
+    """The response to a `PreVoteRequest`.
+
+    Attributes:
+        granted: The term in which the sender would vote for server `to`, or 0 if it refuses.
+
+    Example:
+        >>> request = PreVoteRequest(sender=0, to=1, term=1, log=0)
+        >>> Raft(server=1, nodes=3).receive(request, 10**9).messages[0].granted
+        1
+    """
 
     granted: int
 
 
 def from_packet(packet: int, to: int, term: int) -> Message:
-    """Return the message for a packet from the engine's outbox.
+    """Convert a packet from the engine's outbox to a message.
 
-    Raises NotImplementedError for a kind that servers outside a simulation do not send.
+    Raises NotImplementedError if the packet is of a kind that only simulated servers send.
     """
     kind, payload = kind_of(packet), payload_of(packet)
     if kind not in _KINDS:
@@ -78,16 +143,17 @@ def from_packet(packet: int, to: int, term: int) -> Message:
 
 
 def to_packet(message: Message, kind: type[Message]) -> int:
-    """Return a message that `check` has accepted as a packet for the engine."""
+    """Convert a message that has passed `check` to a packet for the engine."""
     number, name, _ = FORMATS[kind]
     return make_packet(number, message.sender, message.to, int(getattr(message, name, 0)))
 
 
 def check(message: Message, kind: type[Message], server: int, nodes: int) -> None:
-    """Check a message that `server`, one of `nodes`, received as a message of this kind.
+    """Validate a message of type `kind` that `server` received in a cluster of `nodes` servers.
 
-    Raises TypeError for another kind, and ValueError with the name of the field for a message to
-    another server, from `server` itself or an unknown one, or with a number that is out of range.
+    Raises TypeError if the message has another type. Raises ValueError, naming the field, if the
+    message is addressed to another server, comes from `server` itself or an unknown server, or has
+    a number that is out of range.
     """
     if not isinstance(message, kind):
         raise TypeError(f"message: must be a {kind.__name__}, not {type(message).__name__}")
@@ -105,12 +171,12 @@ def check(message: Message, kind: type[Message], server: int, nodes: int) -> Non
 
 
 def count(name: str, value: object) -> int:
-    """Return a term or the length of a log. Raises ValueError with the name for other values."""
+    """Return `value` if it is a valid term or log length, or raise ValueError citing `name`."""
     return whole(name, value, 0, COUNT_MAX)
 
 
 def whole(name: str, value: object, low: int, high: int) -> int:
-    """Return an integer in [low, high]. Raises ValueError with the name for other values."""
+    """Return `value` if it is an integer in [low, high], or raise ValueError citing `name`."""
     try:
         number = None if isinstance(value, bool) else operator.index(value)  # type: ignore[arg-type]
     except TypeError:
@@ -121,22 +187,24 @@ def whole(name: str, value: object, low: int, high: int) -> int:
 
 
 def flag(name: str, value: object) -> bool:
-    """Return a bool. Raises ValueError with the name for other values."""
+    """Return `value` if it is a bool, or raise a ValueError that cites `name`."""
     if not isinstance(value, bool):
         raise ValueError(f"{name}: must be True or False, not {value!r}")
     return value
 
 
 def milliseconds(name: str, value: object) -> float:
-    """Return a time from 1e-6 to 1e9 ms. Raises ValueError with the name for other values."""
+    """Return `value` if it is from 1e-6 to 1e9 ms, or raise a ValueError that cites `name`."""
     if isinstance(value, bool) or not (isinstance(value, int | float) and 1e-6 <= value <= MS_MAX):
         raise ValueError(f"{name}: must be from 1e-6 to 1e9 milliseconds, not {value!r}")
     return value
 
 
 def bounds(name: str, value: object) -> tuple[float, float]:
-    """Return a range (low, high) in milliseconds; a single number is both ends. Raises ValueError
-    with the name for other values."""
+    """Return `value` as a range (low, high) in ms, or raise a ValueError that cites `name`.
+
+    A single number counts as both ends.
+    """
     if not isinstance(value, tuple | list):
         number = milliseconds(name, value)
         return number, number
@@ -156,7 +224,10 @@ FORMATS: Mapping[type[Message], tuple[int, str, Callable[[str, object], int]]] =
     PreVoteRequest: (constants.PACKET_PRE_VOTE_REQUEST, "log", count),
     PreVoteResponse: (constants.PACKET_PRE_VOTE_RESPONSE, "granted", count),
 }
-"""For each type of message: its kind in the engine, its field besides the term, if any, and the
-function that checks that field."""
+"""The encoding of each message type.
+
+Each entry has the engine's packet kind, the name of the message's extra field or "", and the
+function that validates that field.
+"""
 
 _KINDS = {number: message for message, (number, _, _) in FORMATS.items()}

@@ -1,5 +1,4 @@
-"""Finds the campaigns in a traced trial, the responses of the voters, and how each campaign
-ended."""
+"""Reconstructs the campaigns of a traced trial, with the voters' responses and the outcomes."""
 
 from __future__ import annotations
 
@@ -15,13 +14,14 @@ _ON_THE_WAY = ("sent", "lost", "down")
 
 @dataclass
 class Answer:
-    """The fate of the request to one voter, as far as the trace shows it.
+    """What happened to a candidate's request to one voter, as far as the trace shows.
 
-    state: the request was "sent", "lost" (on the way), sent to a server that is "down", or
-        "received"; or the voter has "ignored" it, or "granted" or "refused" the vote. "answer lost"
-        is a response that was lost.
-    reason: why the vote was refused or the request ignored, or "" if unknown.
-    counted: whether the response has reached the candidate.
+    Attributes:
+        state: The request was "sent", "lost" in transit, sent to a server that is "down", or
+            "received". After that, the voter may have "ignored" the request, or "granted" or
+            "refused" the vote. "answer lost" means that the response was lost.
+        reason: Why the voter refused or ignored the request, or "" if that is unknown.
+        counted: Whether the response has reached the candidate.
     """
 
     state: str = "sent"
@@ -31,14 +31,17 @@ class Answer:
 
 @dataclass
 class Campaign:
-    """A campaign, or a pre-campaign, which asks for pre-votes.
+    """One attempt to collect votes or, in a pre-campaign, pre-votes.
 
-    term: the term to be led, which a pre-candidate has not entered yet.
-    votes: who voted for the candidate, itself included, in the order of arrival.
-    answers: those of the other voters that were asked, when the campaign ended.
-    end: "won" (a pre-campaign: a quorum agreed), "repeated" (its timer expired, or it was asked to
-        campaign again), "crashed", "overtaken" by `overtaken_by`, a higher term, "stopped" (it
-        follows the leader of its term, or has lost), or "" if the trial ended before.
+    Attributes:
+        term: The term that the server wants to lead. A pre-candidate has not entered this term yet.
+        votes: The servers that voted for the candidate, including itself, in order of arrival.
+        answers: The state of the request to each other voter when the campaign ended.
+        end: How the campaign ended, or "" if the trial ended first. "won" means that a quorum
+            agreed. "repeated" means that the timer expired or the server was asked to campaign
+            again. "crashed" means that the server crashed, and "overtaken" that it saw a higher
+            term. "stopped" means that it lost, or followed the leader of its own term.
+        overtaken_by: The higher term that ended the campaign, if any.
     """
 
     server: int
@@ -56,7 +59,9 @@ class Campaign:
 class _Request:
     """A vote request that a server has received.
 
-    refusal: why it may be refused. protection: why it may be refused for a leader's sake.
+    Attributes:
+        refusal: The reason to report if the server refuses the request.
+        protection: The reason to report if the server refuses in order to protect a leader.
     """
 
     term: int
@@ -71,15 +76,16 @@ class _TracedServer:
     term: int = 0
     voted_for: int | None = None
     role: str = "follower"
-    leader_term: int | None = None  # of the last leader that it heard from since its last start
+    # The term of the last leader that the server has heard from since it started.
+    leader_term: int | None = None
     alive: bool = True
     campaign: Campaign | None = None
     asked: dict[tuple[int, bool], _Request] = field(default_factory=dict)  # by (sender, is_pre)
-    handling: Answer | None = None  # to the request that it has just received
+    handling: Answer | None = None  # The answer to the request that has just arrived.
     pre_votes: dict[int, int] = field(default_factory=dict)  # the last term granted to each server
 
     def refusal(self, event: TraceEvent, is_pre: bool, protocol: Protocol) -> str:
-        """Why the server may refuse the request that it has just received, or "" if unknown."""
+        """Return why the server might refuse the request it has just received, or "" if unknown."""
         assert event.term is not None
         if event.term < self.term or (is_pre and event.term == self.term):
             return f"in term {self.term}"
@@ -95,17 +101,17 @@ class _TracedServer:
         return ""
 
     def protection(self, is_pre: bool) -> str:
-        """Why the server protects a leader from elections, or "" if it does not."""
+        """Return why the server protects a leader from elections, or "" if it does not."""
         if self.role == "leader":
             return "leading"
-        # Pre-votes can also be refused after the leader's term.
+        # A server can refuse a pre-vote even if the last leader it heard from had an older term.
         if self.role != "follower" or not (is_pre or self.leader_term == self.term):
             return ""
         return "just started" if self.leader_term is None else "heard from the leader too recently"
 
 
 def campaigns(scenario: Scenario, events: Iterable[TraceEvent]) -> list[Campaign]:
-    """The campaigns of a trial in the order in which they began."""
+    """Return the campaigns of a trial in the order in which they began."""
     reader = _CampaignReader(scenario)
     for event in events:
         reader.read(event)
@@ -113,7 +119,7 @@ def campaigns(scenario: Scenario, events: Iterable[TraceEvent]) -> list[Campaign
 
 
 class _CampaignReader:
-    """Follows the servers through the events of a trial."""
+    """Tracks the state of each server through the events of a trial."""
 
     def __init__(self, scenario: Scenario) -> None:
         self.protocol = scenario.protocol
@@ -122,7 +128,7 @@ class _CampaignReader:
         self.campaigns: list[Campaign] = []
 
     def read(self, event: TraceEvent) -> None:
-        """Take account of the next event."""
+        """Update the servers and campaigns with the next event."""
         if event.server is None or event.term is None:
             return
         server = self.servers[event.server]
@@ -203,7 +209,7 @@ class _CampaignReader:
         assert event.peer is not None and event.term is not None
         if campaign is None or event.term < campaign.term:  # TCP can repeat old requests.
             return
-        campaign.term = event.term  # priorities can raise it by more than 1
+        campaign.term = event.term  # With priorities, the term can rise by more than 1.
         answer = campaign.answers.setdefault(event.peer, Answer())
         if answer.state in _ON_THE_WAY:
             lost = "lost" if peer.alive else "down"
@@ -217,7 +223,7 @@ class _CampaignReader:
         request = server.asked[event.peer, is_pre] = _Request(event.term, *reasons)
         server.handling = answer = _answer(campaign, event.server, event.term)
         if answer is not None and answer.state in _ON_THE_WAY:
-            # Unless an answer follows: it is sent at once, or when a write is done.
+            # This state is provisional. A response may follow at once, or after a disk write.
             reason = request.refusal if event.term < server.term else request.protection
             is_ignored = reason and self.protocol.refusals == "silent"
             answer.state, answer.reason = ("ignored", reason) if is_ignored else ("received", "")
@@ -263,19 +269,22 @@ class _CampaignReader:
             answer.counted = True
 
     def _will_answer(self, server: _TracedServer) -> None:
-        """Note that `server` changed its state: it answers when that is written to disk."""
+        """Record that `server` did not ignore the current request, because its state changed.
+
+        The server responds once the change has been written to disk.
+        """
         if server.handling is not None and server.handling.state == "ignored":
             server.handling.state, server.handling.reason = "received", ""
 
 
 def _current(candidate: _TracedServer, is_pre: bool) -> Campaign | None:
-    """The current campaign or pre-campaign of a server, None if it has none of this kind."""
+    """Return the server's current campaign if it matches `is_pre`, and otherwise None."""
     campaign = candidate.campaign
     return campaign if campaign is not None and campaign.is_pre == is_pre else None
 
 
 def _answer(campaign: Campaign | None, voter: int | None, term: int) -> Answer | None:
-    """The answer of a voter to the current campaign, None if that is not for `term`."""
+    """Return a voter's answer in a campaign, or None if the campaign is not for `term`."""
     if campaign is None or voter is None or campaign.term != term:
         return None
     return campaign.answers.get(voter)

@@ -43,7 +43,7 @@ _VERBS = {
     "pause": "pauses in",
     "resume": "resumes in",
 }
-# Faults can overlap: after the end of a block, another one may still block the link.
+# The texts say only that a fault ends, because an overlapping fault may still affect the link.
 _LINK_TEXTS = {
     "block": "{} blocked",
     "unblock": "{} unblocked",
@@ -59,28 +59,33 @@ _ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
 
 @dataclass(frozen=True)
 class TraceEvent:
-    """One event, at a server or at links. Fields that do not apply to the event are None.
+    """One event at a server or on links. Fields that do not apply to the event are None.
 
-    event: send, lose (sent, but lost on the way), receive, timeout, become (a role), adopt (a
-        term), vote, lead (from before the trial), write (entries, slowly), crash, restart, pause or
-        resume; or a fault of links: partition, heal, block, unblock, slow or isolate, and partition
-        end, block end, slow end or isolate end.
-    server: where it happens, or the sender of the link.
-    peer: the other server of a message, the candidate of a vote, or the receiver of the link.
-    message: the kind of message, such as "vote request".
-    role, before: the new role and the previous one; of a timeout, `role` is that of the server.
-    arrives_ms: when a message that is sent will arrive.
-    granted: the answer of a vote response or pre-vote response.
-    broadcast_ms: when the leader from before the trial had sent its last heartbeat.
-    repeated_ms: when a message that is lost will be sent again.
-    written_ms: when a slow write is done.
-    groups: the servers on each side of a partition.
-    add_ms: by how much the messages of a slow link are late.
-    longer_log: of a vote request or pre-vote request that is received, whether the log of `server`
-        is longer than that of the candidate.
+    The fields are the columns of `trace --format csv`. Add new fields at the end, because programs
+    read the columns by position.
 
-    The fields are the columns of `trace --format csv`: programs read them by position, so new ones
-    come last.
+    Attributes:
+        at_ms: The time of the event.
+        server: The server at which the event happens, or the sender on a link.
+        event: The kind of event. Message events are send, receive and lose (sent, but lost in
+            transit). Server events are timeout, become (a new role), adopt (a new term), vote, lead
+            (the leader at the start), write (a slow write of entries), crash, restart, pause and
+            resume. Link faults are partition, heal, block, unblock, slow, isolate, partition end,
+            block end, slow end and isolate end.
+        term: The term of the message or of the server.
+        peer: The other server of a message, the candidate of a vote, or the receiver on a link.
+        message: The kind of message, such as "vote request".
+        role: The server's new role or, for a timeout, its current role.
+        before: The server's previous role.
+        arrives_ms: The time at which a sent message will arrive.
+        granted: Whether a vote response or pre-vote response grants the vote.
+        broadcast_ms: The time at which the initial leader sent its last heartbeat.
+        repeated_ms: The time at which a lost message will be sent again.
+        written_ms: The time at which a slow write finishes.
+        groups: The servers on each side of a partition.
+        add_ms: The extra latency of a slow link.
+        longer_log: For a received vote request or pre-vote request, whether the log of `server` is
+            longer than the candidate's log.
     """
 
     at_ms: float
@@ -101,20 +106,20 @@ class TraceEvent:
     longer_log: bool | None = None
 
     def line(self) -> str:
-        """The event as one line of text: time, server, and `words`."""
+        """Return the event as one line with its time, its server and its description."""
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
 
     def place(self) -> str:
-        """The server of the event, such as "S1", or "" for a fault of links."""
+        """Return the server of the event, such as "S1", or "" for a link fault."""
         return "" if self.is_link_fault else f"S{self.server}"
 
     @property
     def is_link_fault(self) -> bool:
-        """Whether a fault of links begins or ends."""
+        """Whether the event is the start or the end of a link fault."""
         return self.term is None
 
     def words(self) -> str:
-        """The event as text, without time and server."""
+        """Return a description of the event, without its time and server."""
         if self.is_link_fault:
             return link_fault_text([self])
         if self.event in ("send", "lose", "receive"):
@@ -150,8 +155,10 @@ class TraceEvent:
 
 @dataclass(frozen=True)
 class Timer:
-    """An election timer that was set at `at_ms` and expires at `expires_ms`, unless it is set
-    again or stopped before."""
+    """An election timer that was set at `at_ms`.
+
+    It expires at `expires_ms`, unless it is reset or stopped first.
+    """
 
     at_ms: float
     server: int
@@ -159,7 +166,7 @@ class Timer:
 
 
 def timers_of(rows: Sequence[int]) -> Iterator[Timer]:
-    """The election timers of the rows of a `TraceBuffer`, in the order in which they were set."""
+    """Yield the election timers in the rows of a `TraceBuffer`, in the order they were set."""
     for i in range(0, len(rows), 8):
         at_ns, event, server, *_, expiry_ns = rows[i : i + 8]
         if event == constants.TRACE_TIMER:
@@ -167,12 +174,12 @@ def timers_of(rows: Sequence[int]) -> Iterator[Timer]:
 
 
 def servers_text(servers: Sequence[int]) -> str:
-    """Servers as text, such as "S0 S1"."""
+    """Format server ids as a string such as "S0 S1"."""
     return " ".join(f"S{server}" for server in servers)
 
 
 def link_fault_text(events: Sequence[TraceEvent]) -> str:
-    """Faults of links that differ only in the link, as text."""
+    """Return one description for several link faults that differ only in their link."""
     event = events[0]
     if event.groups is not None:
         verb = "partition" if event.event == "partition" else "partition ends"
@@ -190,9 +197,9 @@ def link_fault_text(events: Sequence[TraceEvent]) -> str:
 def events_of(
     rows: Sequence[int], nodes: int, group_of_each: Sequence[int]
 ) -> Iterator[TraceEvent]:
-    """The events of the rows of a `TraceBuffer`, except for those of `timers_of`.
+    """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers.
 
-    group_of_each: `EngineConfig.groups`, which has `nodes` numbers for each partition.
+    `group_of_each` is `EngineConfig.groups`, which holds each server's group for each partition.
     """
     for i in range(0, len(rows), 8):
         at_ns, event, server, peer, kind, term, payload, arrival_ns = rows[i : i + 8]

@@ -1,4 +1,4 @@
-"""The summary of a traced trial: a line for each term, and for the faults between them."""
+"""Summarises a traced trial, with one entry for each term and each fault."""
 
 from __future__ import annotations
 
@@ -29,35 +29,41 @@ class Term:
 
     @property
     def at_ms(self) -> float:
-        """When the first server campaigned or pre-campaigned."""
+        """The time at which the term's first campaign or pre-campaign began."""
         return _first_campaign([self]).at_ms
 
     @property
     def end_ms(self) -> float:
-        """When the last campaign or pre-campaign ended, infinite if one did not."""
+        """The time at which the term's last campaign or pre-campaign ended.
+
+        It is infinite if a campaign was still running when the trial ended.
+        """
         ends = [campaign.end_ms for campaign in (*self.campaigns, *self.pre_campaigns)]
         return max(math.inf if end_ms is None else end_ms for end_ms in ends)
 
     @property
     def winner(self) -> Campaign | None:
-        """The campaign that made a leader, None if none did."""
+        """The campaign that won the term, or None if no campaign won."""
         return next((campaign for campaign in self.campaigns if campaign.end == "won"), None)
 
     @property
     def is_split(self) -> bool:
-        """Whether several candidates got votes that would have been a majority for one."""
+        """Whether no candidate won, although several candidates together received a quorum."""
         votes = sum(len(campaign.votes) for campaign in self.campaigns)
         return self.winner is None and len(self.campaigns) > 1 and votes >= self.needed
 
     @property
     def failure(self) -> str:
-        """Why the campaigns made no leader, such as "split vote"; "" if there is one, or none."""
+        """The reason why the term has no leader, such as "split vote".
+
+        It is "" if the term has a leader or had no campaigns.
+        """
         if self.winner is not None or not self.campaigns:
             return ""
         waiting = [
             campaign.server for campaign in self.campaigns if len(campaign.votes) >= self.needed
         ]
-        if waiting:  # The protocol wants more answers than a majority (`wait_for`).
+        if waiting:  # `wait_for` requires more responses than a majority.
             return f"{_all(waiting)} waited for further answers"
         return "split vote" if self.is_split else "no majority"
 
@@ -66,7 +72,7 @@ class Term:
         return "; ".join([*self._election(), *self._failed_pre_campaigns()])
 
     def to_dict(self) -> dict[str, Any]:
-        """The term as a dict for JSON."""
+        """Return the term as a dict for JSON."""
         winner = self.winner
         return {
             "term": self.number,
@@ -94,7 +100,7 @@ class Term:
         yield from missing_votes(others, self.is_split)
 
     def _failed_pre_campaigns(self) -> Iterator[str]:
-        """The pre-campaigns that ended without a campaign: for each server, the last one."""
+        """Yield a description of each server's last failed pre-campaign."""
         failed: dict[int, list[Campaign]] = {}
         for pre_campaign in self.pre_campaigns:
             if pre_campaign.end != "won":
@@ -113,7 +119,7 @@ class Term:
 
 
 def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
-    """The terms of a trial, in the order in which the first server campaigned for each."""
+    """Return the terms of a trial, ordered by the start of their first campaign."""
     needed = scenario.cluster.votes_needed
     terms: dict[int, Term] = {}
     for campaign in campaigns(scenario, events):
@@ -123,7 +129,7 @@ def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
 
 
 def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[str]:
-    """The terms and faults in order of time, as lines that fit into 80 columns."""
+    """Return the terms and faults in chronological order, as lines of at most 80 columns."""
     entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
     entries += faults(events)
     entries.sort(key=lambda entry: entry[0])
@@ -133,7 +139,7 @@ def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[s
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
-    """The time and text of each fault, and of each leader that steps down."""
+    """Yield the time and description of each fault, and of each leader that steps down."""
     led: dict[int | None, int | None] = {}
     for (at_ms, _, _, _), group in groupby(events, _fault_key):
         event, *_ = same = list(group)
@@ -157,7 +163,7 @@ def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
 
 
 def _fault_key(event: TraceEvent) -> tuple[float, str, float | None, bool]:
-    """Equal for faults of links that differ only in the link."""
+    """Return a grouping key that is equal for link faults that differ only in their link."""
     return event.at_ms, event.event, event.add_ms, event.is_link_fault and event.groups is None
 
 
@@ -170,9 +176,9 @@ def _all(servers: Iterable[int]) -> str:
 
 
 def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iterator[str]:
-    """Why candidates miss votes, with the voters and the candidates for each reason.
+    """Yield each reason why candidates did not get votes, naming the voters and candidates.
 
-    After a split vote, voters that chose another candidate or are down need no explanation.
+    After a split vote, voters that chose another candidate or were down are not mentioned.
     """
     candidates: dict[tuple[str, tuple[int, ...]], list[int]] = {}
     for campaign in campaigns:
@@ -194,7 +200,7 @@ def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iter
 
 
 def _reason(campaign: Campaign, answer: Answer) -> str:
-    """Why the answer is no vote: a text with places for the voters and the candidate."""
+    """Return why a voter's vote is missing, as a template with fields for voters and candidate."""
     because = f" ({answer.reason})" if answer.reason else ""
     texts = {
         "refused": "{voters} refused {candidate}" + because,
@@ -232,7 +238,7 @@ def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
 
 
 def caption(term: Term) -> str:
-    """How many votes the candidates got, and why others are missing; the arrows show the rest."""
+    """Return the caption of a term in a plot, with the vote counts and why votes are missing."""
     if term.winner is not None:
         result = f"S{term.winner.server} wins with {counted(len(term.winner.votes), 'vote')}"
         first = _first_campaign([term])
@@ -245,9 +251,10 @@ def caption(term: Term) -> str:
 
 
 def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float) -> str:
-    """How long an election took, and why, in a sentence or two.
+    """Return one or two sentences on how long an election took, and why.
 
-    terms: those from `from_ms` until `to_ms`. leader: who leads when the trial ends, or None.
+    `terms` are the terms between `from_ms` and `to_ms`. `leader` is the server that leads when the
+    trial ends, or None.
     """
     winner = next((term.winner for term in reversed(terms) if term.winner is not None), None)
     took_ms = to_ms - from_ms
@@ -288,13 +295,13 @@ def _first_campaign(terms: Iterable[Term]) -> Campaign:
 
 
 def _in_vain(campaign: Campaign) -> str:
-    """Why a campaign or pre-campaign did not succeed."""
+    """Return a description of why a campaign or pre-campaign failed."""
     reasons = [text for text in missing_votes([campaign]) if not text.endswith(" down")]
     return f"S{campaign.server} campaigned in vain{': ' * bool(reasons)}{', '.join(reasons)}"
 
 
 def _terms(numbers: Sequence[str]) -> str:
-    """Terms as text, such as "terms 2, 3 and 4"; if they are many, how many."""
+    """Format term numbers as in "terms 2, 3 and 4", or just count them if there are over five."""
     if len(numbers) == 1:
         return f"term {numbers[0]}"
     return f"{len(numbers)} terms" if len(numbers) > 5 else f"terms {joined(numbers)}"

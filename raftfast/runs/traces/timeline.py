@@ -1,4 +1,4 @@
-"""One election as lanes, bars, arrows and captions over time, for the plot of a trace."""
+"""Converts a trace to the bars, arrows and captions that the plot of an election shows."""
 
 from __future__ import annotations
 
@@ -26,9 +26,10 @@ _ENDS = {
 
 @dataclass(frozen=True)
 class Stretch:
-    """A period in which a server has one state: a role, "down", "paused", "writing" or "cut off".
+    """A period in which a server stays in one state.
 
-    `to_ms` is infinite if that lasts until the trial ends.
+    The state is a role, "down", "paused", "writing" or "cut off". `to_ms` is infinite if the state
+    lasts until the trial ends.
     """
 
     server: int
@@ -39,7 +40,10 @@ class Stretch:
 
 @dataclass(frozen=True)
 class RunningTimer:
-    """An election timer until it expires or, before `expires_ms`, is set again or stopped."""
+    """The period in which an election timer runs.
+
+    `to_ms` is before `expires_ms` if the timer was reset or stopped early.
+    """
 
     server: int
     from_ms: float
@@ -51,8 +55,10 @@ class RunningTimer:
 class Arrow:
     """A message to a server that is up.
 
-    kind: "vote request", "vote granted", "vote refused", the same with "pre-vote", or "heartbeat".
-    fate: "arrived", "lost" or "ignored". `to_ms` of a lost message is `from_ms`.
+    Attributes:
+        kind: "vote request", "vote granted", "vote refused", their "pre-vote" counterparts, or
+            "heartbeat".
+        fate: "arrived", "lost" or "ignored". For a lost message, `to_ms` equals `from_ms`.
     """
 
     sender: int
@@ -65,7 +71,7 @@ class Arrow:
 
 @dataclass(frozen=True)
 class Caption:
-    """A fault, or how a term went, in words."""
+    """A description of a fault or of the outcome of a term."""
 
     at_ms: float
     heading: str
@@ -74,9 +80,9 @@ class Caption:
 
 @dataclass(frozen=True)
 class Timeline:
-    """A trial, and its longest election, which is between `from_ms` and `to_ms`.
+    """The contents of the plot of a trial, whose longest election is from `from_ms` to `to_ms`.
 
-    finding: how long the election took, and why.
+    `finding` explains how long that election took, and why.
     """
 
     finding: str
@@ -91,11 +97,14 @@ class Timeline:
 
 
 def timeline(transcript: Transcript) -> Timeline:
-    """The timeline of a trial. If it has no election, `from_ms` and `to_ms` are its ends."""
+    """Return the timeline of a trial.
+
+    If the trial has no election, `from_ms` and `to_ms` span the whole trial.
+    """
     terms = sorted(transcript.summary(), key=lambda term: term.number)
     failed_ms, to_ms = _longest_election(transcript, terms)
     shown = [term for term in terms if term.at_ms <= to_ms and term.end_ms >= failed_ms]
-    # The campaign that deposed the leader began before.
+    # If a campaign deposed the leader, start the plot where that campaign began.
     tried = [campaign for term in shown for campaign in (*term.pre_campaigns, *term.campaigns)]
     earlier_ms = [campaign.at_ms for campaign in tried if campaign.at_ms <= failed_ms]
     from_ms = max(earlier_ms, default=failed_ms)
@@ -118,7 +127,11 @@ def timeline(transcript: Transcript) -> Timeline:
 
 
 def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[float, float]:
-    """When the last leader failed, and when the next one was elected or the trial ended."""
+    """Return the start and the end of the trial's longest election, in ms.
+
+    An election starts when a leader fails. It ends when the next leader is elected or the trial
+    ends.
+    """
     stop = transcript.scenario.stop
     if stop.lasting_ms is None:
         last_ms = max((event.at_ms for event in transcript.events), default=0.0)
@@ -131,7 +144,7 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
         if event.term is None or event.event not in ("lead", "become", "crash"):
             continue
         if event.event == "lead" or event.role == "leader":
-            if leader is not None:  # It has not heard of the new one yet.
+            if leader is not None:  # The old leader has not heard of the new leader yet.
                 failed_ms = _fault_ms(transcript, leader, campaigned_ms[event.term])
             elections.append((max(won_ms, failed_ms), event.at_ms))
             leader, won_ms = event, event.at_ms
@@ -146,9 +159,10 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
 
 
 def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> float:
-    """When a fault or a slow write silenced a leader, or `noticed_ms` if nothing did."""
+    """Return when a fault or a slow write silenced a leader, or `noticed_ms` if nothing did."""
     longest_ms = max((timer.expires_ms - timer.at_ms for timer in transcript.timers), default=0.0)
-    # Check-quorum may need a timeout to depose the leader; older faults have another effect.
+    # Look back three timeouts, because check-quorum may need an extra timeout to depose the leader.
+    # Older faults are not the cause.
     faults_ms = [
         event.at_ms
         for event in transcript.events
@@ -165,7 +179,7 @@ def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> 
 
 
 def _roles(transcript: Transcript) -> Iterator[Stretch]:
-    """The role of each server, or "down"."""
+    """Yield the periods in which each server had each role or was down."""
     cluster = transcript.scenario.cluster
     roles = [("down" if i in cluster.down else "follower", 0.0) for i in range(cluster.nodes)]
     for event, states in server_states(transcript):
@@ -180,7 +194,7 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
 
 
 def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
-    """When servers were paused, wrote slowly to their disks, or were cut off from others."""
+    """Yield the periods in which servers were paused, wrote slowly or were cut off."""
     began: dict[tuple[int, str], float] = {}
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
         troubles = list(group)
@@ -200,7 +214,7 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
 
 
 def _affected(events: Sequence[TraceEvent]) -> set[int]:
-    """The servers of these faults; if links fail, those on the smaller side."""
+    """Return the servers that these faults affect. For link faults, return the smaller side."""
     if events[0].groups is not None:
         return set().union(*sorted(events[0].groups, key=len)[:-1])
     senders = {event.server for event in events if event.server is not None}
@@ -209,7 +223,7 @@ def _affected(events: Sequence[TraceEvent]) -> set[int]:
 
 
 def _timers(transcript: Transcript) -> Iterator[RunningTimer]:
-    """The election timers, the last one first."""
+    """Yield the periods in which election timers ran, latest first."""
     changes: list[tuple[float, int, float | None]] = [
         (event.at_ms, event.server, None)
         for event in transcript.events
@@ -228,11 +242,11 @@ def _timers(transcript: Transcript) -> Iterator[RunningTimer]:
 
 
 def _messages(transcript: Transcript) -> Iterator[Arrow]:
-    """The requests for votes, their answers, and heartbeats."""
-    # One for each event of a server that becomes a candidate or pre-candidate.
+    """Yield an arrow for each vote request, vote response and heartbeat."""
+    # There is one campaign for each event in which a server becomes a candidate or pre-candidate.
     campaigning = iter(campaigns(transcript.scenario, transcript.events))
     answers: dict[int, dict[int, Answer]] = {}
-    # A message that arrives at a server that is down is lost then, too.
+    # A message that reaches a crashed server also appears as a loss. Do not draw it twice.
     arrivals = {(event.server, event.peer, event.arrives_ms) for event in transcript.events}
     for event, states in server_states(transcript):
         if event.event == "become" and event.role in ("candidate", "pre-candidate"):
@@ -263,8 +277,10 @@ STATE_HEADER = ["server", "role", "term", "voted for", "timer"]
 class ServerState:
     """The role, term, vote and timer of a server at one moment.
 
-    role: also "down". vote: for which server it has voted in its term; None if for nobody.
-    expires_ms: when its election timer expires; None if it is not running.
+    Attributes:
+        role: The server's role, or "down".
+        vote: The server that received this server's vote in the current term, or None.
+        expires_ms: The time at which the election timer expires, or None if it is not running.
     """
 
     role: str
@@ -273,14 +289,14 @@ class ServerState:
     expires_ms: float | None = None
 
     def cells(self, server: int, at_ms: float) -> list[str]:
-        """The state at a time as a row under `STATE_HEADER`."""
+        """Return the state at time `at_ms` as a table row that matches `STATE_HEADER`."""
         vote = "" if self.vote is None else f"S{self.vote}"
-        # A busy server handles its timer later.
+        # Show at least 0 ms, because a busy server handles its expired timer late.
         left = "" if self.expires_ms is None else f"{max(0, self.expires_ms - at_ms):,.0f} ms"
         return [f"S{server}", self.role, str(self.term), vote, left]
 
     def after(self, event: TraceEvent) -> ServerState:
-        """The state after an event at this server."""
+        """Return the state that results from an event at this server."""
         kind = event.event
         role = event.role if kind == "become" else _ROLES.get(kind)
         role = role or self.role
@@ -302,7 +318,7 @@ def server_states(transcript: Transcript) -> Iterator[tuple[TraceEvent, list[Ser
     for event in transcript.events:
         if event.server is not None and not event.is_link_fault:
             states[event.server] = states[event.server].after(event)
-        # A timer that expires is set again at the same time, but after the event.
+        # An expired timer is reset at the same instant, so apply the reset after the timeout event.
         while timer and (timer.at_ms, event.event == "timeout") < (event.at_ms, True):
             states[timer.server] = replace(states[timer.server], expires_ms=timer.expires_ms)
             timer = next(timers, None)

@@ -1,4 +1,4 @@
-"""Traces a single trial: every message, timeout and change of state, in order."""
+"""Traces a single trial, and records every message, timeout and state change in order."""
 
 from __future__ import annotations
 
@@ -23,10 +23,12 @@ _TRACE_ROWS = 4096
 
 @dataclass(frozen=True)
 class Transcript:
-    """The trace of one trial: its events and election timers in order, and its columns' values.
+    """The trace of one trial, with its events and election timers in order.
 
-    `outcome` is None for a column without a value, such as election_ms of a censored trial.
-    `slowest_of` is the number of trials of which this one is the slowest, None if not known.
+    Attributes:
+        outcome: The trial's measurements. A missing value, such as the election_ms of a censored
+            trial, is None.
+        slowest_of: The number of trials among which this trial was the slowest, or None if unknown.
     """
 
     scenario: Scenario
@@ -39,7 +41,7 @@ class Transcript:
     timers: tuple[Timer, ...] = ()
 
     def lines(self) -> list[str]:
-        """The trace as lines of text, with times in ms."""
+        """Return the trace as lines of text, with times in ms."""
         return self._framed([event.line() for event in self.events])
 
     def summary(self) -> list[Term]:
@@ -47,19 +49,19 @@ class Transcript:
         return summary(self.scenario, self.events)
 
     def summary_lines(self) -> list[str]:
-        """The summary and the faults as lines of text, with times in ms."""
+        """Return the summary of the terms and faults as lines of text, with times in ms."""
         return self._framed(summary_lines(self.summary(), self.events))
 
     @property
     def heading(self) -> str:
-        """Which trial this is."""
+        """A title that identifies the trial by its scenario, number and seed."""
         name = f"{self.scenario.name!r}, " if self.scenario.name else ""
         name += f"strategy {self.scenario.strategy}, " if self.scenario.strategy else ""
         rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
         return f"{name}trial {self.trial} of seed {self.seed}{rank}"
 
     def _framed(self, lines: list[str]) -> list[str]:
-        """The lines between the heading and the outcome."""
+        """Return the lines with the heading added before them and the outcome after them."""
         leader = self.final_leader
         end = "nobody leads" if leader is None else f"S{leader[0]} leads in term {leader[1]}"
         if self.scenario.stop.lasting_ms is not None:
@@ -68,7 +70,7 @@ class Transcript:
 
     @property
     def final_leader(self) -> tuple[int, int] | None:
-        """The leader with the highest term when the trial ends, and its term; None if none."""
+        """The (server, term) of the highest-term leader at the end of the trial, or None."""
         terms: dict[int, int] = {}
         for event in self.events:
             if event.server is None or event.term is None:
@@ -96,7 +98,7 @@ class Transcript:
         return f"{end}: {counts}"
 
     def to_dict(self) -> dict[str, Any]:
-        """The trace as a dict for JSON, without the fields of events that are None."""
+        """Return the trace as a dict for JSON, omitting event fields that are None."""
         leader = self.final_leader
         return {
             "scenario": self.scenario.to_dict(),
@@ -116,10 +118,11 @@ class Transcript:
 def trace(
     scenario: Scenario, trial: int, seed: int | None = None, *, engine: str | None = None
 ) -> Transcript:
-    """Run trial number `trial` (from 0) of a scenario again, and record its events.
+    """Run trial number `trial` (counted from 0) of a scenario again, and record its events.
 
-    The trial is the same as in `run` with the same seed. Raises InputError for a negative trial or
-    a seed out of range, RunError if a trial exceeds a capacity.
+    The trial is identical to the trial that `run` simulates with the same seed. Raises InputError
+    if `trial` is negative or the seed is out of range, and RunError if the trial exceeds a limit of
+    the simulator.
     """
     if trial < 0:
         raise InputError(f"{trial}: must be 0 or more", key="--trial")

@@ -1,1 +1,1 @@
-"""Statistics of samples: quantiles, means and rates, their intervals and their differences."""
+"""Quantiles, means and rates of samples, with their confidence intervals and differences."""

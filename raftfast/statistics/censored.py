@@ -1,7 +1,7 @@
-"""Statistics of many samples at once, all with censored trials.
+"""Computes the statistics of many samples at once, when every sample has censored trials.
 
-The results are those of `summary.summarise_censored`, to the last bit. For a small sample, that
-function takes as long as five thousand elections.
+The results equal the results of `summary.summarise_censored` to the last bit. That function is too
+slow for many small samples: one call takes as long as simulating five thousand elections.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def running_sum(amounts: Ints) -> Ints:
 
 
 class _Samples:
-    """Tallies with the bounds of each sample: its entries are first[i] .. end[i] - 1."""
+    """Tallies with an index by sample. The entries of sample i are first[i] .. end[i] - 1."""
 
     def __init__(self, tallies: Tallies, count: int) -> None:
         self.samples, self.values, self.counts = tallies
@@ -46,7 +46,7 @@ class _Samples:
         self.minima, self.maxima = self.at(self.first), self.at(self.end - 1)
 
     def at(self, entries: Ints) -> Floats:
-        """Return the value of one entry for each sample; nan if the sample has no such entry."""
+        """Return the value of the given entry of each sample, or nan if the entry is outside it."""
         return self._padded[np.where((entries >= self.first) & (entries < self.end), entries, -1)]
 
     def first_where(self, holds: NDArray[np.bool_]) -> Floats:
@@ -55,7 +55,10 @@ class _Samples:
         return self.at(entries[entries.searchsorted(self.first)])
 
     def ranked(self, ranks: Ints) -> Floats:
-        """Return the value of one rank, from 1, for each sample; nan for rank 0 or beyond it."""
+        """Return the value at the given rank in each sample.
+
+        Ranks start at 1. The value is nan if the rank is 0 or exceeds the size of the sample.
+        """
         entries = self.before[1:].searchsorted(self.before[self.first] + ranks)
         return self.at(np.where(ranks > 0, entries, -1))
 
@@ -67,7 +70,7 @@ class _Samples:
 
 
 class _Curves:
-    """The Kaplan-Meier curves of samples: `summary.Survival` at each of their distinct values."""
+    """The Kaplan-Meier curves of many samples, each computed as in `summary.Survival`."""
 
     def __init__(self, seen: _Samples, risk: Ints, horizons: Floats) -> None:
         self.stays = risk - seen.counts
@@ -78,7 +81,8 @@ class _Curves:
         is_last = np.diff(seen.samples, append=-1) != 0
         widths = np.where(is_last, horizon, np.roll(limited, -1)) - limited
         self.areas = np.fmin(seen.minima, horizons)
-        # Curves of equal length form a matrix, whose rows numpy adds up like single curves.
+        # Put curves of equal length into one matrix. numpy sums each row in the same order as a
+        # single curve, so the results are identical.
         lengths = seen.end - seen.first
         for length in {*lengths.tolist()} - {0}:
             same = np.flatnonzero(lengths == length)
@@ -104,11 +108,16 @@ def statistics(
     limits: Floats,
     percentiles: Mapping[str, float],
 ) -> tuple[Floats, Floats]:
-    """Return one row of `complete.names(percentiles)` for each sample, and its restricted mean.
+    """Return a row of statistics for each sample, and the restricted mean of each sample.
 
-    `observed` has the distinct values of the trials that ended, and `censored` has the lower bounds
-    of the other trials. A further at_limit[i] trials of sample i were censored at limits[i], which
-    is nan for a sample without a limit. Unknown statistics are nan.
+    The columns of a row are `uncensored.names(percentiles)`. Unknown statistics are nan.
+
+    Args:
+        observed: The distinct values of the trials that ended.
+        censored: The lower bounds of the censored trials that have a value.
+        at_limit: For each sample, the number of further trials that were censored at its limit.
+        limits: The limit of each sample, or nan if the sample has no limit.
+        percentiles: The quantiles to compute, by name.
     """
     seen, cut = _Samples(observed, limits.size), _Samples(censored, limits.size)
     risk = seen.before[seen.end[seen.samples]] - seen.before[:-1]

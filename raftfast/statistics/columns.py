@@ -1,4 +1,4 @@
-"""The measurements of each trial: the columns, their compact storage and their digest."""
+"""Stores the measurements of each trial in compact columns, and computes their digest."""
 
 from __future__ import annotations
 
@@ -22,45 +22,49 @@ _PREFIX = "COLUMN_"
 COLUMNS = tuple(
     name.removeprefix(_PREFIX).lower() for name in vars(constants) if name.startswith(_PREFIX)
 )
-"""Every column, in the order of the engine, which writes int64 and -1 for no value.
-docs/background/model.md, "Measurements", describes them."""
+"""The names of all columns, in the order in which the engine writes them. The engine writes int64
+values, and -1 for a missing value. See "Measurements" in docs/background/model.md."""
 
 TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
-"""Columns in milliseconds; the engine writes them in nanoseconds."""
+"""The columns that hold times. Users see milliseconds, but the engine writes nanoseconds."""
 
 FINAL = ("detect_ms",)
-"""Columns whose value is final even in a censored trial, not a lower bound."""
+"""The columns whose value is exact even in a censored trial, instead of being a lower bound."""
 
 FINAL_IF_LASTING = tuple(name for name in COLUMNS if name != "election_ms")
-"""The columns whose values are final in trials of a fixed duration, where only the first leader may
-be missing."""
+"""The columns whose values are exact if trials run for a fixed duration. In such a trial, only the
+time of the first election can be missing."""
 
 _LAST_DIGESTED = "needless_campaigns"
-"""Columns that were added after this one have no part in digests, which would otherwise all change
-with each new measurement."""
+"""The last column that digests include. Later columns are left out, so that adding a measurement
+does not change all digests."""
 UNDIGESTED = COLUMNS[COLUMNS.index(_LAST_DIGESTED) + 1 :]
 
 BLOCK = 5000
-"""The number of trials in a block of the digest. It is no power of two, as the columns of a block
-would then compete for the same cache lines."""
+"""The number of trials in one block of a digest. The number is not a power of two, because the
+columns of a block would then compete for the same cache lines."""
 
 CHUNK_MAX = 4 * BLOCK
-"""The most trials that are stored or counted at once. Fewer would let threads wait for each other
-in Python, and more would not fit into the processor's caches."""
+"""The maximum number of trials that are stored or counted at once. With smaller chunks, threads
+would wait for each other in Python. Larger chunks would not fit into the CPU caches."""
 
 
 def stop_rule_of(metric: str) -> str | None:
-    """The value of stop.on without which a metric, such as "followed_ms.p99", has no value."""
+    """Return the value of stop.on that a metric requires, or None if any stop rule will do.
+
+    For example, "followed_ms.p99" has a value only if stop.on is "followed".
+    """
     if metric == "rate.availability":
         return "duration"
     return "followed" if metric.startswith("followed_ms.") else None
 
 
 def event_size(name: str, outage_ms: float | None) -> float:
-    """Return the amount that one rare event adds to a column: 1 for a count, and `outage_ms` for a
-    time without a working leader.
+    """Return the amount that one rare event adds to a column.
 
-    nan for other columns, and if `outage_ms` is None, as it is unless trials have a fixed duration.
+    The amount is 1 for a count, `outage_ms` for a time without a working leader, and nan for other
+    columns. If `outage_ms` is None, the amount is always nan. `outage_ms` is None unless trials
+    have a fixed duration.
     """
     if outage_ms is None or name == "leader":
         return math.nan
@@ -74,15 +78,15 @@ if TYPE_CHECKING:
 else:
 
     class _Arrays(Mapping, dict):
-        """A mapping that is also a dict, as pandas makes a data frame of no other one."""
+        """A mapping that is also a dict, because pandas needs a dict to build a data frame."""
 
-        __setitem__ = __or__ = __ior__ = update = None  # It stays read-only.
+        __setitem__ = __or__ = __ior__ = update = None  # Keep the mapping read-only.
 
 
 class _Memory:
-    """Hands out small arrays as parts of a few large ones, to any thread.
+    """A thread-safe allocator that cuts small arrays out of a few large arrays.
 
-    numpy asks the system for huge pages for large arrays, which are much faster to get and to free.
+    numpy requests huge pages for large arrays, and huge pages are much faster to allocate and free.
     """
 
     _SLAB_MAX = 1 << 25
@@ -93,7 +97,8 @@ class _Memory:
         self._used = 0
 
     def copy(self, values: NDArray[np.int64], dtype: str) -> NDArray[np.integer]:
-        """Return a copy of `values` with another type, which must be able to hold them."""
+        """Return a copy of `values` with another dtype, which must be wide enough for all
+        values."""
         import numpy as np
 
         size = values.size * np.dtype(dtype).itemsize
@@ -108,11 +113,18 @@ class _Memory:
 
 
 class Columns(_Arrays):
-    """The measurements of many trials by column: float64, nan where there is no value.
+    """The measurements of many trials, as a read-only mapping from column names to arrays.
 
-    They are stored in chunks of the smallest integer type that holds them, a constant as one
-    number, and equal columns once, as touching new memory can take as long as the simulation.
-    Every access to a column makes a new array.
+    Each array is float64, with nan for a missing value. Every access creates a new array.
+
+    The values are stored compactly, because touching new memory can take as long as the simulation.
+    Each chunk of trials uses the smallest integer type that fits. A constant column is stored as
+    one number, and equal columns are stored once.
+
+    Example:
+        >>> columns = run(Scenario.from_dict({}), trials=100).samples
+        >>> columns["election_ms"].shape
+        (100,)
     """
 
     def __init__(self) -> None:
@@ -124,16 +136,22 @@ class Columns(_Arrays):
         return f"<Columns of {self.trials} trials: {', '.join(COLUMNS)}>"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # A dict would be pickled with all its arrays.
+        # Without this method, pickle would treat the object as a dict and store every array.
         return Columns, (), {"_chunks": self._chunks}
 
     def add(self, first: int, block: NDArray[np.int64]) -> None:
-        """Add trials from number `first` on; `block[c, i]` is the engine's value of column c."""
+        """Add a chunk of trials.
+
+        Args:
+            first: The number of the first trial in the chunk.
+            block: The engine's values. `block[c, i]` is column c of trial `first + i`.
+        """
         lows, highs = block.min(axis=1).tolist(), block.max(axis=1).tolist()
         packed: list[int | NDArray[np.integer]] = []
         seen: dict[tuple[int, int], int] = {}  # The last column with each range of values.
         for column, (low, high) in enumerate(zip(lows, highs, strict=True)):
-            # Only times are worth the comparison, and the same range is no accident for them.
+            # Compare only times: they take the most memory, and two time columns with the same
+            # range are probably equal.
             twin = seen.get((low, high)) if COLUMNS[column] in TIMES else None
             if low == high:
                 packed.append(low)
@@ -145,13 +163,21 @@ class Columns(_Arrays):
         self._chunks[first] = (block.shape[1], packed)
 
     def copy(self) -> Columns:
-        """The same trials, to which others can be added; the chunks are shared."""
+        """Return a copy to which trials can be added without changing the original.
+
+        Returns:
+            A new mapping that shares the stored chunks with this mapping.
+        """
         copied = Columns()
         copied._chunks.update(self._chunks)
         return copied
 
     def without_gaps(self) -> Columns:
-        """The trials before the first one that is missing."""
+        """Return the trials up to the first missing trial.
+
+        Returns:
+            A new mapping with consecutive trials from trial 0 on.
+        """
         whole = Columns()
         first = 0
         while first in self._chunks:
@@ -186,13 +212,21 @@ class Columns(_Arrays):
         return sum(count for count, _ in self._chunks.values())
 
     def digest(self) -> str:
-        """`digest_of` the trials, which does not depend on the chunks they were added in."""
+        """Return a hash of the measurements of all trials.
+
+        Returns:
+            A SHA-256 in hexadecimal. It does not depend on how the trials were divided into chunks.
+        """
         blocks = (block_digest(weighted_sums(block)) for block in self.blocks())
         return digest_of(self.trials, blocks)
 
     def blocks(self) -> Iterator[NDArray[np.int64]]:
-        """All trials in order, as the engine wrote them: arrays of columns x BLOCK, the last may
-        be shorter."""
+        """Yield all trials in order, with the values that the engine wrote.
+
+        Yields:
+            Arrays with one row for each measurement and one column for each of `BLOCK` trials. The
+                last array may have fewer trials.
+        """
         trials = self.trials
         for start in range(0, trials, BLOCK):
             yield self.cut(start, min(start + BLOCK, trials))
@@ -200,9 +234,15 @@ class Columns(_Arrays):
     def cut(
         self, start: int, end: int, buffer: NDArray[np.int64] | None = None
     ) -> NDArray[np.int64]:
-        """Return the trials start .. end - 1 of every column, as the engine wrote them.
+        """Return a range of trials, with the values that the engine wrote.
 
-        The result is in the memory of `buffer`, if there is one.
+        Args:
+            start: The number of the first trial.
+            end: The number of the last trial, plus one.
+            buffer: A flat array whose memory the result uses. By default, new memory is allocated.
+
+        Returns:
+            An array with one row for each measurement and one column for each trial.
         """
         import numpy as np
 
@@ -215,7 +255,16 @@ class Columns(_Arrays):
         return out
 
     def integers(self, name: str, start: int, end: int) -> NDArray[np.int64]:
-        """Return one row of `cut`."""
+        """Return one measurement for a range of trials, with the values that the engine wrote.
+
+        Args:
+            name: The name of the column.
+            start: The number of the first trial.
+            end: The number of the last trial, plus one.
+
+        Returns:
+            One integer for each trial. Times are in nanoseconds, and a missing value is -1.
+        """
         import numpy as np
 
         out, column = np.empty(end - start, dtype=np.int64), COLUMNS.index(name)
@@ -227,8 +276,11 @@ class Columns(_Arrays):
     def _pieces(
         self, start: int, end: int
     ) -> Iterator[tuple[slice, slice, list[int | NDArray[np.integer]]]]:
-        """Yield each chunk that has some of the trials start .. end - 1, after the places of these
-        trials among all of them and in the chunk."""
+        """Yield each chunk that overlaps the trials start .. end - 1.
+
+        Each item consists of the overlap as a slice of that range, the overlap as a slice of the
+        chunk, and the chunk's columns.
+        """
         if len(self._firsts) != len(self._chunks):
             self._firsts = sorted(self._chunks)
         firsts = self._firsts
@@ -238,7 +290,14 @@ class Columns(_Arrays):
             yield slice(low - start, high - start), slice(low - first, high - first), packed
 
     def first_equal(self, name: str) -> str:
-        """Return the first column that is stored together with this one, or else this one."""
+        """Return the first column that shares its stored values with the given column.
+
+        Args:
+            name: The name of a column.
+
+        Returns:
+            The name of an earlier column with the same values, or `name` if no column shares them.
+        """
         column = COLUMNS.index(name)
         for other in range(column):
             pairs = ((packed[other], packed[column]) for _, packed in self._chunks.values())
@@ -247,7 +306,14 @@ class Columns(_Arrays):
         return name
 
     def total(self, name: str) -> int:
-        """The sum of a column of counts."""
+        """Return the sum of a column over all trials.
+
+        Args:
+            name: The name of a column that holds counts.
+
+        Returns:
+            The exact sum.
+        """
         return sum(
             values * count if isinstance(values, int) else int(values.sum(dtype="int64"))
             for count, values in self._walk(COLUMNS.index(name))
@@ -260,8 +326,11 @@ class Columns(_Arrays):
 
 
 def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
-    """One number for each trial of a block of columns x trials: the sum of the engine's values,
-    each times the weight of its column (see `weights`), modulo 2**64."""
+    """Return a checksum for each trial of a block (columns x trials).
+
+    The checksum is the sum of the engine's values, each multiplied by the weight of its column (see
+    `weights`), modulo 2**64.
+    """
     import numpy as np
 
     sums: NDArray[np.uint64] = np.einsum("c,ci->i", weights(), values.view(np.uint64))
@@ -269,12 +338,16 @@ def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
 
 
 def block_digest(sums: NDArray[np.uint64]) -> bytes:
-    """The SHA-256 of a block of trials, given their `weighted_sums`; or of several, joined.
+    """Return the SHA-256 of a block of trials, computed from their `weighted_sums`.
 
-    Every four trials become one number of eight bytes, little-endian: the polynomial in the weight
-    of "trial", modulo 2**64, whose coefficients are the sums, the first one constant, padded with
-    0. If two blocks differ in one column of one trial, so do their digests; otherwise they are
-    equal with a chance of 2**-64.
+    If the sums cover several blocks, the hashes of the blocks are concatenated.
+
+    Before hashing, the sums of every four trials are folded into one little-endian number of eight
+    bytes. That number is a polynomial in `TRIAL_WEIGHT`, modulo 2**64, with the four sums as its
+    coefficients. The first sum is the constant term, and missing sums are 0.
+
+    Two blocks that differ in a single value always have different digests. Blocks with more
+    differences have the same digest with a probability of 2**-64.
     """
     import numpy as np
 
@@ -288,7 +361,7 @@ def block_digest(sums: NDArray[np.uint64]) -> bytes:
 
 @functools.cache
 def weights() -> NDArray[np.uint64]:
-    """The weight of each column (see `_weight`); 0 for those that digests leave out."""
+    """Return the weight of each column (see `_weight`), or 0 if digests leave the column out."""
     import numpy as np
 
     digested = COLUMNS.index(_LAST_DIGESTED) + 1
@@ -305,7 +378,8 @@ def _powers() -> NDArray[np.uint64]:
 
 
 def _weight(name: str) -> int:
-    """The first eight bytes of the SHA-256 of a name, little-endian, with the lowest bit set."""
+    """Return the first eight bytes of the SHA-256 of a name, little-endian, with the lowest bit
+    set."""
     return int.from_bytes(hashlib.sha256(name.encode()).digest()[:8], "little") | 1
 
 
@@ -314,8 +388,11 @@ TRIAL_WEIGHT = _weight("trial")
 
 
 def digest_of(trials: int, blocks: Iterable[bytes]) -> str:
-    """The digest of a run, in hexadecimal: the SHA-256 of the number of trials, in decimal, and
-    the digests of its blocks. Block b holds the trials from BLOCK * b on."""
+    """Return the digest of a run, in hexadecimal.
+
+    The digest is the SHA-256 of the number of trials, written in decimal, followed by the digests
+    of the blocks. Block b starts at trial BLOCK * b.
+    """
     sha = hashlib.sha256(str(trials).encode())
     for block in blocks:
         sha.update(block)
@@ -323,7 +400,7 @@ def digest_of(trials: int, blocks: Iterable[bytes]) -> str:
 
 
 def smallest(low: int, high: int) -> str:
-    """The dtype of the smallest integers that hold both numbers."""
+    """Return the smallest integer dtype that can hold both numbers."""
     for kind, limit in (("i1", 1 << 7), ("i2", 1 << 15), ("i4", 1 << 31)):
         if -limit <= low and high < limit:
             return kind

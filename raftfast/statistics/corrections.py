@@ -1,4 +1,4 @@
-"""Corrections of p-values for multiple tests."""
+"""Corrects p-values for multiple testing."""
 
 from __future__ import annotations
 
@@ -10,22 +10,25 @@ from .._util.array_types import Floats
 
 
 def holm(ps: Sequence[float]) -> list[float]:
-    """Holm's corrected p-values, in the order given: 95 % of the time there is no false alarm.
+    """Return the p-values corrected by Holm's method, in their original order.
 
-    The i-th smallest of m is multiplied by m - i + 1. The tests may depend on each other. Holm,
-    Scand. J. Statist. 6 (1979) 65-70; R: p.adjust(ps, "holm"). Raises ValueError unless every p is
-    from 0 to 1.
+    At a significance level of 5 %, the probability of any false alarm is then at most 5 %, even if
+    the tests depend on each other. The i-th smallest of m p-values is multiplied by m - i + 1.
+    Raises ValueError if a p-value is not between 0 and 1.
+
+    Source: Holm, Scand. J. Statist. 6 (1979) 65-70. In R: p.adjust(ps, "holm").
     """
     return _corrected(ps, lambda p: np.maximum.accumulate(p * np.arange(p.size, 0, -1)))
 
 
 def benjamini_hochberg(ps: Sequence[float]) -> list[float]:
-    """Benjamini and Hochberg's corrected p-values, in the order given: on average at most 5 % of
-    the differences that are significant at 5 % are false alarms.
+    """Return the p-values corrected by the Benjamini-Hochberg method, in their original order.
 
-    The i-th smallest of m is multiplied by m / i. The tests must be independent or positively
-    dependent. J. R. Statist. Soc. B 57 (1995) 289-300; R: p.adjust(ps, "BH"). Raises ValueError
-    unless every p is from 0 to 1.
+    On average, at most 5 % of the differences that are significant at the 5 % level are then false
+    alarms. The tests must be independent or positively dependent. The i-th smallest of m p-values
+    is multiplied by m / i. Raises ValueError if a p-value is not between 0 and 1.
+
+    Source: J. R. Statist. Soc. B 57 (1995) 289-300. In R: p.adjust(ps, "BH").
     """
     return _corrected(
         ps, lambda p: np.minimum.accumulate((p * (p.size / np.arange(1, p.size + 1)))[::-1])[::-1]
@@ -48,4 +51,4 @@ CORRECTIONS: dict[str, Callable[[Sequence[float]], list[float]]] = {
     "bh": benjamini_hochberg,
     "none": list,
 }
-"""The corrections by the names that a user gives."""
+"""The correction functions, by the name with which a user selects them."""

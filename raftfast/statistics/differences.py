@@ -1,8 +1,8 @@
-"""The difference of a number between two samples, with its interval and p-value.
+"""The difference in a statistic between two samples, with its confidence interval and p-value.
 
-Samples are paired if trial k of both used the same random numbers. Then only differences within the
-trials widen the interval. Intervals have a level of 1 - alpha, by default 95 %, and p < alpha
-exactly if the interval does not contain zero.
+Two samples are paired if trial k used the same random numbers in both. The width of the interval
+then depends only on the differences within each pair of trials. The confidence level is 1 - alpha,
+by default 95 %. The p-value is below alpha if and only if the interval excludes zero.
 """
 
 from __future__ import annotations
@@ -22,25 +22,32 @@ from .summary import wilson
 Ends = tuple[float | None, float | None]
 
 UNKNOWN: Ends = (None, None)
-"""An interval without any known end."""
+"""An interval of which neither end is known."""
 
 ALPHA = 0.05
 """The default probability that an interval misses the true value."""
 
 
 def z_of(alpha: float) -> float:
-    """The number of standard errors of a two-sided interval with level 1 - alpha."""
+    """Return the half-width, in standard errors, of a two-sided interval with level 1 - alpha."""
     return Z if alpha == ALPHA else -NormalDist().inv_cdf(alpha / 2)
 
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """A number of the reference and of the other side, and how they differ.
+    """A statistic of two samples, and how its two values differ.
 
-    ci95 is the interval of `difference`, ratio_ci95 that of `ratio` = value / reference. Despite
-    the names their level is 1 - alpha. p is two-sided. What is not known is None, also a single end
-    of an interval; the ratio is None if the reference is 0. testable: False if no trial differs, so
-    that no test could have found a difference.
+    Unknown values are None. A single end of an interval can be None, too.
+
+    Attributes:
+        reference: The statistic of the reference sample.
+        value: The statistic of the other sample.
+        difference: `value` minus `reference`.
+        ci95: The confidence interval of the difference. Despite the name, its level is 1 - alpha.
+        p: The two-sided p-value.
+        ratio: `value` divided by `reference`, or None if `reference` is 0.
+        ratio_ci95: The confidence interval of the ratio, at the same level.
+        testable: False if no trial differs, so that no test could have found a difference.
     """
 
     reference: float | None
@@ -53,7 +60,10 @@ class Difference:
     testable: bool = True
 
     def scaled(self, factor: float, offset: float) -> Difference:
-        """The difference of both numbers times `factor`, which is above 0, plus `offset`."""
+        """Return the difference after mapping both values to `factor * x + offset`.
+
+        The factor must be positive.
+        """
 
         def times(end: float | None, plus: float = 0.0) -> float | None:
             return None if end is None else factor * end + plus
@@ -66,29 +76,32 @@ class Difference:
 
 
 def quotient(value: float | None, reference: float | None) -> float | None:
-    """value / reference; None if either is unknown or the reference is 0."""
+    """Return value / reference, or None if either is unknown or the reference is 0."""
     return None if value is None or not reference else value / reference
 
 
 def unchanged(number: float | None) -> Difference:
-    """The difference of samples that are equal in every trial: exactly 0."""
+    """Return a difference of exactly 0, for samples that are equal in every trial."""
     ratio = None if not number else 1.0
     return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)
 
 
 _STEPS = 42
-"""Halvings of a bracket: they leave a relative error of 1e-11."""
+"""The number of bisection steps. This many steps leave a relative error of 1e-11."""
 
 
 def rate_difference(
     reference: NDArray[np.bool_], other: NDArray[np.bool_], *, paired: bool, alpha: float = ALPHA
 ) -> Difference:
-    """The difference of two shares of trials, other - reference.
+    """Return the difference between two proportions of trials, other - reference.
 
-    Paired: Tango's score interval (Statist. Med. 17 (1998) 891-908); its test of no difference is
-    McNemar's without correction. Unpaired: Newcombe's interval from two Wilson scores (Statist.
-    Med. 17 (1998) 873-890, method 10); p is where it touches zero. Neither interval is empty if
-    no trial was hit. The ratio has no interval.
+    Paired samples use Tango's score interval (Statist. Med. 17 (1998) 891-908), which corresponds
+    to McNemar's test without continuity correction. Unpaired samples use Newcombe's interval, which
+    combines two Wilson intervals (Statist. Med. 17 (1998) 873-890, method 10). Their p-value is the
+    level at which that interval just reaches zero.
+
+    Both intervals have a positive width even if the event never occurred. The ratio has no
+    interval.
     """
     hits = int(reference.sum()), int(other.sum())
     if paired:
@@ -104,7 +117,7 @@ def rate_difference(
     return Difference(*shares, shares[1] - shares[0], ends, p, ratio, testable=testable)
 
 
-@lru_cache(maxsize=4096)  # The points of a sweep often have the same few counts.
+@lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
 def _unpaired_rates(
     hits: tuple[int, int], sizes: tuple[int, int], alpha: float
 ) -> tuple[Ends, float]:
@@ -112,7 +125,10 @@ def _unpaired_rates(
 
 
 def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Difference:
-    """(ups - downs) / trials against 0, for pairs that go up, down or neither way: see `tango`."""
+    """Test whether (ups - downs) / trials differs from 0, with the interval of `tango`.
+
+    `ups` and `downs` count the pairs of trials in which the value rose or fell.
+    """
     from scipy import special
 
     difference = (ups - downs) / trials
@@ -123,11 +139,12 @@ def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Differen
 
 
 def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
-    """Tango's score interval of (ups - downs) / trials.
+    """Return Tango's score interval for (ups - downs) / trials.
 
-    It holds every d that (ups - downs - trials * d) / sd(d) does not reject, where sd(d) is taken
-    at the most likely share of downs given d. At d = 0 this is McNemar's
-    (ups - downs)^2 / (ups + downs). Without ups and downs it is +- z^2 / (trials + z^2).
+    The interval contains every difference d for which the score (ups - downs - trials * d) / sd(d)
+    is between -z and z. The standard deviation sd(d) is evaluated at the most likely proportion of
+    downs, given d. At d = 0, the squared score is McNemar's statistic, (ups - downs)^2 / (ups +
+    downs). If there are no ups and no downs, the ends are +- z^2 / (trials + z^2).
     """
 
     def score(d: float) -> float:
@@ -144,14 +161,17 @@ def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
 
 
 def newcombe(hits: tuple[int, int], sizes: tuple[int, int], z: float) -> tuple[float, float]:
-    """Newcombe's interval of the difference of two shares, second - first."""
+    """Return Newcombe's interval for the difference of two proportions, second - first."""
     (p, low, high), (q, floor, top) = (wilson(h, n, z) for h, n in zip(hits, sizes, strict=True))
     below, above = math.hypot(q - floor, high - p), math.hypot(top - q, p - low)
     return float(q - p - below), float(q - p + above)
 
 
 def p_of_interval(interval: Callable[[float], tuple[float, float]]) -> float:
-    """The two-sided p at which an interval that widens with its z first contains zero."""
+    """Return the two-sided p-value at which an interval just reaches zero.
+
+    `interval` maps a number of standard errors, z, to an interval that widens as z grows.
+    """
     from scipy import special
 
     def contains_zero(z: float) -> bool:
@@ -160,12 +180,15 @@ def p_of_interval(interval: Callable[[float], tuple[float, float]]) -> float:
 
     if contains_zero(0.0):
         return 1.0
-    # At 38 standard errors p is as small as a double can be.
+    # Stop at 38 standard errors, where p is about the smallest positive double.
     return 2 * float(special.ndtr(-_bisect(contains_zero, 0.0, 38.0)))
 
 
 def _bisect(condition: Callable[[float], bool], without: float, within: float) -> float:
-    """The point between the two where `condition` becomes true; `without` if it is true there."""
+    """Return the point between `without` and `within` at which `condition` becomes true.
+
+    If the condition already holds at `without`, return `without`.
+    """
     if condition(without):
         return without
     for _ in range(_STEPS):

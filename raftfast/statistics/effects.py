@@ -1,7 +1,8 @@
-"""How much a number depends on each of several settings, from one value of it for each combination.
+"""Estimates how a metric depends on each of several settings, from one value per combination.
 
-The points of a sweep mostly share their random numbers, so the errors of many points may all go the
-same way. That is why the error of a mean is that of a single value here: it is never too small.
+The points of a sweep usually share their random numbers, so many points may err in the same
+direction. Averaging over points is therefore not assumed to reduce the standard error, so that the
+error is never underestimated.
 """
 
 from __future__ import annotations
@@ -16,23 +17,26 @@ from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Ends, z_of
 
 VALUES_MAX = 1000
-"""With more values than this, finding the effect of a setting in a grid with gaps takes too
-long."""
+"""The maximum number of values of a setting in a grid with gaps. With more values, estimating the
+effect of the setting would take too long."""
 
 _RANK = 1e-9
 _KNOTS_MAX = 5
 _POINTS_A_KNOT = 4
 _INDEPENDENT = 0.05
-"""The least share of a setting's variance that the other settings must not explain."""
+"""The minimum fraction of a setting's variance that the other settings must leave unexplained."""
 
 
 @dataclass(frozen=True, slots=True)
 class Levels:
-    """The level of a number at each value of a setting, with all else equal; nan if it is unknown.
+    """The level of a metric at each value of one setting, all else being equal.
 
-    noise: the standard error of each. detours: how many times as large the variance of each
-    difference is, as some values can only be compared through others. model: the covariance of
-    further errors. Both are None if there is nothing of the kind.
+    Attributes:
+        means: The level at each value of the setting, or nan if it is unknown.
+        noise: The standard error of each level.
+        detours: For each pair of levels, a factor for the variance of their difference. The factor
+            exceeds 1 if the two can only be compared indirectly. None if the grid has no gaps.
+        model: The covariance of the additional errors of a fitted model, or None without a model.
     """
 
     means: Floats
@@ -41,15 +45,17 @@ class Levels:
     model: Floats | None = None
 
     def spread(self, tests: int = 1) -> tuple[int, int, float, Ends]:
-        """The values with the smallest and the largest number, the difference, and its interval.
+        """Return the indices of the lowest and highest level, their difference, and its interval.
 
-        The interval holds for the largest difference of all, although the data choose the two
-        values. tests: how many spreads it must hold for together. Its ends are None if the noise
-        is not known. Raises ValueError if no number is known.
+        The interval is valid for the largest true difference, even though the two levels were
+        chosen from the data. `tests` is the number of spreads whose intervals must hold
+        simultaneously. The ends of the interval are None if the noise is unknown. Raises ValueError
+        if no level is known.
         """
         known = np.flatnonzero(np.isfinite(self.means))
         low = int(known[np.argmin(self.means[known])])
-        # The last one of equals: values mostly ascend, and all beyond a limit are equal.
+        # Break ties in favour of the last value: values usually ascend, and all levels beyond a
+        # limit are equal.
         high = int(known[::-1][np.argmax(self.means[known[::-1]])])
         difference = float(self.means[high] - self.means[low])
         pairs = max(1, known.size * (known.size - 1) // 2)
@@ -62,7 +68,7 @@ class Levels:
         return low, high, difference, (max(0.0, float(ends[0])), float(ends[1]))
 
     def _errors(self, i: int) -> Floats:
-        """The standard error of each number's difference from number i."""
+        """Return the standard error of the difference between each level and level i."""
         variances = self.noise**2 + self.noise[i] ** 2
         if self.detours is not None:
             variances = variances * self.detours[i]
@@ -73,12 +79,19 @@ class Levels:
 
 
 def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
-    """The mean of a grid at each position of an axis, over the same positions of the other axes.
+    """Return the mean of a grid at each position of one axis, averaged over the other axes.
 
-    values, errors: an array with an axis for each setting; nan where the grid has a gap. Only
-    values that differ in this axis alone are compared, so gaps do not mix up settings. Returns None
-    if the gaps leave some positions without such a comparison, even through others, and if there
-    are gaps and more than VALUES_MAX positions.
+    Two values are compared only if they differ in this axis alone, so gaps in the grid do not
+    confound the settings.
+
+    Args:
+        values: An array with one axis for each setting, and nan where the grid has a gap.
+        errors: The standard error of each value.
+        axis: The axis of the setting.
+
+    Returns:
+        The levels. None if gaps prevent some positions from being compared even indirectly, or if
+            the grid has gaps and the axis has more than VALUES_MAX positions.
     """
     rows, noise = (np.moveaxis(x, axis, 0).reshape(x.shape[axis], -1) for x in (values, errors))
     there = np.isfinite(rows)
@@ -96,12 +109,14 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
         return None
     filled = np.where(there, rows, 0.0)
     common = filled.sum(axis=0) / np.maximum(1, there.sum(axis=0))
-    # The sum of the solution is free; it is chosen so that the mean over all values stays the same.
+    # The solution is determined only up to a constant. Choose the constant that preserves the mean
+    # of all values.
     inverse = np.linalg.inv(laplacian + 1 / len(rows))
     own = inverse @ (filled - there * common).sum(axis=1)
     counts = there.sum(axis=1)
     means[has_value] = own + (filled.sum() - own @ counts) / counts.sum()
-    # The variances of differences between single values, in a full grid 2 for each pair.
+    # Compute the variance of each difference between two levels, relative to the variance of a
+    # single value.
     variances = np.add.outer(inverse.diagonal(), inverse.diagonal()) - 2 * inverse
     detours = np.ones((means.size, means.size))
     detours[np.ix_(has_value, has_value)] = np.maximum(1.0, counts.mean() * variances / 2)
@@ -109,12 +124,15 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
 
 
 def are_linked(there: NDArray[np.bool_]) -> bool:
-    """Whether all rows with a value can be compared in a common column, even through others."""
+    """Return whether all non-empty rows are connected by shared columns, directly or not."""
     return _laplacian(there[there.any(axis=1)]) is not None
 
 
 def _laplacian(there: NDArray[np.bool_]) -> Floats | None:
-    """The matrix of the comparisons between rows; None if they fall apart, or are too many."""
+    """Return the Laplacian matrix of the graph that links rows with a shared column.
+
+    Return None if the graph is not connected, or if there are more than VALUES_MAX rows.
+    """
     if len(there) > VALUES_MAX:
         return None
     links = there.astype(np.float64)
@@ -125,8 +143,10 @@ def _laplacian(there: NDArray[np.bool_]) -> Floats | None:
 
 
 def knots_of(numbers: Floats, settings: int) -> Floats:
-    """The values of a scattered setting at which `levels_of_scattered` finds the mean: all, or some
-    if there are too many for the number of points."""
+    """Return the values of a sampled setting at which `levels_of_scattered` estimates the mean.
+
+    If the setting has too many distinct values for the number of points, only some are returned.
+    """
     distinct = np.unique(numbers)
     most = min(_KNOTS_MAX, max(2, numbers.size // (_POINTS_A_KNOT * settings)))
     if distinct.size <= most:
@@ -137,11 +157,20 @@ def knots_of(numbers: Floats, settings: int) -> Floats:
 def levels_of_scattered(
     values: Floats, errors: Floats, settings: Sequence[tuple[Floats, Floats]]
 ) -> list[Levels | None]:
-    """The mean at the knots of each setting, if several vary at once, as in a random sample.
+    """Return the mean at the knots of each setting, when several settings vary at once.
 
-    settings: the numbers of each one by point, and its knots, between which the mean is taken to be
-    straight. Each setting is assumed to add its own part; what this does not explain widens the
-    intervals. Returns None for a setting that others imply, and for all if the points are too few.
+    This is the case in a random sample. The model assumes that the effects of the settings add up,
+    and that each effect is linear between its knots. Variation that the model does not explain
+    widens the intervals.
+
+    Args:
+        values: The metric at each point.
+        errors: The standard error of each value.
+        settings: For each setting, its value at each point, and its knots.
+
+    Returns:
+        The levels of each setting, or None for a setting that the other settings determine. All
+            entries are None if there are too few points.
     """
     bases, design = _design(settings)
     if values.size < 2 * design.shape[1]:
@@ -149,7 +178,7 @@ def levels_of_scattered(
     inverse = np.linalg.pinv(design)
     coefficients = inverse @ values
     leverage = np.einsum("ij,ji->i", design, inverse)
-    # The residuals of points that draw the fit to themselves are too small.
+    # Scale up the residuals of high-leverage points, which pull the fit towards themselves.
     residuals = (values - design @ coefficients) / np.maximum(1 - leverage, 1e-3)
     covariance = (inverse * residuals**2) @ inverse.T
     all_levels: list[Levels | None] = []
@@ -171,10 +200,10 @@ def levels_of_scattered(
 def product_of_scattered(
     values: Floats, settings: Sequence[tuple[Floats, Floats]], parts: tuple[Floats, Floats]
 ) -> tuple[float, float]:
-    """How much the product of two parts adds to what `levels_of_scattered` explains.
+    """Estimate the interaction of two settings, beyond what `levels_of_scattered` explains.
 
-    parts: what two of the settings add at each point. Returns the factor of their product, and its
-    standard error.
+    `parts` holds the effects of the two settings at each point. Return the regression coefficient
+    of the product of these effects, and its standard error.
     """
     _, design = _design(settings)
     inverse = np.linalg.pinv(design)
@@ -189,7 +218,7 @@ def product_of_scattered(
 
 
 def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Floats]:
-    """The share of each knot of each setting at each point, and the columns of a linear model."""
+    """Return the weight of each setting's knots at each point, and the design matrix."""
     bases = [
         np.column_stack([np.interp(numbers, knots, unit) for unit in np.eye(knots.size)])
         for numbers, knots in settings
@@ -199,11 +228,14 @@ def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Fl
 
 
 def _is_independent(design: Floats, own: NDArray[np.intp]) -> bool:
-    """Whether the other columns leave enough of these ones unexplained, in every combination."""
+    """Return whether the columns `own` are independent enough of the other columns.
+
+    The other columns must leave enough variance unexplained in every linear combination of `own`.
+    """
     others = np.delete(design, own, axis=1)
     mine = design[:, own] - design[:, own].mean(axis=0)
     rest = mine - others @ np.linalg.lstsq(others, mine, rcond=None)[0]
-    # Both in coordinates in which the columns themselves are uncorrelated.
+    # Change to coordinates in which the columns `own` are uncorrelated.
     sizes, axes = np.linalg.eigh(mine.T @ mine)
     if not own.size or sizes[0] <= _RANK * sizes[-1]:
         return False

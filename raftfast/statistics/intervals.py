@@ -1,6 +1,7 @@
-"""Quantiles of Student's t, and ranks of order statistics, for 95 % confidence intervals.
+"""Computes quantiles of Student's t and ranks of order statistics, for 95 % confidence intervals.
 
-`raftfast run` needs them, so they do without scipy, which takes longer to import than a short run.
+This module avoids scipy because `raftfast run` needs it, and importing scipy takes longer than a
+short run.
 """
 
 from __future__ import annotations
@@ -20,18 +21,20 @@ Z = 1.959963984540054
 """The .975 quantile of the standard normal distribution."""
 
 T_SMALL = (12.706205, 4.302653, 3.182446, 2.776445, 2.570582, 2.446912, 2.364624)
-"""The .975 quantiles of Student's t for 1 to 7 degrees of freedom: too few for the series."""
+"""The .975 quantiles of Student's t for 1 to 7 degrees of freedom, where the series expansion is
+too inaccurate."""
 
 COVERAGE, COVERAGE_WIDE = 0.95, 0.97
-"""The least coverage of an interval between order statistics, and that above which it is
-narrowed."""
+"""The minimum coverage of an interval between order statistics, and the coverage above which the
+interval is narrowed."""
 
 
 @functools.lru_cache(maxsize=1024)
 def t_quantile(df: int) -> float:
-    """The .975 quantile of Student's t with `df` >= 1 degrees of freedom, with an error below 3e-5.
+    """Return the .975 quantile of Student's t with `df` >= 1 degrees of freedom.
 
-    Constants for the first, then the expansion in 1/df (Abramowitz and Stegun 26.7.5).
+    Small `df` use a table, and the others an expansion in 1/df (Abramowitz and Stegun 26.7.5). The
+    error is below 3e-5.
     """
     if df <= len(T_SMALL):
         return T_SMALL[df - 1]
@@ -46,19 +49,23 @@ def t_quantile(df: int) -> float:
 
 
 def trials_for(share: float) -> int:
-    """The size from which on a sample gives both ends of the interval of a quantile."""
+    """Return the smallest sample size that gives both ends of a quantile's interval."""
     return math.ceil(math.log(0.025) / math.log(max(share, 1 - share)))
 
 
 @functools.lru_cache(maxsize=1024)
 def quantile_ranks(size: int, share: float) -> tuple[int | None, int | None]:
-    """Ranks, from 1, of the order statistics that enclose a quantile with 95 % confidence.
+    """Return the ranks of the two order statistics that enclose a quantile with 95 % confidence.
 
-    This holds for any distribution. Each side misses with at most 2.5 %, except that one end moves
-    in by a rank if the interval covers over 97 % and still covers 95 % then. An end is None if the
-    sample is too small for it. The low end is never above numpy's estimate of the quantile.
+    Ranks start at 1, and the interval is valid for any distribution. Normally each end misses the
+    quantile with a probability of at most 2.5 %. If the coverage exceeds 97 %, one end moves
+    inwards by one rank, provided that the coverage stays at least 95 %.
+
+    An end is None if the sample is too small to determine it. The lower end is never above numpy's
+    estimate of the quantile.
     """
-    # Beyond ten standard deviations the binomial chances are below double precision.
+    # Ignore ranks beyond ten standard deviations, whose binomial probabilities are too small to
+    # affect a double.
     centre, reach = size * share, 10 * math.sqrt(size * share * (1 - share)) + 40
     first, last = max(0, math.floor(centre - reach)), min(size, math.ceil(centre + reach))
     hits = np.arange(first + 1, last + 1)

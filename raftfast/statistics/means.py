@@ -1,4 +1,4 @@
-"""Differences of means, of means with censored trials, and of survival; the chance to be faster."""
+"""Compares two samples by their means, restricted means, survival curves and chance of winning."""
 
 from __future__ import annotations
 
@@ -24,22 +24,23 @@ from .differences import (
 )
 
 _ROUNDING = 1e-14
-"""A standard error below this share of the means is a rounding error."""
+"""The fraction of the means below which a standard error is treated as a rounding error."""
 
 
 def mean_difference(
     reference: Floats, other: Floats, *, paired: bool, alpha: float = ALPHA
 ) -> Difference:
-    """The difference of the means, other - reference.
+    """Return the difference of the means, other - reference.
 
-    Paired: Student's t of the differences within the trials. Unpaired: Welch's t (Biometrika 34
-    (1947) 28-35). The interval of the ratio is Fieller's with the same quantile of t (J. R.
-    Statist. Soc. B 16 (1954) 175-185); it is unknown if the reference's mean may be 0. Both samples
-    are finite and not empty; paired ones have the same size.
+    Both samples must be finite and non-empty, and paired samples must have the same size. Paired
+    samples use Student's t on the differences within each pair. Unpaired samples use Welch's t
+    (Biometrika 34 (1947) 28-35). The ratio gets Fieller's interval with the same quantile of t (J.
+    R. Statist. Soc. B 16 (1954) 175-185). That interval is unknown if the reference's mean could be
+    0.
 
-    If the difference is the same in every trial, Student's t would be certain of it even with two
-    trials. Then p is the chance that equal sides give all signs, or all larger values, to one side,
-    and the interval is the difference itself if p < alpha, else unknown.
+    If the difference is the same in every trial, Student's t would report certainty even for two
+    trials. In that case p comes from `_same_sign_chance` instead. The interval then contains only
+    the difference itself if p < alpha, and is unknown otherwise.
     """
     if paired and np.array_equal(reference, other):
         return unchanged(float(reference.mean()))
@@ -72,8 +73,11 @@ def mean_difference(
 
 
 def _same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
-    """The chance that equal sides give every difference the same sign or, unpaired, that all values
-    of one side are above those of the other."""
+    """Return the probability that one side always wins, if both sides have the same distribution.
+
+    For paired samples, this means that all differences have the same sign. For unpaired samples, it
+    means that every value of one side exceeds every value of the other side.
+    """
     if paired:
         return math.ldexp(1.0, max(1 - size, -1074))
     ways = math.lgamma(size + other_size + 1) - math.lgamma(size + 1) - math.lgamma(other_size + 1)
@@ -81,7 +85,7 @@ def _same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
 
 
 def _welch(*samples: Floats) -> tuple[list[float], float]:
-    """The variance of each mean, and the degrees of freedom of their sum (Satterthwaite)."""
+    """Return the variance of each mean, and the degrees of freedom of their sum (Satterthwaite)."""
     errors = [float(x.var(ddof=1)) / x.size for x in samples]
     total = sum(errors)
     if not total:
@@ -90,7 +94,8 @@ def _welch(*samples: Floats) -> tuple[list[float], float]:
 
 
 def _student(difference: float, error: float, df: float, alpha: float) -> tuple[float, float]:
-    """The two-sided p of Student's t, and the quantile of t for an interval of level 1 - alpha."""
+    """Return the two-sided p of Student's t, and the quantile of t for an interval of level 1 -
+    alpha."""
     from scipy import special
 
     reach = float(special.stdtrit(df, 1 - alpha / 2))
@@ -100,10 +105,10 @@ def _student(difference: float, error: float, df: float, alpha: float) -> tuple[
 
 
 def _fieller(means: tuple[float, float], spreads: tuple[float, ...], reach: float) -> Ends:
-    """The interval of ratios r for which mean 1 - r * mean 0 is within `reach` standard errors of
-    0.
+    """Return Fieller's interval for the ratio of two means.
 
-    spreads: the variances of both means and their covariance.
+    The interval contains each ratio r for which means[1] - r * means[0] is within `reach` standard
+    errors of 0. `spreads` holds the variances of both means and their covariance.
     """
     square = reach * reach
     a = means[0] ** 2 - square * spreads[0]
@@ -118,14 +123,17 @@ def _fieller(means: tuple[float, float], spreads: tuple[float, ...], reach: floa
 def restricted_mean_difference(
     reference: Floats, other: Floats, limit: float, *, paired: bool, alpha: float = ALPHA
 ) -> Difference:
-    """The difference of the means of values; nan marks a censored trial, which counts as `limit`.
+    """Return the difference of the means, counting each censored trial (nan) as `limit`.
 
-    A few trials censored at a distant limit can dominate the mean, and Student's t then covers too
-    little. So the mean is split into two parts: that of values in which censored trials count as
-    the mean of the others, and the share of censored trials times the distance from there to the
-    limit. The intervals of the parts, Student's and Tango's or Newcombe's, are joined by MOVER with
-    the correlation of the parts (Zou, Psychol. Methods 12 (2007) 399-413). p is where the interval
-    touches zero. The ratio has no interval.
+    A few trials that are censored at a distant limit can dominate the mean, and Student's interval
+    is then too narrow. The mean is therefore split into two parts. The first part is the mean after
+    replacing each censored trial by the mean of the observed trials. The second part is the
+    proportion of censored trials, multiplied by the distance from that mean to the limit.
+
+    The first part gets Student's interval, and the second part Tango's or Newcombe's interval. The
+    MOVER method combines the two intervals, allowing for the correlation of the parts (Zou,
+    Psychol. Methods 12 (2007) 399-413). The p-value is the level at which the combined interval
+    just reaches zero. The ratio has no interval.
     """
     sides = reference, other
     cut = [np.isnan(side) for side in sides]
@@ -161,8 +169,10 @@ def restricted_mean_difference(
 def _shares_apart(
     cut: list[NDArray[np.bool_]], *, paired: bool
 ) -> Callable[[float], tuple[float, float]]:
-    """The interval of the difference of the censored shares, as a function of its standard
-    errors."""
+    """Return a function that gives the interval for the difference of the censored proportions.
+
+    The function takes the half-width of the interval in standard errors.
+    """
     sizes = cut[0].size, cut[1].size
     if paired:
         ups, downs = (int(np.sum(x & ~y)) for x, y in (cut[::-1], cut))
@@ -172,7 +182,7 @@ def _shares_apart(
 
 
 def _correlation(kept: list[Floats], cut: list[NDArray[np.bool_]], *, paired: bool) -> float:
-    """The correlation of the difference of the means with that of the censored shares."""
+    """Return the correlation between the difference in means and the difference in censoring."""
     columns = [(x, gone.astype(np.float64)) for x, gone in zip(kept, cut, strict=True)]
     if paired:
         columns = [(columns[1][0] - columns[0][0], columns[1][1] - columns[0][1])]
@@ -188,12 +198,14 @@ def _correlation(kept: list[Floats], cut: list[NDArray[np.bool_]], *, paired: bo
 def superiority(
     reference: Floats, other: Floats, *, paired: bool, alpha: float = ALPHA
 ) -> Difference:
-    """The chance that the other side has the smaller value, compared with 1/2; ties count half.
+    """Return the probability that `other` has the smaller value, and how it differs from 1/2.
 
-    Values may be inf; two of them tie. Paired: the share of trials, with the interval and the test
-    of `balance`. Unpaired: Mann and Whitney's U divided by the number of pairs, with Brunner and
-    Munzel's variance, which allows for different spreads (Biom. J. 42 (2000) 17-25; R:
-    lawstat::brunner.munzel.test).
+    Ties count as one half. Values may be inf, and two infinite values tie.
+
+    For paired samples, the estimate is a proportion of the trials, with the interval and test of
+    `balance`. For unpaired samples, it is the Mann-Whitney U divided by the number of pairs. Its
+    variance is then Brunner and Munzel's, which allows the samples to have different spreads (Biom.
+    J. 42 (2000) 17-25; in R: lawstat::brunner.munzel.test).
     """
     if paired:
         ups, downs = int(np.sum(other < reference)), int(np.sum(other > reference))
@@ -213,7 +225,7 @@ def superiority(
 
 
 def _placements(ascending: Floats, values: Floats) -> Floats:
-    """The share of `ascending` that is below each value; ties count half."""
+    """Return the fraction of `ascending` that is below each value, counting ties as one half."""
     below = np.searchsorted(ascending, values, "left")
     return np.asarray((below + np.searchsorted(ascending, values, "right")) / (2 * ascending.size))
 
@@ -227,14 +239,19 @@ def log_rank(
     paired: bool,
     alpha: float = ALPHA,
 ) -> Difference:
-    """The hazard ratio, other / reference, and its difference from 1, by the log-rank test.
+    """Return the hazard ratio, other / reference, and test it against 1 with the log-rank test.
 
-    reference, other: the time of each trial, at which it `ended` or was censored. A trial that is
-    censored at a time is still at risk then. A ratio above 1 means that the other side ends sooner.
-    It is Peto's estimate exp((O - E) / V), good for ratios near 1 (Peto et al., Br. J. Cancer 35
-    (1977) 1-39). Unpaired: V is the hypergeometric variance (R: survival::survdiff). Paired: the
-    variance is that of the pairs' contributions to O - E (Jung, Lifetime Data Anal. 5 (1999)
-    67-79). If no trial ended, the ratio is None and p is 1.
+    A ratio above 1 means that the trials of the other side end sooner. The ratio is Peto's estimate
+    exp((O - E) / V), which is accurate for ratios near 1 (Peto et al., Br. J. Cancer 35 (1977)
+    1-39). If no trial ended, the ratio is None and p is 1.
+
+    `reference` and `other` hold the time at which each trial ended or was censored, and `ended` and
+    `other_ended` mark the trials that ended. A censored trial is still at risk at the time at which
+    it is censored.
+
+    Unpaired samples use the hypergeometric variance V (in R: survival::survdiff). Paired samples
+    use the variance of each pair's contribution to O - E (Jung, Lifetime Data Anal. 5 (1999)
+    67-79).
     """
     from scipy import special
 
@@ -266,13 +283,16 @@ def log_rank(
 
 
 def _at_risk(place: NDArray[np.intp], moments: int) -> NDArray[np.int64]:
-    """How many trials are at risk at each moment."""
+    """Return how many trials are at risk at each moment."""
     counts = np.bincount(place, minlength=moments)
     return np.asarray(place.size - (np.cumsum(counts) - counts))
 
 
 def _parts(place: NDArray[np.intp], ended: Bools, weight: Floats, hazard: Floats) -> Floats:
-    """Return the contribution of each trial: its weight if it ended, minus the weight expected
-    until then."""
+    """Return each trial's contribution to the log-rank statistic.
+
+    The contribution is the trial's weight, or 0 if the trial was censored, minus the weight that is
+    expected up to the trial's time.
+    """
     expected = np.cumsum(weight * hazard)
     return np.asarray(np.where(ended, weight[place], 0.0) - expected[place])

@@ -1,11 +1,13 @@
 """Quantiles of two samples and the confidence interval of their difference.
 
-A quantile lies between two order statistics whose ranks are as uncertain as a binomial count. This
-gives a confidence distribution for the quantile of each sample: a value for every standard normal
-score. The interval of the difference is the middle 95 % over all pairs of scores, which are
-correlated as strongly as the samples are (Xie and Singh, Int. Statist. Rev. 81 (2013) 3-39). It
-holds for any distribution of the values, including gaps, ties and censored trials, and needs no
-random numbers. validation/intervals.py measures the coverage.
+The number of values below a true quantile is binomially distributed. This gives each sample a
+confidence distribution for its quantile, which maps every standard normal score to a value. The
+interval of the difference covers the middle 95 % of the differences over all pairs of scores. The
+scores of a pair are correlated as strongly as the samples are (Xie and Singh, Int. Statist. Rev. 81
+(2013) 3-39).
+
+The method needs no random numbers, and is valid for any distribution, including those with gaps,
+ties and censored trials. validation/intervals.py measures its coverage.
 """
 
 from __future__ import annotations
@@ -23,33 +25,35 @@ from .summary import SURVIVAL_SLACK, Ordered
 from .uncensored import quantiles
 
 _POINTS, _STEP = 4181, 2584
-"""Two consecutive Fibonacci numbers: their lattice fills the unit square evenly."""
+"""Two consecutive Fibonacci numbers, which define a lattice that fills the unit square evenly."""
 
 _LATTICE = (np.arange(_POINTS) * [[1], [_STEP]] % _POINTS + 0.5) / _POINTS
 
 _SCORES, _OTHER_SCORES = np.log(_LATTICE / (1 - _LATTICE))
-"""Pairs of normal scores up to 9, most of them near 0."""
+"""Pairs of normal scores between about -9 and 9. Most of the scores are near 0."""
 
 _WEIGHTS = np.exp(-(_SCORES**2 + _OTHER_SCORES**2) / 2) / (_LATTICE * (1 - _LATTICE)).prod(axis=0)
 _WEIGHTS /= _WEIGHTS.sum()
-"""The weights with which the pairs represent independent normal scores."""
+"""The weight of each pair of scores. With these weights, the pairs approximate two independent
+normal variables."""
 
 _SCORE_MAX = 40.0
-"""Limits the scores of probabilities that are 0 or 1 in double precision."""
+"""The limit on normal scores, needed for probabilities that round to 0 or 1 as doubles."""
 
 _CUTS = np.linspace(-1.5, 1.5, 31)
-"""Ranks at which the correlation is measured, in standard deviations from the quantile's rank."""
+"""The ranks at which the correlation is measured, in standard deviations from the quantile's
+rank."""
 
 _DISCORDANT = 0.2
-"""Added to the number of discordant pairs at each cut: having seen none does not prove that the
-samples agree in every trial."""
+"""A pseudocount that is added to the number of discordant pairs at each cut. Observing no
+discordant pair does not prove that the samples always agree."""
 
 _CORRELATION_MAX = 1 - 1e-12
 
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """Values in trial order and in ascending order; inf for a trial censored at `limit`."""
+    """A sample's values, both in trial order and sorted. A trial censored at `limit` is inf."""
 
     by_trial: Floats
     ascending: Floats
@@ -57,7 +61,7 @@ class Sample:
 
     @classmethod
     def of(cls, values: Floats, limit: float = math.inf) -> Sample:
-        """A sample of values, none above `limit`; nan marks a censored trial."""
+        """Create a sample from values that do not exceed `limit`. A nan marks a censored trial."""
         by_trial = np.where(np.isnan(values), np.inf, values)
         return cls(by_trial, np.sort(by_trial), limit)
 
@@ -72,10 +76,10 @@ class Sample:
         return int(np.searchsorted(self.ascending, np.inf))
 
     def quantile(self, share: float) -> float | None:
-        """The estimate that `summarise` prints; None if it is beyond the limit.
+        """Return the same estimate of a quantile as `summarise`, or None if it is beyond the limit.
 
-        This is numpy's default without censored trials, else the Kaplan-Meier estimate: the
-        smallest value with at least this share of the trials at or below it.
+        Without censored trials, this is numpy's default quantile. Otherwise it is the Kaplan-Meier
+        estimate: the smallest value with at least `share` of the trials at or below it.
         """
         if self.seen == self.size:
             return float(quantiles(self.size, [share], Ordered(self.ascending).pick)[0])
@@ -83,10 +87,10 @@ class Sample:
         return float(self.ascending[rank - 1]) if rank <= self.seen else None
 
     def interval(self, share: float) -> Ends:
-        """The order statistics that enclose the quantile with 95 % confidence.
+        """Return the two order statistics that enclose the quantile with 95 % confidence.
 
-        A low end beyond the limit is the limit. An end is None if the sample is too small for it,
-        and the high end if it is beyond the limit.
+        An end is None if the sample is too small to determine it. A lower end beyond the limit is
+        replaced by the limit, and an upper end beyond the limit is None.
         """
         low, high = (
             None if rank is None else float(self.ascending[rank - 1])
@@ -99,11 +103,11 @@ class Sample:
 def quantile_difference(
     reference: Sample, other: Sample, share: float, *, paired: bool, alpha: float = ALPHA
 ) -> Difference | None:
-    """The difference of the quantiles at `share`, other - reference, and their ratio.
+    """Return the difference of the quantiles at `share`, other - reference, and their ratio.
 
-    Values are at or above 0. Returns None if both quantiles are beyond the limit. If one is, the
-    difference is None, but p and one end of the interval may still be known. An end is also None
-    if the samples are too small for it.
+    Values must not be negative. The result is None if both quantiles are beyond the limit. If only
+    one quantile is beyond the limit, the difference is None, but the p-value and one end of the
+    interval may still be known. An end is also None if the samples are too small to determine it.
     """
     estimates = reference.quantile(share), other.quantile(share)
     if estimates == (None, None):
@@ -118,7 +122,8 @@ def quantile_difference(
     other_least, other_most = _confidence_bounds(other, share, scores)
     lows, highs = other_least - most, other_most - least
     p = min(1.0, 2 * float(min(_WEIGHTS.compress(x).sum() for x in (lows <= 0, highs >= 0))))
-    # Small samples often bound neither end, which is much faster to find out than the ends are.
+    # With small samples, both ends are often unbounded. Check that first, because it is much faster
+    # than computing the ends.
     is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha
     difference, ratios = None, UNKNOWN
     if estimates[0] is not None and estimates[1] is not None:
@@ -135,14 +140,15 @@ def quantile_difference(
 
 
 def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
-    """The interval that leaves out alpha / 2 of the weight on each side.
+    """Return the interval that leaves out alpha / 2 of the weight on each side.
 
-    lows, highs: what the number is at least and at most at each pair of scores. An infinite end
-    is returned as None.
+    `lows` and `highs` hold the lower and the upper bound of the statistic at each pair of scores.
+    An infinite end is returned as None.
     """
     ends = []
     up = lows.argsort()
-    # To sort takes half of the time of a comparison, and in large samples both are the same.
+    # Sort only once if the bounds are equal, as they are in large samples. Sorting takes half of
+    # the time of a comparison.
     down = up[::-1] if np.array_equal(lows, highs) else (-highs).argsort()
     for values, order in ((lows, up), (highs, down)):
         index = int(np.searchsorted(_WEIGHTS[order].cumsum(), alpha / 2))
@@ -168,10 +174,10 @@ def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Fl
 
 @lru_cache(maxsize=64)
 def _rank_scores(size: int, share: float) -> tuple[int, Floats]:
-    """(first, scores): order statistic first + i + 1 is the quantile at normal score scores[i].
+    """Return `first` and the normal scores of the order statistics from rank first + 1 on.
 
-    That is the score of the probability that at most first + i of `size` values are below the
-    quantile. Ranks whose probability is 0 in double precision are left out.
+    Score i corresponds to the probability that at most first + i of `size` values are below the
+    quantile. Ranks whose probability is negligible in double precision are left out.
     """
     from scipy import special
 
@@ -184,9 +190,10 @@ def _rank_scores(size: int, share: float) -> tuple[int, Floats]:
 
 
 def _correlation(reference: Sample, other: Sample, share: float) -> float:
-    """The correlation, over trials, of being below the quantile of either sample.
+    """Return the correlation between the two samples in whether a trial is below the quantile.
 
-    It is averaged over several ranks around the quantile, as few pairs are discordant at one.
+    The correlation is averaged over several ranks around the quantile, because too few pairs are
+    discordant at any single rank.
     """
     size = reference.size
     spread = math.sqrt(size * share * (1 - share))

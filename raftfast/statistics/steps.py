@@ -1,7 +1,8 @@
-"""Finds the places at which a series of estimates steps to another level.
+"""Finds the change points at which a series of estimates moves to another level.
 
-The method is binary segmentation: a series is split where the means on both sides differ most, if
-that is significant among all places at which it could be split, and then each part is searched.
+The method is binary segmentation. A series is split where the means on both sides differ most,
+provided that the difference is significant after correcting for the number of possible splits. Each
+part is then searched in the same way.
 """
 
 from __future__ import annotations
@@ -14,17 +15,17 @@ import numpy as np
 from .._util.array_types import Floats
 
 _RUNS_MIN = 6
-"""The noise between runs can be estimated if there are at least this many runs."""
+"""The minimum number of runs from which the noise between runs can be estimated."""
 _OUTLYING = 5.0
-"""A difference between neighbours that is this many times the median difference may be a step
-rather than noise."""
+"""The multiple of the median difference above which a difference between consecutive runs is
+treated as a possible step instead of noise."""
 
 
 def with_noise(values: Floats, variances: Floats) -> tuple[Floats, float]:
-    """Return the variances of runs including the noise of each run, and their degrees of freedom.
+    """Return the variance of each run including run-to-run noise, and the degrees of freedom.
 
-    The noise, such as that of a busy machine, is estimated from the differences of neighbours,
-    which a few steps hardly affect.
+    Such noise comes, for example, from a busy machine. It is estimated from the differences between
+    consecutive runs, so a few steps hardly affect the estimate.
     """
     if values.size < _RUNS_MIN:
         return variances, math.inf
@@ -32,7 +33,8 @@ def with_noise(values: Floats, variances: Floats) -> tuple[Floats, float]:
     usual = differences[differences <= _OUTLYING * np.median(differences)]
     typical = float(np.mean(variances))
     noise = max(0.0, float(np.mean(usual**2)) / 2 - typical)
-    # A run whose own estimate is small by chance must not count more than the others.
+    # Use at least the typical variance, so that a run whose estimated variance is small by chance
+    # does not get extra weight.
     return np.maximum(variances, typical) + noise, 2 * usual.size / 3 + 4
 
 
@@ -43,10 +45,10 @@ def find_steps(
     degrees: float = math.inf,
     known: Sequence[int] = (),
 ) -> list[int]:
-    """Return the indices of the first values after each step, including the `known` ones.
+    """Return the index of the first value after each step, including the `known` steps.
 
-    In a series without steps, the chance of finding any is at most alpha. degrees: those of freedom
-    of the variances.
+    If the series has no steps, the probability of finding any is at most `alpha`. `degrees` is the
+    number of degrees of freedom of the variances.
     """
     from scipy import special
 
@@ -72,7 +74,8 @@ def find_steps(
         if end - start > 1 and (step := best(start, end))[1] > limit:
             steps.append(step[0])
             waiting += [(start, step[0]), (step[0], end)]
-    # A first split of a series with several steps can lie beside the true place.
+    # Locate each step again between its neighbours, because with several steps an early split can
+    # miss the true position.
     ends = [0, *sorted(steps), size]
     i = 1
     while i < len(ends) - 1:

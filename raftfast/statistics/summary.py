@@ -28,13 +28,15 @@ RATES = {
     "multi_term": ("terms", 1),
     "censored": ("censored", 0),
 }
-"""Rates by name, as (column, number): the share of all trials in which the column is above it."""
+"""The definition of each rate, as (column, threshold). The rate is the fraction of all trials in
+which the column exceeds the threshold."""
 
 LEVELS_MAX = 1 << 16
-"""Whole numbers with a smaller range are counted instead of sorted, which is faster."""
+"""The range below which a sample of integers is counted instead of sorted, which is faster."""
 
 SURVIVAL_SLACK = 1e-10
-"""Allowance for rounding errors of a survival curve: far below one step at ten million trials."""
+"""The tolerance for rounding errors in a survival curve. It is far smaller than one step of the
+curve, even with ten million trials."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,16 +56,16 @@ class Ordered:
         return self.values.size if self.cumulative is None else int(self.cumulative[-1])
 
     def pick(self, ranks: Ints | int) -> Floats:
-        """The values with these ranks, from 1 for the smallest."""
+        """Return the values at the given ranks. The smallest value has rank 1."""
         entries = ranks - 1 if self.cumulative is None else self.cumulative.searchsorted(ranks)
         return self.values[entries]
 
     def at(self, rank: int) -> float:
-        """The value with this rank."""
+        """Return the value with this rank."""
         return float(self.pick(rank))
 
     def value_counts(self) -> tuple[Floats, Ints]:
-        """The distinct values, ascending, and how often each occurs."""
+        """Return the distinct values, ascending, and how often each occurs."""
         values, cumulative = self.values, self.cumulative
         if cumulative is None:
             is_last = np.append(values[1:] != values[:-1], [True] * (values.size > 0))
@@ -75,7 +77,7 @@ class Ordered:
         return values, counts
 
     def below(self, marks: Floats) -> Ints:
-        """How many values are below each mark."""
+        """Return how many values are below each mark."""
         entries = self.values.searchsorted(marks)
         if self.cumulative is None:
             return entries
@@ -83,9 +85,12 @@ class Ordered:
 
 
 def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float | None]:
-    """Mean and standard deviation (ddof=1; None below two values); weights: how often each
-    occurs."""
-    # Sums instead of dot products: the order in which BLAS adds depends on the number of threads.
+    """Return the mean and the standard deviation (ddof=1), which is None for a single value.
+
+    `weights` holds the number of times that each value occurs.
+    """
+    # Use sums instead of dot products, because the order in which BLAS adds depends on the number
+    # of threads.
     size = values.size if weights is None else int(weights.sum())
     mean = float((values if weights is None else values * weights).sum()) / size
     squares = values - mean
@@ -96,7 +101,8 @@ def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float |
 
 
 def order(values: Floats) -> Ordered:
-    """The sample without nans, in ascending order. Raises ValueError for an infinite value."""
+    """Return the sample without nans, in ascending order. Raises ValueError for an infinite
+    value."""
     if values.size and math.isnan(values.min()):
         values = values[~np.isnan(values)]
     if not values.size:
@@ -113,7 +119,10 @@ def order(values: Floats) -> Ordered:
 
 
 def _count_integers(values: Floats, low: int) -> Ordered | None:
-    """The sample if it has only whole numbers, the smallest being `low`; else None."""
+    """Sort a sample by counting, or return None if it has a value that is not an integer.
+
+    `low` is the smallest value.
+    """
     head = values[:64]
     if not np.array_equal(np.floor(head), head):
         return None
@@ -127,17 +136,25 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
 
 
 def _rank_interval(seen: Ordered, share: float, size: int) -> IntervalEnds:
-    """The interval of a quantile by ranks, if `size` trials were `seen` or are beyond all of
-    these."""
+    """Return the interval of a quantile from order statistics.
+
+    There are `size` trials in all. The trials that are not in `seen` must exceed all its values.
+    """
     ranks = quantile_ranks(size, share)
     return interval(*(seen.at(k) if k is not None and k <= seen.size else None for k in ranks))
 
 
 @dataclass(frozen=True, slots=True)
 class Survival:
-    """A Kaplan-Meier curve: at each distinct value, how many trials were at risk and how many left.
+    """A Kaplan-Meier curve.
 
-    As usual, a trial that is censored at a value is still at risk there.
+    As usual, a trial that is censored at a value is still at risk at that value.
+
+    Attributes:
+        values: The distinct observed values, in ascending order.
+        left: The number of trials that ended at each value.
+        risk: The number of trials that were at risk at each value.
+        survival: The estimated probability of exceeding each value.
     """
 
     values: Floats
@@ -147,7 +164,7 @@ class Survival:
 
     @classmethod
     def of(cls, seen: Ordered, cut: Ordered) -> Survival:
-        """The curve of values `seen` and of lower bounds `cut`, the values of censored trials."""
+        """Build the curve from the observed values `seen` and the censored values `cut`."""
         values, left = seen.value_counts()
         risk = seen.size - (left.cumsum() - left)
         risk += cut.size - cut.below(values)
@@ -155,29 +172,32 @@ class Survival:
         return cls(values, left, risk, np.cumprod(share, out=share))
 
     def quantiles(self, shares: Iterable[float]) -> list[float | None]:
-        """For each share the smallest value at which the curve is at or below 1 - share, if any."""
+        """Return, for each share, the smallest value at which the curve is at most 1 - share.
+
+        An entry is None if the curve never falls that low.
+        """
         marks = [-(1 - share + SURVIVAL_SLACK) for share in shares]
         ranks = (-self.survival).searchsorted(marks).tolist()
         return [float(self.values[i]) if i < self.values.size else None for i in ranks]
 
     def area(self, horizon: float) -> float:
-        """The area under the curve from 0 to the horizon. The curve is flat after the last
+        """Return the area under the curve from 0 to the horizon. The curve is flat after the last
         value."""
         ends = np.full(self.values.size + 1, horizon, dtype=np.float64)
         np.minimum(self.values, horizon, out=ends[:-1])
         return float(ends[0]) + float((self.survival * (ends[1:] - ends[:-1])).sum())
 
     def intervals(self) -> dict[str, IntervalEnds]:
-        """The intervals of the quantiles, where the bounds of the curve cross them (Brookmeyer and
-        Crowley).
+        """Return the confidence intervals of the quantiles, by Brookmeyer and Crowley's method.
 
-        The 95 % bounds are pointwise, from Greenwood's variance on the log(-log) scale. If the
-        curve reaches 0 at the last value, the variance is unknown there: the lower bound is 0, and
-        the upper one stays above every quantile.
+        The ends of an interval are where the 95 % bounds of the curve cross the quantile's level.
+        The bounds are pointwise, and use Greenwood's variance on the log(-log) scale. If the curve
+        reaches 0 at the last value, the variance at that value is unknown. The lower bound is then
+        0, and the upper bound stays above the level of every quantile.
         """
         stays = self.risk - self.left
         known = stays.size - int(stays[-1] == 0)
-        # As doubles, since the products overflow 64 bits from some 3e9 trials on.
+        # Multiply as doubles, because the products overflow 64 bits at about 3e9 trials.
         spread = self.left[:known] / np.multiply(stays[:known], self.risk[:known], dtype=np.float64)
         np.sqrt(np.cumsum(spread, out=spread), out=spread)
         logs = np.log(self.survival[:known])
@@ -197,9 +217,9 @@ class Survival:
 def summarise_complete(
     seen: Ordered, event: float = math.nan, known: tuple[float, float | None] | None = None
 ) -> dict[str, Any]:
-    """The entry of a metric without censored trials (see `summarise`).
+    """Return the summary entry of a metric without censored trials (see `summarise`).
 
-    `known` are the `moments`, if `seen` is exact only at the ranks of its quantiles.
+    If `seen` is exact only at the ranks of its quantiles, pass the exact `moments` as `known`.
     """
     if not seen.size:
         return uncensored.entry(uncensored.nothing())
@@ -211,8 +231,10 @@ def summarise_complete(
 
 
 def summarise_censored(seen: Ordered, cut: Ordered, limit: float | None) -> dict[str, Any]:
-    """The entry of a metric with values `seen` and censored trials beyond `cut` (see
-    `summarise`)."""
+    """Return the summary entry of a metric with censored trials (see `summarise`).
+
+    `seen` holds the observed values, and `cut` the lower bounds of the censored trials.
+    """
     curve, count, at_risk = Survival.of(seen, cut), seen.size, cut.size
     tops = [sample.values[-1] for sample in (seen, cut) if sample.size]
     area = curve.area(float(max(tops)) if limit is None else limit) if tops else None
@@ -239,26 +261,31 @@ def summarise(
     limit: float | None = None,
     event: float = math.nan,
 ) -> dict[str, Any]:
-    """The entry of a metric in "metrics", as a dict that strict JSON can hold.
+    """Return the entry of one metric in "metrics", as a dict that is valid in strict JSON.
 
-    values: one per trial, finite, or nan for no value. ended: False for a censored trial; None if
-    all ended. limit: where censored trials without a value were cut. event: the `event_size` of the
-    column.
+    The keys are count (the number of values), mean, sd (ddof=1), min, p10 to p99.9, max and ci95.
+    ci95 holds the intervals of the mean and of the quantiles in INTERVALS, as computed by
+    `uncensored.statistics`. An unknown value or interval is None, and so is an unknown end of an
+    interval, as in [12.5, None]. Quantiles use numpy's default method.
 
-    The keys are count (of values), mean, sd (ddof=1), min, p10 to p99.9, max, and ci95 with mean
-    and the quantiles in INTERVALS. What is not known is None: a value, an interval or one of its
-    ends, as in [12.5, None]. Quantiles are numpy's default. The intervals are those of
-    `complete.statistics`.
+    If some trials were censored, count, min and max refer to the trials that ended. The value of a
+    censored trial is a lower bound, and `limit` is used if the trial has no value. A censored trial
+    is ignored if it has no such bound, or if none of the trials that ended has a value.
 
-    If some trials were censored, count, min and max are over those that ended. A censored trial is
-    beyond its own value, or without one beyond `limit`. It is left out if neither is known, or if
-    none of the trials that ended has a value. Quantiles are Kaplan-Meier estimates: the smallest
-    value at which the curve is at or below 1 - p, or None. mean, sd and their interval are None,
-    and there is another key, "restricted_mean": the area under the curve up to `limit`, or without
-    one up to the largest value. Quantiles have the log(-log) bounds of the curve as their interval,
-    unless all censored trials are beyond the largest value that ended.
+    With censored trials, quantiles are Kaplan-Meier estimates: the smallest value at which the
+    curve is at most 1 - p, or None. Their intervals come from the log(-log) bounds of the curve,
+    unless all censored trials are beyond the largest observed value. The mean, its interval and sd
+    are None. An additional key, "restricted_mean", holds the area under the curve up to `limit`, or
+    up to the largest value if there is no limit.
 
-    Raises ValueError for an infinite value and if `ended` has another shape than `values`.
+    Args:
+        values: One finite value for each trial, or nan if the trial has no value.
+        ended: False for each censored trial. None if all trials ended.
+        limit: The value at which trials without a value were censored.
+        event: The `event_size` of the column.
+
+    Raises:
+        ValueError: A value is infinite, or `ended` and `values` have different shapes.
     """
     values = np.asarray(values, dtype=np.float64)
     if ended is not None and ended.shape != values.shape:
@@ -275,10 +302,11 @@ def summarise(
 
 
 def rate(hits: int, trials: int) -> dict[str, Any]:
-    """A share of all trials and its Wilson score interval: {"value": .., "ci95": [low, high]}.
+    """Return a proportion and its Wilson score interval, as {"value": .., "ci95": [low, high]}.
 
-    The low end is exactly 0.0 without a hit, the high end exactly 1.0 if every trial is a hit. Both
-    entries are None without trials. Raises ValueError unless 0 <= hits <= trials.
+    The lower end is exactly 0.0 if there are no hits, and the upper end is exactly 1.0 if every
+    trial is a hit. Both entries are None if there are no trials. Raises ValueError unless 0 <= hits
+    <= trials.
     """
     if not 0 <= hits <= trials:
         raise ValueError(f"hits must be between 0 and {trials} trials, not {hits}")
@@ -289,9 +317,9 @@ def rate(hits: int, trials: int) -> dict[str, Any]:
 
 
 def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
-    """Shares of trials and both ends of their Wilson score intervals of `z` standard errors.
+    """Return proportions and both ends of their Wilson score intervals of `z` standard errors.
 
-    Takes numbers or arrays of them; the result is nan where an array has no trials.
+    The arguments may be numbers or arrays. The results are nan where an array has 0 trials.
     """
     with np.errstate(invalid="ignore", divide="ignore"):
         share, weight = hits / trials, z * z / trials
@@ -303,10 +331,11 @@ def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
 
 
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:
-    """The share of the time in which clients are served, if all trials last `duration_ms`.
+    """Return the fraction of the time in which clients are served, as {"value", "ci95"}.
 
-    unavailable: the entry of `unavailable_ms`. Returns a rate, {"value", "ci95"}; its interval is
-    [0, 1] if that of the mean is not known, as of a single trial with an outage.
+    `unavailable` is the summary entry of `unavailable_ms`, and every trial must last `duration_ms`.
+    The interval is [0, 1] if the interval of the mean is unknown, for example after a single trial
+    with an outage.
     """
     low_ms, high_ms = unavailable["ci95"]["mean"] or (math.nan, math.nan)
     value, *ends = map(float, availabilities(unavailable["mean"], low_ms, high_ms, duration_ms))
@@ -314,9 +343,10 @@ def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str
 
 
 def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) -> list[Any]:
-    """The value and both ends of `availability`, from the mean outage and the ends of its interval.
+    """Return the availability and both ends of its interval, given the mean time unavailable.
 
-    Takes numbers or arrays of them. The ends may be nan; the results are nan if the duration is.
+    The arguments may be numbers or arrays. `low_ms` and `high_ms` are the ends of the mean's
+    interval, and may be nan. If the duration is nan, the results are nan.
     """
     worst_ms = np.where(np.isnan(high_ms), duration_ms, high_ms)
     ends = (np.maximum(0.0, 1.0 - ms / duration_ms) for ms in (worst_ms, np.nan_to_num(low_ms)))
@@ -324,12 +354,14 @@ def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) ->
 
 
 def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
-    """Edges (bins + 1) and counts (bins) of a histogram that stays readable with a long tail.
+    """Return the edges and counts of a histogram that stays readable despite a long tail.
 
-    Bins are equally wide from the smallest to the largest value. If a tail takes over a third of
-    that range, they cover only the values before it, and the last bin, up to inf, holds the tail.
-    The tail starts at p99.9, or earlier if p90 + 10 * (p90 - median) is smaller. nans are ignored;
-    without values the edges run from 0 to 1. Raises ValueError for bins < 1.
+    Normally the bins have equal widths and span all values. If the tail takes up more than a third
+    of that range, the last bin holds the whole tail and ends at inf. The tail starts at p99.9 or at
+    p90 + 10 * (p90 - median), whichever is smaller.
+
+    nan is ignored. If there are no values, the edges run from 0 to 1. Raises ValueError if bins <
+    1.
     """
     sample = order(values)
     edges = histogram_edges(sample, bins)
@@ -357,7 +389,7 @@ def histogram_edges(sample: Ordered, bins: int) -> Floats:
 def histogram_counts(sample: Ordered, edges: Floats) -> Ints:
     """Return the counts of the `histogram` of a sample.
 
-    A bin holds its lower edge. The last bin, or the one before a tail, also holds its upper edge.
+    Each bin includes its lower edge. The last finite bin also includes its upper edge.
     """
     marks = edges[1:-1].copy()
     if math.isinf(edges[-1]):

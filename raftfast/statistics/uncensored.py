@@ -1,4 +1,4 @@
-"""Statistics of many samples at once, all without censored trials."""
+"""Computes the statistics of many samples at once, when no sample has censored trials."""
 
 from __future__ import annotations
 
@@ -15,24 +15,26 @@ from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 IntervalEnds = list[float | None] | None
 
 Pick = Callable[[Ints], Floats]
-"""Returns the values of ranks, from 1 for the smallest: one row of ranks per sample, or several
-such tables."""
+"""A function that returns the values at given ranks, where the smallest value has rank 1. It takes
+a table with one row of ranks per sample, or a stack of such tables."""
 
 WITH_INTERVAL = ("mean", *INTERVALS)
-"""The statistics with a 95 % interval, in two more columns, such as "p99.low" and "p99.high"."""
+"""The statistics that have a 95 % interval. Each interval takes two more columns, such as "p99.low"
+and "p99.high"."""
 
 ENDS = [f"{name}.{end}" for name in WITH_INTERVAL for end in ("low", "high")]
 
 
 def names(percentiles: Mapping[str, float] = PERCENTILES) -> list[str]:
-    """The names of the columns of `statistics`."""
+    """Return the names of the columns of `statistics`."""
     return ["count", "mean", "sd", "min", *percentiles, "max", *ENDS]
 
 
 def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
-    """The quantiles of one sample, or a row of them for each of many.
+    """Return the quantiles of one sample, or one row of quantiles for each of many samples.
 
-    The same as np.quantile, which imports numpy.ma: that takes a tenth of `raftfast run`.
+    The results equal np.quantile. That function is avoided because it imports numpy.ma, which would
+    take a tenth of the time of `raftfast run`.
     """
     places = np.multiply.outer(sizes - 1, shares)
     low, high = pick(np.array([np.floor(places), np.ceil(places)], dtype=np.int64) + 1)
@@ -42,7 +44,7 @@ def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
 
 
 def interval_ranks(sizes: Ints) -> Ints:
-    """For each size of a sample, the ranks of both ends of each interval; 0 for an unknown end."""
+    """Return, for each sample size, the ranks of both ends of every interval, or 0 if unknown."""
     distinct, which = np.unique(sizes, return_inverse=True)
     return np.array([*map(_interval_ranks, distinct.tolist())])[which]
 
@@ -60,12 +62,19 @@ def statistics(
     events: Floats,
     percentiles: Mapping[str, float] = PERCENTILES,
 ) -> Floats:
-    """One row per sample with the columns `names`; nan for what is not known.
+    """Return one row for each sample, with the columns of `names` and nan for unknown values.
 
-    sizes: the numbers of values, at least 1. sds: nan for a single value. events: for each
-    sample `columns.event_size`. Quantiles equal numpy's default to the last bit, and their
-    intervals lie between order statistics. The interval of a mean is `_event_interval`, or
-    Student's if the size of an event is nan.
+    Quantiles equal numpy's default to the last bit, and the ends of their intervals are order
+    statistics. A mean gets the interval of `_event_interval`, or Student's interval if the event
+    size is nan.
+
+    Args:
+        sizes: The number of values in each sample, at least 1.
+        means: The mean of each sample.
+        sds: The standard deviation of each sample, or nan if it has a single value.
+        pick: The function that looks up the samples' values by rank.
+        events: The `columns.event_size` of each sample.
+        percentiles: The quantiles to compute, by name.
     """
     distinct, which = np.unique(sizes, return_inverse=True)
     ranks = np.column_stack([np.ones_like(sizes), sizes, interval_ranks(sizes)])
@@ -85,12 +94,13 @@ def statistics(
 def _event_interval(
     sizes: Ints, means: Floats, sds: Floats, t: Floats, events: Floats
 ) -> tuple[Floats, Floats]:
-    """The interval of the mean of values that events add up to, such as a number of elections.
+    """Return the interval for the mean of values that are sums of events, such as election counts.
 
-    It is the score interval of a Poisson distribution, as Wilson's is that of a share; the size of
-    an event is the variance divided by the mean. If all values are 0, it is taken from `events`,
-    and the upper end is Z^2 events in all trials together. Student's interval would be [0, 0] then,
-    and is far too low after one or two events.
+    This is the score interval of a Poisson distribution, analogous to Wilson's interval for a
+    proportion. The size of one event is estimated as the variance divided by the mean. If all
+    values are 0, the size is taken from `events`, and the upper end corresponds to Z^2 events in
+    all trials together. Student's interval would be [0, 0] in that case, and is far too low after
+    only one or two events.
     """
     seen = means > 0
     dispersions = np.divide(sds * sds, means, out=events.copy(), where=seen)
@@ -100,7 +110,7 @@ def _event_interval(
 
 
 def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) -> dict[str, Any]:
-    """A row of `statistics`, or `nothing`, as the entry of a metric (see `summary.summarise`)."""
+    """Convert a row of `statistics` or `nothing` to a summary entry (see `summary.summarise`)."""
     cells: dict[str, Any] = {
         name: None if math.isnan(value) else value
         for name, value in zip(names(percentiles), row, strict=True)
@@ -111,10 +121,10 @@ def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) 
 
 
 def interval(*ends: float | None) -> IntervalEnds:
-    """Both ends as a list, or None if neither is known."""
+    """Return both ends as a list, or None if neither is known."""
     return None if ends == (None, None) else list(ends)
 
 
 def nothing(percentiles: Mapping[str, float] = PERCENTILES) -> list[float]:
-    """The row of an empty sample."""
+    """Return the row of statistics for an empty sample."""
     return [0.0, *[math.nan] * (len(names(percentiles)) - 1)]

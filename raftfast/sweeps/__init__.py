@@ -1,1 +1,1 @@
-"""Runs the points of a spec on several workers, and stores the results in one file."""
+"""Runs the points of a sweep on several workers, and stores the results in one file."""

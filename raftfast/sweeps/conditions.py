@@ -1,4 +1,4 @@
-"""Conditions on the columns of a sweep, and the order of their values."""
+"""Parses conditions on the columns of a sweep's results, and defines the sort order of values."""
 
 from __future__ import annotations
 
@@ -27,7 +27,20 @@ _WHERE = Origin("where")
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A comparison of a column with a number, or with the values that it must or must not have."""
+    """A filter on one column of a sweep's results.
+
+    Attributes:
+        text: The condition as the user wrote it.
+        column: The full name of the column.
+        sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
+        operand: The number to compare with, or for "=", "==" and "!=" a set of values.
+
+    Example:
+        >>> with sweep({"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     (condition,) = points.conditions("election_ms.p99<1.5s")
+        >>> condition.holds([900, 2000, None])
+        [True, False, False]
+    """
 
     text: str
     column: str
@@ -35,9 +48,16 @@ class Condition:
     operand: Any
 
     def holds(self, values: Sequence[Any]) -> list[bool]:
-        """Return whether each value of the column meets the condition; None never does.
+        """Return whether each value meets the condition.
 
-        Raises InputError if a value that is not a number is compared with one.
+        Args:
+            values: Values of the column.
+
+        Returns:
+            One flag for each value. A value of None never meets a condition.
+
+        Raises:
+            InputError: The condition compares with a number, but a value is not a number.
         """
         if self.sign not in _ORDERS:
             wanted = self.sign != "!="
@@ -56,10 +76,15 @@ class Condition:
 def parse_conditions(
     where: str | Sequence[str], column: Callable[[str], str], keys: Collection[str]
 ) -> list[Condition]:
-    """Read conditions, each of which may be several that are joined by "and".
+    """Parse conditions. Each string may contain several conditions joined by "and".
 
-    `column` returns the whole name of a column, or raises InputError. The values of the `keys` of a
-    scenario are written as for -L. Numbers can have units. Raises InputError for anything else.
+    Args:
+        where: One or more strings with conditions. Numbers may have units.
+        column: A function that returns the full name of a column, or raises InputError.
+        keys: The columns that are scenario keys. Their values are written as for the option -L.
+
+    Raises:
+        InputError: A condition is invalid.
     """
     texts = [where] if isinstance(where, str) else where
     return [_parse(part, column, keys) for text in texts for part in _split(text)]
@@ -94,7 +119,7 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
 
 
 def _number(column: str, written: str, text: str) -> float:
-    """Return a number of a condition in the unit of its column."""
+    """Parse the number in a condition, and convert it to the unit of the column."""
     is_rate = column.startswith("rate.")
     if _is_time(column):
         units, expected = TIMES_MS, "a time, such as 800, 800ms or 1.5s"
@@ -105,11 +130,11 @@ def _number(column: str, written: str, text: str) -> float:
     with _WHERE.blamed():
         number = parse(written, units)
     if "," in written and (parts := split(written)) and not parts[1]:
-        number = None  # Without a unit after it, a comma may separate values.
+        number = None  # Without a unit, the comma is ambiguous: it could separate two values.
     if number is None or not math.isfinite(number):
         raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
-        raise _WHERE.wrong(text, "a rate is from 0 to 1, or in per cent with a %")
+        raise _WHERE.wrong(text, "a rate is from 0 to 1; for a percentage, add a % sign")
     return float(whole(number))
 
 
@@ -120,7 +145,10 @@ def _is_time(column: str) -> bool:
 
 
 def order(value: Any) -> tuple[tuple[bool, float, str], ...]:
-    """Return a key that sorts numbers by value, also those in lists and tables, and before text."""
+    """Return a sort key that orders numbers by value and before strings.
+
+    Lists and tables are compared entry by entry in the same way.
+    """
     if isinstance(value, Mapping):
         value = [*value.items()]
     if isinstance(value, list | tuple):

@@ -1,4 +1,4 @@
-"""Estimates how long a sweep takes, within a limited time."""
+"""Quickly estimates how long a sweep will take."""
 
 from __future__ import annotations
 
@@ -20,9 +20,12 @@ _POINT_LIMIT_S = 0.25
 
 
 class TimeEstimate(NamedTuple):
-    """The time that one worker needs, and the points that it was estimated from.
+    """An estimate of the time that a sweep takes.
 
-    Unless `is_known`, not even a part of one trial was measured, and the time is a lower bound.
+    Attributes:
+        seconds: The time that a single worker needs.
+        is_known: False if some point made no measurable progress. The time is then a lower bound.
+        points: The points that were measured.
     """
 
     seconds: float
@@ -31,7 +34,7 @@ class TimeEstimate(NamedTuple):
 
 
 def estimate(spec: Spec, points: Sequence[int]) -> TimeEstimate:
-    """Estimate the time for some points, at least one, by starting the trials of a few of them."""
+    """Estimate the time to run `points`, which must not be empty, by briefly running a few."""
     chosen = sorted({points[i * (len(points) - 1) // (_POINTS - 1)] for i in range(_POINTS)})
     measured = [_measure(spec.simulated(point), min(spec.trials, BLOCK)) for point in chosen]
     trial_s = sum(seconds / (trials or 1) for trials, seconds in measured) / len(chosen)

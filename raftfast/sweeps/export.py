@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
 
-_BLOCKS_IN_GROUP = 40  # Parquet compresses each group of rows by itself.
+_BLOCKS_IN_GROUP = 40  # The size of a Parquet row group. Each group is compressed separately.
 
 Blocks = Iterator["RowBlock"]
 
@@ -32,17 +32,19 @@ def export(
 ) -> None:
     """Write the finished points that meet `where` to a file in one of FORMATS.
 
-    It gets all columns, or those named. In CSV and Markdown, lists are written as JSON and missing
-    values are empty. JSON is one list of objects, JSON lines have one object each; missing values
-    are null. Raises InputError for an invalid condition, for a row that does not match its
-    checksum, and if Parquet is asked for and pyarrow is missing.
+    By default all columns are written, except that Markdown uses MARKDOWN_COLUMNS. In CSV and
+    Markdown, lists are written as JSON and missing values are empty. JSON is a single list of
+    objects, and JSON lines has one object per line. In both, missing values are null.
+
+    Raises InputError if a condition is invalid, if a row does not match its checksum, or if the
+    format is Parquet and pyarrow is not installed.
     """
     defaults = ["point", *result.keys_swept, *MARKDOWN_COLUMNS] if form == "md" else result.columns
     _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)
 
 
 def as_text(value: Any) -> Any:
-    """Return a value for one cell: numbers and strings unchanged, others as JSON."""
+    """Return a value for one cell. Lists, tables and booleans are converted to JSON."""
     return json.dumps(value) if isinstance(value, list | dict | bool) else value
 
 
@@ -62,9 +64,10 @@ def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: Bina
 
 
 def _numbers(cells: Sequence[float | None]) -> bytes:
-    """Return numbers as the csv module writes them, in a fifth of its time.
+    """Format numbers exactly as the csv module does, but five times as fast.
 
-    JSON has the same digits as `repr`, and differs only in when and how it writes an exponent.
+    The JSON encoder writes the same digits as `repr`. It differs only in when and how it writes an
+    exponent.
     """
     from msgspec.json import encode
 
@@ -101,7 +104,7 @@ def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: 
     schema = pa.schema([(name, types[kind]) for name, kind in kinds.items()])
     statistics = result.columns[result.table.head_size :]
     others = [name for name in names if name not in statistics]
-    # The cells of the statistics would take five times the memory of their array.
+    # Keep the statistics as arrays, because Python objects would take five times the memory.
     parts = ((result.table.rows(x, others or ["point"]), x.statistics) for x in blocks)
     with pq.ParquetWriter(file, schema) as writer:
         while group := [*islice(parts, _BLOCKS_IN_GROUP)]:
@@ -135,7 +138,7 @@ def _kind(result: SweepResult, name: str) -> type:
 
 
 def _write_markdown(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
-    # The names of columns are checked keys, in which Markdown interprets nothing.
+    # Column names need no escaping, because valid keys contain nothing that Markdown interprets.
     rows = ([*map(_shown, row)] for row in _rows(result, blocks, names))
     lines = [names, ["--:"] * len(names), *rows]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
@@ -145,7 +148,8 @@ def _shown(cell: Any) -> str:
     if cell is None:
         return ""
     if isinstance(cell, list) and all(type(number) in (int, float) for number in cell):
-        return json.dumps(cell)  # Without a target, the brackets of a range make no link.
+        # Brackets without a target are not a link, so they need no escaping.
+        return json.dumps(cell)
     return f"{cell:.6g}" if isinstance(cell, float) else markdown_text(str(as_text(cell)))
 
 
@@ -158,4 +162,4 @@ _WRITERS: dict[str, Callable[[SweepResult, Blocks, list[str], BinaryIO], None]] 
 }
 
 FORMATS = tuple(_WRITERS)
-"""The formats, the default first; each is also the suffix of its files."""
+"""The export formats, with the default first. Each name is also the format's file suffix."""

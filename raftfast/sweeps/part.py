@@ -9,11 +9,27 @@ from ..statistics.columns import BLOCK
 from ..statistics.histograms.histograms import Histograms
 
 DIGEST_BYTES = 32
-"""The size of a block's digest."""
+"""The size of the digest of one block of trials, in bytes."""
 
 
 class Part(NamedTuple):
-    """Trials first .. first + trials - 1 of a point: their histograms and block digests."""
+    """The results of consecutive trials of one point of a sweep.
+
+    Attributes:
+        point: The number of the point.
+        first: The number of the first trial.
+        trials: The number of trials.
+        record: The serialised histograms of the trials.
+        blocks: The concatenated digests of the blocks that contain the trials.
+        elapsed_s: The time that the simulation took.
+        events: The number of events that were simulated.
+
+    Example:
+        >>> with sweep({"trials": 100, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     part = points.whole(1)
+        >>> part.point, part.first, part.trials
+        (1, 0, 100)
+    """
 
     point: int
     first: int
@@ -24,7 +40,14 @@ class Part(NamedTuple):
     events: int
 
     def histograms(self) -> Histograms:
-        """Unpack the histograms. Raises InputError if they are damaged, or of other trials."""
+        """Decode the histograms of the trials.
+
+        Returns:
+            The histograms of all measurements.
+
+        Raises:
+            InputError: The histograms are damaged, or do not match the number of trials.
+        """
         try:
             record = Histograms.from_bytes(self.record)
         except ValueError as error:
@@ -33,5 +56,5 @@ class Part(NamedTuple):
             digests = -(-(self.first % BLOCK + self.trials) // BLOCK)
             if record.trials == self.trials and len(self.blocks) == digests * DIGEST_BYTES:
                 return record
-            problem = "is damaged: it has another number of trials than its row says"
+            problem = "is damaged: its number of trials differs from the number in its row"
         raise InputError(problem, key=f"the distribution of point {self.point}")

@@ -20,7 +20,8 @@ from .specs.spec import Spec, has_enough, needed_columns
 from .storage.store import Store
 
 POINT_S = 1e-4
-"""Roughly what a point costs a worker in addition to its trials; only used to size tasks."""
+"""The approximate overhead of one point, in seconds, on top of the time for its trials. It is used
+to size tasks and to estimate the duration of a sweep."""
 
 PIECES_MAX = 1200
 """The largest number of pieces in a task."""
@@ -52,11 +53,11 @@ def join(parts: Sequence[Part]) -> tuple[Part, Histograms]:
 
 
 def insert(parts: list[Part], part: Part, since: int) -> Part:
-    """Insert a part into the ordered parts of its point; return the part that now contains it.
+    """Insert a part into the sorted parts of its point, and return the part that now contains it.
 
-    Neighbours are joined unless the first is more than twice as large as the second. This leaves
-    some twenty of a million parts, and no trial is copied more often than that. Parts that begin
-    before trial `since` are not joined.
+    Two adjacent parts are joined unless the first is more than twice as large as the second. A
+    million parts thus shrink to about twenty, and no trial is copied more than about twenty times.
+    Parts that begin before trial `since` are not joined.
     """
     index = sum(other.first < part.first for other in parts)
     parts.insert(index, part)
@@ -80,9 +81,14 @@ def _can_join(pair: Sequence[Part], since: int) -> bool:
 
 @dataclass
 class PointProgress:
-    """A point that is being run: `target` trials are wanted, `issued` are done or running.
+    """The state of a point that is being run.
 
-    Its first `finished` trials are already stored as a finished point.
+    Attributes:
+        point: The number of the point.
+        target: The number of trials that the point needs.
+        finished: The number of initial trials that are already stored as a finished point.
+        parts: The results so far, in order.
+        issued: The number of trials that are done or running.
     """
 
     point: int
@@ -92,12 +98,13 @@ class PointProgress:
     issued: int = 0
 
     def add(self, part: Part) -> Part:
-        """Add the result of a piece, in any order; return the part that now contains it."""
+        """Add the result of a piece, and return the part that now contains it. Any order is
+        fine."""
         return insert(self.parts, part, self.finished)
 
     @property
     def contiguous(self) -> int:
-        """The number of trials before the first missing one."""
+        """The number of trials before the first missing trial."""
         contiguous = 0
         for part in self.parts:
             if part.first != contiguous:
@@ -109,10 +116,13 @@ class PointProgress:
 class Plan:
     """Hands out the pieces of some points of a sweep, in order.
 
-    Trials in the store are not run again: `done` are the points that had enough trials at the
-    start, `already_done` those of them that were skipped since the last commit. With [adaptive],
-    the trials of a point are doubled until its interval is narrow enough; every stage is stored as
-    a finished point.
+    Trials that are already in the store are not run again. With [adaptive], the number of trials of
+    a point is doubled until its interval is narrow enough, and every stage is stored as a finished
+    point.
+
+    Attributes:
+        done: The points that already had enough trials at the start.
+        already_done: The points in `done` that were skipped since the last commit.
     """
 
     def __init__(self, spec: Spec, points: Sequence[int], store: Store) -> None:
@@ -124,7 +134,8 @@ class Plan:
         self._next = iter(points)
         self._unopened = len(points)
         self.done: set[int] = set()
-        self._trials: dict[int, int] = {}  # of finished points that need more
+        # The trial counts of finished points that need more trials.
+        self._trials: dict[int, int] = {}
         columns = store.columns(["point", *needed_columns(spec)])
         for point, trials, *known in zip(*columns, strict=True):
             if has_enough(spec, trials, *known):
@@ -139,9 +150,9 @@ class Plan:
         self._waiting: deque[PointProgress] = deque()
 
     def take(self, seconds: float, workers: int) -> list[Piece]:
-        """Return pieces that keep a worker busy for about `seconds`; none if nothing is left.
+        """Return pieces that keep a worker busy for about `seconds`, or [] if no work is left.
 
-        Towards the end it returns fewer, so that all `workers` finish at about the same time.
+        Towards the end, tasks get smaller, so that all `workers` finish at about the same time.
         """
         left = self._unopened * (POINT_S + self.spec.trials / self.rate)
         left += sum(point.target - point.issued for point in self._waiting) / self.rate
@@ -159,9 +170,10 @@ class Plan:
         return pieces
 
     def _cut(self, point: PointProgress, seconds: float) -> Piece:
-        """Cut the next piece off a point; it ends with a block, or with the point.
+        """Cut the next piece off a point. The piece ends at a block boundary or at the last trial.
 
-        A short rest is not cut: joining costs more than an idle worker for that time.
+        A short remainder is not split, because joining its parts would take longer than running it
+        on one worker.
         """
         first = point.issued
         point.issued = point.target
@@ -197,13 +209,14 @@ class Plan:
         return point
 
     def trials_left(self) -> int:
-        """Return the trials that no worker has returned yet, without later [adaptive] stages."""
+        """Return the number of trials not yet returned by workers, without future adaptive
+        stages."""
         open_points = self.open.values()
         lacking = sum(x.target - sum(part.trials for part in x.parts) for x in open_points)
         return self._unopened_trials + lacking
 
     def _lacking(self, index: int) -> int:
-        """Return the trials that a point lacked at the start."""
+        """Return the number of trials that a point still needed at the start of this session."""
         if index in self.done:
             return 0
         done = self._trials.get(index, 0)
@@ -218,7 +231,7 @@ class Plan:
             self.rate += _RATE_WEIGHT * (trials / elapsed_s - self.rate)
 
     def close(self, index: int, whole: Part, statistics: Floats) -> bool:
-        """Finish a point, or begin its next stage; return whether it is done."""
+        """Finish a point or begin its next adaptive stage, and return whether the point is done."""
         del self.open[index]
         if self.spec.adaptive is None:
             return True
@@ -230,7 +243,7 @@ class Plan:
         return False
 
     def drop(self, index: int) -> None:
-        """Hand out no more pieces of a point."""
+        """Stop handing out pieces of a point."""
         point = self.open.pop(index)
         if point in self._waiting:
             self._waiting.remove(point)
@@ -241,10 +254,11 @@ class Plan:
 
 
 class Reproducer:
-    """Runs the first block of stored trials again, if another version may have run them.
+    """Checks that this version of raftfast reproduces stored trials before more are added to them.
 
-    That may have corrected a result. Finished points stay as they are, but trials of both versions
-    must not be mixed in one point.
+    A new version may correct a result, and one point must not mix trials from before and after the
+    correction. If another version has written to the file, the first block of the point's trials is
+    therefore run again. Points that need no more trials are left unchanged.
     """
 
     def __init__(self, spec: Spec, store: Store) -> None:
@@ -254,10 +268,12 @@ class Reproducer:
         self._has_warned = False
 
     def usable(self, index: int, whole: Part | None, parts: Sequence[Part]) -> list[Part]:
-        """Return the trials that a point can go on with, in order.
+        """Return, in order, the stored parts from which a point can continue.
 
-        whole: those of the finished point, if it is one. parts: later ones, which are deleted if
-        they cannot be used.
+        Args:
+            index: The number of the point.
+            whole: The trials that are stored as a finished point, or None if there are none.
+            parts: The trials stored since then. They are deleted if they cannot be used.
         """
         if whole is not None and self._is_same(whole):
             return [whole, *(part for part in parts if part.first >= whole.trials)]
@@ -270,6 +286,7 @@ class Reproducer:
         if not self._has_warned:
             self._has_warned = True
             problem = f"raftfast {VERSION} corrects results of point {index}, which starts again"
+            problem += " from its first trial"
             warnings.warn(f"{self._store.path}: {problem}", Notice, stacklevel=2)
         return []
 
@@ -278,7 +295,7 @@ class Reproducer:
         return Runner(self._spec)
 
     def _is_same(self, part: Part) -> bool:
-        """Whether this version gives the first block of a point the same digest."""
+        """Return whether this version reproduces the digest of a point's first block."""
         if not self._is_needed:
             return True
         if part.first:

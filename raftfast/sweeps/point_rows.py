@@ -22,8 +22,12 @@ _OUTAGE = [_NAMES.index(f"unavailable_ms.mean{end}") for end in ("", ".low", ".h
 
 
 class Rows(NamedTuple):
-    """The rows of some points after their swept values: for each point the cells of `rows.COUNTS`,
-    and a row of `rows.statistics` with nan for a missing value."""
+    """The result rows of some points, without their swept values.
+
+    Attributes:
+        counts: For each point, the values of `rows.COUNTS`.
+        statistics: For each point, the values of `rows.statistics`, with nan for a missing value.
+    """
 
     counts: list[tuple[int, int, int, str]]
     statistics: Floats
@@ -32,7 +36,8 @@ class Rows(NamedTuple):
 def rows_of(
     block: HistogramBlock, digests: Sequence[bytes], scenarios: Sequence[Simulated]
 ) -> Rows:
-    """Return the rows of a block's points; each has the digests of its blocks of trials, joined."""
+    """Compute the rows of a block's points. `digests` has each point's concatenated block
+    digests."""
     outages_ms = [scenario.outage_ms for scenario in scenarios]
     summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
     table, restricted = summary.statistics()

@@ -28,14 +28,16 @@ from .point_rows import Rows, rows_of
 from .specs.spec import Spec
 
 OVERDUE_S = 2.0
-"""A task that has run for this long returns its finished pieces, so that they can be stored."""
+"""The time in seconds after which a task returns early, so that its finished pieces can be
+stored."""
 
-_FAILURES = (RaftfastError, MemoryError)  # of one point: others may still succeed
-_BLOCK_BINS = 60_000  # The histograms that are summarised together should fit into the caches.
+_FAILURES = (RaftfastError, MemoryError)  # These errors fail only one point.
+# Summarise about this many bins at a time, so that they fit into the CPU caches.
+_BLOCK_BINS = 60_000
 
 
 class Piece(NamedTuple):
-    """Trials first .. first + trials - 1 of a point."""
+    """A unit of work: the trials first .. first + trials - 1 of one point."""
 
     point: int
     first: int
@@ -46,10 +48,14 @@ class Piece(NamedTuple):
 class Outcome:
     """The results of the pieces of a task, in any order.
 
-    Each of the `parts` has the digests of all blocks with trials of its piece; the first block is
-    digested from its beginning. `rows` has a row for each part, which is the row of its point if
-    the part has all trials. `samples` are (point, first, count, packed samples), if samples are
-    kept. `failures` are pieces with their errors.
+    Attributes:
+        parts: The result of each finished piece, with the digest of every block that the piece
+            overlaps. The first digest covers its block from the start, even if the piece starts
+            later.
+        rows: One row for each part. If the part has all trials of its point, this is the point's
+            row.
+        samples: Tuples of (point, first, count, compressed samples), if the sweep keeps samples.
+        failures: The pieces that failed, each with its error message.
     """
 
     parts: list[Part] = field(default_factory=list)
@@ -72,7 +78,7 @@ def _unpickled(parts: Sequence[Sequence[Any]], *others: Any) -> Outcome:
 
 
 class _Counted(NamedTuple):
-    """A piece whose trials are counted, but not yet summarised."""
+    """A piece whose trials have been counted into histograms, but not yet summarised."""
 
     piece: Piece
     scenario: Simulated
@@ -82,7 +88,7 @@ class _Counted(NamedTuple):
 
 
 class Runner:
-    """Runs tasks one after the other, until `stop`."""
+    """Runs the tasks of one worker, one after the other, until `stop` is called."""
 
     def __init__(self, spec: Spec, engine: str | None = None, samples: bool = False) -> None:
         self.spec = spec
@@ -101,13 +107,16 @@ class Runner:
             worker.stop()
 
     def trials_done(self) -> float:
-        """Return the trials of the current task so far. May be called by another thread."""
+        """Return the number of trials done so far in the current task. This is thread-safe."""
         worker = self._worker
         return self._trials + (0.0 if worker is None else worker.trials_done())
 
     def run(self, pieces: Sequence[Piece], overdue_s: float = math.inf) -> Outcome:
-        """Run the pieces of a task. Some are missing from the outcome after `stop`, and if the
-        others have taken `overdue_s`."""
+        """Run the pieces of a task.
+
+        The remaining pieces are left out of the outcome once `stop` is called or the task has run
+        for `overdue_s`.
+        """
         outcome = Outcome()
         block: list[_Counted] = []
         collector = Collector()
@@ -126,9 +135,10 @@ class Runner:
         return outcome
 
     def _count_all(self, pieces: Sequence[Piece], outcome: Outcome) -> Iterator[_Counted]:
-        """Yield each piece that succeeds, while the builder has its counts, until `stop`.
+        """Run the pieces until `stop` is called, and yield each piece that succeeds.
 
-        The outcome gets the failures and the samples.
+        The builder holds the counts of a piece until the next piece is requested. Failures and
+        samples are added to `outcome`.
         """
         for group in config_groups(self._scenarios(pieces, outcome)):
             self._worker = None
@@ -162,7 +172,7 @@ class Runner:
     def _count(
         self, piece: Piece, scenario: Simulated, worker: Worker, outcome: Outcome
     ) -> _Counted | None:
-        """Run the trials of a piece; None after `stop`."""
+        """Run the trials of a piece. Return None if `stop` interrupts them."""
         self._builder.clear()
         digests = b""
         samples = []
@@ -192,7 +202,8 @@ class Runner:
         count_block(self._builder, values, self._sums, skipped)
         if skipped:
             self._sums[:skipped] = weighted_sums(values[:, :skipped])
-        # The same as `block_digest`, whose calls of numpy take as long as fifty trials.
+        # Compute the same as `block_digest`, but avoid its numpy calls, which take as long as fifty
+        # trials.
         size = self._builder.fold(self._sums.data, values.shape[1], TRIAL_WEIGHT)
         return hashlib.sha256(self._sums[:size].astype("<u8", copy=False).data).digest()
 

@@ -29,16 +29,18 @@ from .specs.spec import Spec, has_enough, needed_columns
 from .storage.point_table import DERIVED, PointTable
 from .storage.store import RowBlock, Store
 
-_SHORT_S = 1e-9  # only in a manipulated file is a session shorter
+_SHORT_S = 1e-9  # Only a file that was tampered with has a shorter session.
 
 
 class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
-    """The finished points of a sweep, in the spec's order; a mapping of columns.
+    """The results of a sweep, as a mapping from column names to arrays.
 
-    `result["election_ms.p99"]` is a float64 array with one value for each finished point, nan if it
-    has none. Swept keys are float64 too if all their values are numbers, otherwise objects. The
-    columns are those of `raftfast export`. Ranges and their parts, such as
-    timeouts.election_ms.low, can be named even if they are not swept. Close the result with
+    Each array has one value for each finished point, in the order of the sweep. A statistic such as
+    `result["election_ms.p99"]` is a float64 array, with nan for a missing value. A swept key is a
+    float64 array if all its values are numbers, and an object array otherwise.
+
+    The columns are the same as in `raftfast export`. Timeout ranges and their parts, such as
+    timeouts.election_ms.low, are available even if they are not swept. Close the result with
     `close`, or use it in a `with` statement.
 
     Example:
@@ -52,19 +54,26 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         self.table = PointTable(store)
 
     def __repr__(self) -> str:
-        """One line with the file and its progress; `status` has more."""
+        """Return one line with the file name and the progress. `status` gives more detail."""
         try:
             status = self.status()
-        except RaftfastError as error:  # For example because it is closed.
+        except RaftfastError as error:  # For example, the file is closed.
             return f"<SweepResult {error}>"
         points = f"{status['done']} of {status['points']} points"
         return f"<SweepResult {self._store.path}, {points}, {status['trials']} trials>"
 
     @classmethod
     def open(cls, path: str | os.PathLike[str]) -> SweepResult:
-        """Open a results file, also while a sweep writes to it.
+        """Open a results file for reading, even while a sweep is writing to it.
 
-        Raises InputError if it is missing, damaged, or not a results file.
+        Args:
+            path: The path of the results file.
+
+        Returns:
+            The results. Close them when you are done, or use them in a `with` statement.
+
+        Raises:
+            InputError: The file is missing, damaged, or not a results file.
         """
         return cls(Store.open(path))
 
@@ -80,7 +89,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     @property
     def spec(self) -> Spec:
-        """The resolved spec."""
+        """The definition of the sweep, as stored in the results file."""
         return self.table.spec
 
     @cached_property
@@ -89,11 +98,21 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     @property
     def keys_swept(self) -> list[str]:
-        """The keys that the points vary, in order."""
+        """The keys that vary between the points, in order."""
         return list(self.spec.keys)
 
     def scenario(self, point: int) -> Scenario:
-        """Return the scenario of a point. Raises InputError for an unknown point."""
+        """Return the scenario of a point.
+
+        Args:
+            point: The number of the point, from 0.
+
+        Returns:
+            The scenario, with the point's seed and the sweep's number of trials.
+
+        Raises:
+            InputError: The sweep has no such point.
+        """
         self._check(point)
         return self.spec.scenario(point)
 
@@ -126,9 +145,18 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     def rows(
         self, columns: Sequence[str] = (), where: str | Sequence[str] = ()
     ) -> Iterator[dict[str, Any]]:
-        """Yield the row of each finished point as a dict of all columns, or of those named.
+        """Return an iterator over the rows of the finished points.
 
-        A missing value is None. `where` is as for `ranked`.
+        Args:
+            columns: The names of the columns to include. By default, all columns are included.
+            where: Conditions that a point must meet, as for `ranked`.
+
+        Returns:
+            One dict for each point, with None for a missing value.
+
+        Raises:
+            KeyError: A name in `columns` is unknown.
+            InputError: A condition is invalid, or the file is damaged.
         """
         if not columns:
             return (row for block in self.blocks(where) for row in self._dicts(block, self.columns))
@@ -140,14 +168,22 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return (dict(zip(columns, map(_own, row), strict=True)) for row in rows)
 
     def blocks(self, where: str | Sequence[str] = ()) -> Iterator[RowBlock]:
-        """Yield the whole rows of the finished points that meet `where`, some hundred at a time.
+        """Return an iterator over the complete rows of the finished points, in blocks.
 
-        Raises InputError if a row, even one that is left out, does not match its checksum.
+        Args:
+            where: Conditions that a point must meet, as for `ranked`.
+
+        Returns:
+            Blocks of up to a few hundred rows.
+
+        Raises:
+            InputError: A condition is invalid, or a row does not match its checksum. Rows that do
+                not meet the conditions are checked, too.
         """
         conditions = self.conditions(where)
         if not conditions:
             return self.table.blocks()
-        self.table.meet(conditions)  # This raises its errors before the first row is written.
+        self.table.meet(conditions)  # Raise any error before the first row is written.
         filtered = (self._meeting(block, conditions) for block in self.table.blocks())
         return (block for block in filtered if block.heads)
 
@@ -159,9 +195,14 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return RowBlock(heads, cells, block.statistics[meets])
 
     def rows_of(self, points: Sequence[int], derived: Sequence[str] = ()) -> list[dict[str, Any]]:
-        """Return the rows of some points, in the order of `points`, without unfinished ones.
+        """Return the rows of the given points.
 
-        derived: ranges and parts of ranges to add, if they are not swept.
+        Args:
+            points: The numbers of the points. Unfinished points are skipped.
+            derived: Ranges or parts of ranges to add as columns, if they are not swept.
+
+        Returns:
+            One dict for each finished point, in the order of `points`.
         """
         names = list(dict.fromkeys([*self.columns, *derived]))
         rows = (row for block in self.table.blocks(points) for row in self._dicts(block, names))
@@ -204,18 +245,40 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         largest: bool = False,
         where: str | Sequence[str] = (),
     ) -> list[dict[str, Any]]:
-        """Return the rows of the first points of `ranked`, which describes the arguments."""
+        """Return the rows of the points with the smallest or largest values in a column.
+
+        Args:
+            metric: The column to sort by, such as "election_ms.p99".
+            count: The maximum number of rows.
+            largest: Whether to put the largest value first, instead of the smallest.
+            where: Conditions that a point must meet, as for `ranked`.
+
+        Returns:
+            One dict for each point, in the order of `ranked`.
+
+        Raises:
+            InputError: The column is unknown, or a condition is invalid.
+        """
         return self.rows_of(self.ranked(metric, largest=largest, where=where)[:count])
 
     def ranked(
         self, metric: str, *, largest: bool = False, where: str | Sequence[str] = ()
     ) -> list[int]:
-        """Return the finished points, that with the smallest (or largest) value of a column first.
+        """Return the numbers of the finished points, sorted by a column.
 
-        Points without a value, such as an unreached quantile or the time of an election that never
-        took place, come last. where: conditions that all points must meet, such as
-        "election_ms.p99<1.5s and rate.multi_term<=5%" or "cluster.nodes=3,5". Raises InputError for
-        an unknown column, and for a condition that is malformed or does not fit its column.
+        Args:
+            metric: The column to sort by, such as "election_ms.p99".
+            largest: Whether to put the largest value first, instead of the smallest.
+            where: Conditions that a point must meet, such as "cluster.nodes=3,5" or
+                "election_ms.p99<1.5s and rate.multi_term<=5%".
+
+        Returns:
+            The numbers of the points. Points without a value come last, for example if the quantile
+                is beyond the time limit or no election took place.
+
+        Raises:
+            InputError: The column is unknown, or a condition is malformed or does not suit its
+                column.
         """
         by = self.column(metric)
         with self.unchanging():
@@ -232,16 +295,36 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return ranked
 
     def interval_of(self, column: str) -> list[str]:
-        """Return the columns with both ends of a statistic's interval, if it has an interval."""
+        """Return the names of the columns that hold the confidence interval of a statistic.
+
+        Args:
+            column: The name of the statistic, such as "election_ms.p99".
+
+        Returns:
+            The columns of the lower and the upper end, or [] if the statistic has no interval.
+        """
         ends = [f"{column}.low", f"{column}.high"]
         return ends if ends[0] in self.columns[self.table.head_size :] else []
 
     def unchanging(self) -> AbstractContextManager[None]:
-        """Return a context in which a sweep that is running seems to add no points to the file."""
+        """Return a context manager in which all reads see the same snapshot of the file.
+
+        Returns:
+            A context manager. Points that a running sweep adds are not visible until it exits.
+        """
         return self._store.reading()
 
     def without_election(self, column: str) -> set[int]:
-        """Return the points for which a column is 0 only because they start with a leader."""
+        """Return the points in which a column is 0 only because no election took place.
+
+        This happens to the statistics of election_ms if the trials start with a leader.
+
+        Args:
+            column: The name of the column.
+
+        Returns:
+            The numbers of the points.
+        """
         with self.unchanging():
             return {*self["point"][self._lacks_election(column)].astype(np.int64).tolist()}
 
@@ -251,13 +334,30 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return np.zeros(self["point"].size, dtype=bool)
 
     def conditions(self, where: str | Sequence[str]) -> list[Condition]:
-        """Read conditions as `ranked` takes them. Raises InputError for an invalid one."""
+        """Parse conditions on the columns.
+
+        Args:
+            where: One or more strings with conditions, as for `ranked`.
+
+        Returns:
+            One `Condition` for each comparison.
+
+        Raises:
+            InputError: A condition is invalid.
+        """
         return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED}) if where else []
 
     def column(self, name: str) -> str:
-        """Return the name of a column; for a metric such as "messages", that of its mean.
+        """Return the full name of a column.
 
-        Raises InputError for an unknown name, with a suggestion if there is a similar one.
+        Args:
+            name: The name of a column, or of a measurement such as "messages".
+
+        Returns:
+            The name itself, or for a measurement the column of its mean, such as "messages.mean".
+
+        Raises:
+            InputError: The name is unknown. The message suggests a similar name if there is one.
         """
         if name in self.columns or name in DERIVED:
             return name
@@ -267,7 +367,17 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
 
     def whole(self, point: int) -> Part:
-        """Return all trials of a finished point. Raises InputError if it is not finished."""
+        """Return the stored results of a finished point.
+
+        Args:
+            point: The number of the point, from 0.
+
+        Returns:
+            A `Part` that covers all trials of the point.
+
+        Raises:
+            InputError: The point does not exist or is not finished.
+        """
         self._check(point)
         stored = self._store.whole(point)
         if stored is None:
@@ -275,16 +385,33 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return stored
 
     def summary(self, point: int) -> dict[str, Any]:
-        """Return the metrics and rates of a finished point, as in `Result.summary`."""
+        """Return the metrics and rates of a finished point.
+
+        Args:
+            point: The number of the point, from 0.
+
+        Returns:
+            A dict with the keys "metrics" and "rates", as in `Result.summary`.
+
+        Raises:
+            InputError: The point does not exist or is not finished.
+        """
         record = self.whole(point).histograms()
         metrics, rates = summary_of(record, self.spec.scenario(point))
         return {"metrics": metrics, "rates": rates}
 
     def samples(self, point: int) -> Columns:
-        """Return every trial's columns of a finished point.
+        """Return the measurements of every trial of a finished point.
 
-        Raises InputError if the sweep did not keep all of them, or if they need more memory than
-        this machine has.
+        Args:
+            point: The number of the point, from 0.
+
+        Returns:
+            A mapping from the name of each measurement to its values.
+
+        Raises:
+            InputError: The sweep did not keep the samples of all trials, or the samples need more
+                memory than this machine has.
         """
         kept = self._store.samples(point)
         if not kept:
@@ -300,7 +427,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         if stored != trials:
             problem = f"point {point} has samples of {stored:,} of its {trials:,} trials: not every"
             raise InputError(f"{problem} run was with --samples", source=self._store.path)
-        # A few bytes of a damaged file can stand for thousands of trials.
+        # Check the memory first, because a few bytes in a damaged file can claim thousands of
+        # trials.
         check_memory(trials, len(COLUMNS))
         columns = Columns()
         for first, count, packed in blocks:
@@ -312,24 +440,36 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return columns
 
     def write_samples(self, point: int, path: str | os.PathLike[str]) -> None:
-        """Write a point's samples to a .csv, .npz or .parquet file (see `sample_files`)."""
+        """Write the measurements of every trial of a finished point to a file.
+
+        Args:
+            point: The number of the point, from 0.
+            path: The file to write. Its suffix selects the format: .csv, .npz or .parquet.
+
+        Raises:
+            InputError: `samples` fails, or the file cannot be written.
+        """
         sample_files.write(self.samples(point), path)
 
     @property
     def has_samples(self) -> bool:
-        """Whether the sweep kept the columns of any trial."""
+        """Whether the sweep kept the measurements of any individual trial."""
         return self._store.has_samples()
 
     @property
     def failures(self) -> dict[int, str]:
-        """The errors of the failed points, by point."""
+        """The error message of each failed point, by the number of the point."""
         return self._store.failures()
 
     def status(self) -> dict[str, Any]:
-        """Return the progress: points, done, failed, left, trials, violations, times and rates.
+        """Return the progress of the sweep.
 
-        A point is done when it has the trials that the spec asks for; with [adaptive], when it
-        needs no more.
+        A point is done when it has the requested number of trials. With [adaptive], it must also
+        need no further trials.
+
+        Returns:
+            A dict with the keys name, fingerprint, points, done, failed, left, trials, violations,
+                elapsed_s, trials_per_s and sessions.
         """
         failures = self._store.failures()
         names = ["point", "violations", *needed_columns(self.spec)]
@@ -357,5 +497,5 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
 
 def _own(value: Any) -> Any:
-    """Return a value that the caller may change, as rows of the table share their lists."""
+    """Return a copy of a list or dict, which rows share, so that the caller may change it."""
     return deepcopy(value) if isinstance(value, list | dict) else value

@@ -1,4 +1,4 @@
-"""Runs a sweep: workers run its points, and finished points are stored, to resume it later."""
+"""Runs the points of a sweep on workers, and stores finished points so that it can be resumed."""
 
 from __future__ import annotations
 
@@ -30,26 +30,42 @@ from .storage.opening import open_locked
 from .storage.store import Finished, Store, as_cell
 
 TASK_S = 0.5
-"""Roughly how long a task keeps a worker busy; a worker that dies loses no more than that."""
+"""The approximate duration of a task, in seconds. If a worker dies, only about this much of its
+work is lost."""
 
 ATTEMPTS_MAX = 3
-"""The most attempts to run a task beside other tasks. If workers keep dying, it then runs alone."""
+"""The maximum number of attempts to run a task alongside other tasks. If workers keep dying, each
+piece of the task then runs alone."""
 
 _COMMIT_S = 0.5
-_CHECKPOINT_S = 2.0  # a copy of the file without its log lacks at most the points of this time
-_LOCK_TIMEOUT_S = 0.2  # for another program that writes to the file, while the sweep runs
-_LAST_S = 10.0  # for the same program at the end
+# A copy of the file without its write-ahead log lacks at most this many seconds of results.
+_CHECKPOINT_S = 2.0
+_LOCK_TIMEOUT_S = 0.2  # How long a commit waits if another program has locked the file.
+_LAST_S = 10.0  # How long the final commit waits for such a lock.
 _SHUTDOWN_S = 0.7
-_ALONE_S = 3.0  # without workers, until the sweep says so
+_ALONE_S = 3.0  # How long the sweep may be without workers before it warns.
 
 
 @dataclass(frozen=True)
 class SweepProgress:
-    """The progress of a sweep, or of its shard, in points and in trials.
+    """The progress of a sweep, or of the shard that is being run.
 
-    `failed` points are not in `done`. `trials` were run in this session and returned by workers,
-    also for unfinished points. `trials_left` are still missing, but workers have already done
-    `trials_running` of them. With [adaptive], `trials_left` grows with each further stage.
+    Attributes:
+        points: The total number of points.
+        done: The number of finished points, not counting failed points.
+        failed: The number of failed points.
+        trials: The number of trials that workers have returned in this session, including trials of
+            unfinished points.
+        trials_left: The number of trials that workers have yet to return. With [adaptive], it grows
+            whenever a point begins another stage.
+        trials_running: How many of `trials_left` the workers have already run, but not returned.
+
+    Example:
+        >>> reports = []
+        >>> tables = {"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}
+        >>> sweep(tables, progress=reports.append).close()
+        >>> reports[-1].done, reports[-1].trials
+        (2, 20)
     """
 
     points: int
@@ -61,7 +77,7 @@ class SweepProgress:
 
 
 OnProgress = Callable[[SweepProgress], None]
-"""Called regularly in the caller's thread."""
+"""A function that receives the progress of a sweep regularly, in the thread that called `sweep`."""
 
 
 def sweep(
@@ -85,15 +101,15 @@ def sweep(
 
     Args:
         spec: A `Spec`, the path of a sweep file, or its tables as a dict.
-        path: The results file. If it holds the same sweep, every point gets the trials that it
-            lacks. Without a path, the results stay in memory.
+        path: The results file. If it already holds the same sweep, only the missing trials are
+            run. Without a path, the results stay in memory.
         jobs: The number of workers, by default one for each core.
         executor: "processes", "threads" or "dask". It does not change the results.
         scheduler: The address of a Dask scheduler; by default, a local cluster is started.
         shard: (k, n) runs every n-th point, beginning with the k-th. k counts from 1.
         samples: Whether to keep the measurements of every trial.
         fail_fast: Whether to stop at a point that fails, instead of storing its error.
-        progress: Is called now and then with a `SweepProgress`.
+        progress: A function that is called regularly with a `SweepProgress`.
         strategy: The strategy of all points, as for `run`. The results file records a hash of its
             source, and the sweep can only be resumed with the same source.
 
@@ -122,12 +138,15 @@ def sweep(
         workers = make(executor, spec, jobs, samples, scheduler, in_child)
         with closing(workers):
             _Sweep(spec, store, workers, points, fail_fast, progress).run()
-    # The lock is released: another sweep may add trials while these results are open.
+    # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
 
 
 def check_code(spec: Spec, path: str | os.PathLike[str] | None = None) -> None:
-    """Raise InputError if the code of a strategy is missing, or may differ from that in a file."""
+    """Raise InputError if the code of a strategy is missing, or cannot be verified on resuming.
+
+    A sweep can be resumed from `path` only if the source of its strategies is known.
+    """
     for point in spec.strategy_points():
         check_loaded(spec.table("timeouts", point))
     for code in spec.parts.codes.values():
@@ -147,7 +166,7 @@ def shard_of(size: int, shard: tuple[int, int] | None) -> range:
 
 
 _Whole = tuple[Part, Sequence[Any], Floats]
-"""All trials of a point, and its row of `Rows`."""
+"""The results of a finished point: its `Part`, and its counts and statistics from `Rows`."""
 
 
 @dataclass
@@ -159,7 +178,7 @@ class _Task:
 
 @dataclass
 class _Unsaved:
-    """Results since the last commit."""
+    """The results that were received since the last commit."""
 
     finished: dict[int, Finished] = field(default_factory=dict)
     parts: list[Part] = field(default_factory=list)
@@ -169,7 +188,7 @@ class _Unsaved:
 
 @dataclass(eq=False)
 class _Sweep:
-    """One session of a sweep."""
+    """One session of a sweep, from its start or resumption until it ends or is interrupted."""
 
     spec: Spec
     store: Store
@@ -180,7 +199,7 @@ class _Sweep:
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
-        # An existing file may have the keys in another order than the spec.
+        # Use the order of keys in the file, which may differ from the order in the sweep.
         names = self.store.header()
         self.keys = names[1 : names.index("trials")]
         self.pending: dict[Future[Outcome], _Task] = {}
@@ -195,7 +214,7 @@ class _Sweep:
         self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
 
     def run(self) -> None:
-        """Run the missing trials. The message of a KeyboardInterrupt says what was stored."""
+        """Run the missing trials. After Ctrl-C, the error message reports how much was stored."""
         try:
             try:
                 self._work()
@@ -232,7 +251,7 @@ class _Sweep:
             self._report_progress()
 
     def _check_workers(self) -> None:
-        """Say once that there are no workers, if that lasts."""
+        """Warn once if the sweep has had no workers for some time."""
         if self.workers.workers:
             self.had_workers = time.monotonic()
         elif time.monotonic() - self.had_workers > _ALONE_S:
@@ -240,8 +259,10 @@ class _Sweep:
             warnings.warn("the Dask scheduler has no workers; waiting for some", Notice, 2)
 
     def _end(self) -> None:
-        """Commit all results, also after an interrupt of the commit. Raises RunError if the results
-        file was deleted or replaced."""
+        """Commit all results, and retry if Ctrl-C interrupts the commit.
+
+        Raises RunError if the results file was deleted or replaced.
+        """
         try:
             self._save_last()
         except KeyboardInterrupt:
@@ -293,22 +314,22 @@ class _Sweep:
         self.plan.update_rate(sum(x.trials for x in parts), sum(x.elapsed_s for x in parts))
 
     def _retry(self, task: _Task) -> None:
-        """Run the task of a worker that died again; after ATTEMPTS_MAX, each piece on its own."""
+        """Resubmit a task whose worker died. After ATTEMPTS_MAX attempts, run each piece alone."""
         if task.alone:
             if task.attempts < 2:
                 self.suspects.append(_Task(task.pieces, task.attempts + 1, alone=True))
             else:
-                crashed = "the worker process crashed twice running only this point; was it out of "
-                self._fail(task.pieces[0].point, f"{crashed}memory?")
+                crashed = "the worker process crashed twice while running only this point"
+                self._fail(task.pieces[0].point, f"{crashed}; was it out of memory?")
         elif task.attempts < ATTEMPTS_MAX:
             self._submit(_Task(task.pieces, task.attempts + 1))
         else:
-            # When a process dies, the tasks of all processes fail: only a piece that runs alone is
-            # known to be the cause.
+            # When one process dies, the tasks of all processes fail. Run each piece alone to find
+            # out which piece is the cause.
             self.suspects += [_Task([piece], alone=True) for piece in task.pieces]
 
     def _take(self, outcome: Outcome) -> None:
-        """Take the results of a task, except those of points of which a piece has failed."""
+        """Record the results of a task, except for points that have a failed piece."""
         for piece, error in outcome.failures:
             self._fail(piece.point, error)
         self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
@@ -346,7 +367,7 @@ class _Sweep:
         return [*zip(wholes, *rows, strict=True)]
 
     def _finish(self, points: Sequence[_Whole]) -> None:
-        """Keep points that have all their trials for the next commit."""
+        """Queue the points that have all their trials for the next commit."""
         values = self.spec.swept_values([whole.point for whole, *_ in points], as_cell)
         swept = zip(*(values[key] for key in self.keys), strict=True)
         for (whole, counts, statistics), cells in zip(points, swept, strict=True):
@@ -357,10 +378,11 @@ class _Sweep:
                 self.finished += 1
 
     def _save(self) -> None:
-        """Commit all results. After an interrupt they can be committed again."""
+        """Commit all results. It is safe to call this again after an interrupt."""
         unsaved = self.unsaved
         finished = unsaved.finished
-        # A finished point contains its parts, except those of its next stage.
+        # Skip the parts that a finished point already contains, but keep the parts of its next
+        # adaptive stage.
         parts = [
             part
             for part in unsaved.parts
@@ -382,7 +404,7 @@ class _Sweep:
             self.folded = self.saved
 
     def _save_last(self) -> None:
-        """Commit the last results. Raises RunError if another program locks the file for long."""
+        """Commit the last results. Raises RunError if another program keeps the file locked."""
         until = time.monotonic() + _LAST_S
         while True:
             try:
@@ -394,7 +416,7 @@ class _Sweep:
                     raise RunError(f"{problem}; run the same command again") from None
 
     def _collect_finished(self) -> None:
-        """Stop the workers, and take the pieces that they return soon."""
+        """Stop the workers, and record the pieces that they return within a short time."""
         self.workers.stop()
         done, _ = wait(self.pending, timeout=_SHUTDOWN_S)
         for future in done:
@@ -403,6 +425,6 @@ class _Sweep:
 
 
 def _machine() -> str:
-    # `platform.platform` would start a process to find out the processor.
+    # Avoid `platform.platform`, which starts a subprocess to identify the processor.
     kind = f"{platform.system()}-{platform.release()}-{platform.machine()}"
     return f"{platform.node()}, {kind}, {os.cpu_count()} cores"

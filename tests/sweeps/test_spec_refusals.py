@@ -28,7 +28,7 @@ def refusal(folder: Path, text: str, **options: Any) -> str:
 
 BAD_SPECS = {
     # The spec as a whole.
-    "": "wan.toml: is empty; must be a TOML file with a scenario or a sweep's spec",
+    "": "wan.toml: is empty; must be a TOML file with a scenario or a sweep file",
     "[sweep": "wan.toml: line 1, column 7: is not valid TOML",
     "seed = 1": "wan.toml: sweep: nothing varies; add [sweep], [[zip]], [[point]] or [sample]",
     "[sweep]": "wan.toml: sweep: nothing varies",
@@ -93,9 +93,9 @@ BAD_SPECS = {
     "unknown key",
     # [[exclude]]
     f"{NODES}[[exclude]]\nnetwork.loss = 0": "wan.toml: exclude[0].network.loss: does not vary; "
-    "cluster.nodes vary",
+    "the keys that vary are cluster.nodes",
     f"{NODES}[[exclude]]\ncluster.nodes = 7": "wan.toml: exclude[0].cluster.nodes: value 7: no "
-    "point has it; the values are 3, 5",
+    "point has this value; the values are 3, 5",
     f"{NODES}[[exclude]]": "wan.toml: exclude[0]: has no key",
     f"{NODES}[[exclude]]\ncluster.nodes = 3\n[[exclude]]\ncluster.nodes = 5": "wan.toml: exclude: "
     "excludes every point of the grid",
@@ -148,8 +148,8 @@ BAD_SPECS = {
     "and no leader lasts (point 1: timeouts.heartbeat_ms = 150)",
     f"[sweep]\nseed = {{ start = 0, stop = {POINTS_MAX}, step = 1 }}": "wan.toml: sweep.seed: val",
     "[sweep]\nseed = { start = 1, stop = 4000, step = 1 }\nnetwork.loss = { start = 0, stop = 1, "
-    "num = 4000 }": "wan.toml: sweep: 4,000 x 4,000 combinations are 16,000,000 points; at most "
-    "10,000,000",
+    "num = 4000 }": "wan.toml: sweep: 4,000 x 4,000 combinations are 16,000,000 points; "
+    "a sweep can have at most 10,000,000",
 }
 
 

@@ -1,1 +1,1 @@
-"""Histograms of every column of many trials: their bytes, and their statistics."""
+"""Histograms of all measurements of many trials, with their serialisation and statistics."""

@@ -1,6 +1,7 @@
 """Computes the statistics of many points at once, from their histograms.
 
-For each point on its own this would take eight to fifty times as long, mostly for calls of numpy.
+Processing each point separately would take eight to fifty times as long, mostly because of the
+overhead of calling numpy.
 """
 
 from __future__ import annotations
@@ -30,16 +31,22 @@ _RATE_LIMITS = np.array([most for _, most in RATES.values()])
 _IS_FINAL = np.array(
     [[(False, name in final) for name in COLUMNS] for final in (FINAL, FINAL_IF_LASTING)]
 )
-"""For each series, whether the values of censored trials are final. The second table is for trials
-of a fixed duration."""
+"""Two tables that show, for each series, whether the values of censored trials are exact. The
+second table applies to trials of a fixed duration, and the first to all other trials."""
 
 
 class BatchSummary:
-    """The statistics of the points of a block.
+    """The statistics of all points in a block.
 
-    `outages_ms` and `limits_ms` have the arguments of `Histograms.summary` for each point. `trials`
-    and `censored` count the trials of each point. `is_cut` says which metrics of each point have
-    censored values.
+    Args:
+        block: The histograms of the points.
+        outages_ms: For each point, the argument `outage_ms` of `Histograms.summary`.
+        limits_ms: For each point, the argument `limit_ms` of `Histograms.summary`.
+
+    Attributes:
+        trials: The number of trials of each point.
+        censored: The number of censored trials of each point.
+        is_cut: For each point and metric, whether the metric has censored values.
     """
 
     def __init__(
@@ -62,7 +69,8 @@ class BatchSummary:
             self._use(replace(block, keys=keys, counts=counts))
             large_series = large_series - is_final[large_series]
         self.is_cut = self._count(self._series + 1) > 0
-        # The minimum and the maximum of each series' values that share bins, or 0, and their sums.
+        # For each series, find the minimum, maximum and sums of the values that share bins. The
+        # minimum and maximum are 0 if the series has no such values.
         self._ranges = np.zeros((2, block.size * SERIES_COUNT))
         (starts,) = np.diff(large_series, prepend=-1).nonzero()
         ranges, series = block.large[:2].astype(np.float64), large_series[starts]
@@ -76,7 +84,7 @@ class BatchSummary:
         self._before, self._starts = block.before, block.starts
 
     def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
-        """Return where the bins from `first_bin` on begin in each series."""
+        """Return, for each series, the index of its first key whose bin is at least `first_bin`."""
         return self._keys.searchsorted(series * HISTOGRAM_BINS + first_bin)
 
     def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
@@ -92,15 +100,16 @@ class BatchSummary:
         return totals
 
     def rates(self) -> Floats:
-        """Return points x RATES x 3: the value and both ends of its interval."""
+        """Return an array of points x RATES x 3, with each rate and both ends of its interval."""
         series = self._first_series + _RATE_SERIES
         hits = self._count(series, _RATE_LIMITS + 2) + self._count(series + 1, _RATE_LIMITS + 2)
         return np.stack(wilson(hits, self.trials[:, np.newaxis]), axis=-1)
 
     def statistics(self) -> tuple[Floats, Floats]:
-        """Return points x METRICS x `complete.names(PERCENTILES)`, and the restricted means.
+        """Return the statistics and the restricted means of all metrics of all points.
 
-        Unknown statistics are nan. Only points with a censored trial have restricted means.
+        The statistics are an array of points x METRICS x `uncensored.names(PERCENTILES)`. Unknown
+        statistics are nan. Only points with a censored trial have restricted means.
         """
         sizes = self._count(self._series, 1)
         table = np.tile(uncensored.nothing(PERCENTILES), (*sizes.shape, 1))
@@ -113,7 +122,8 @@ class BatchSummary:
         restricted = np.where(self.censored[:, np.newaxis] > 0, table[:, :, 1], np.nan)
         if is_cut.any():
             table[is_cut], restricted[is_cut] = self._censored(is_cut)
-            # If trials ended without a value, the censored trials say nothing about the metric.
+            # If trials ended and none of them has a value, the censored trials give no information
+            # about the metric.
             restricted[(self.trials > self.censored)[:, np.newaxis] & (sizes == 0)] = np.nan
         return table, restricted
 
@@ -122,7 +132,10 @@ class BatchSummary:
     def _repeats_first_point(
         self, is_complete: NDArray[np.bool_], sizes: Ints
     ) -> NDArray[np.bool_]:
-        """Return which metrics have one value in all trials, as in the first point. Most have."""
+        """Return which metrics of which points are constant and equal to the first point's metric.
+
+        This is true of most metrics, whose statistics can then be copied instead of computed.
+        """
         last = self._starts[self._series + 1] - 1
         bins = np.append(self._keys, 0)[last] - self._series * HISTOGRAM_BINS
         is_constant = is_complete & (last == self._starts[self._series]) & (bins <= EXACT_END)
@@ -137,7 +150,11 @@ class BatchSummary:
         least, most = self._ranges[:, series, np.newaxis]
 
         def pick(ranks: Ints) -> Floats:
-            """Exact below EXACT_END and for minimum and maximum, else within 0.05 %."""
+            """Return the values at some ranks.
+
+            The minimum, the maximum and values below EXACT_END are exact. Other values are within
+            0.05 %.
+            """
             bins = np.array(ranks, order="C")
             for matrix in bins.reshape(-1, series.size * bins.shape[-1]):
                 self._block.table.bins_of_ranks(series.data, series.size, matrix.data, matrix.size)
@@ -159,7 +176,8 @@ class BatchSummary:
         with np.errstate(invalid="ignore", divide="ignore"):
             spread = sizes * squares - totals * totals
             moments = np.array([totals / sizes, np.sqrt(spread / (sizes * (sizes - 1)))])
-        # Large integers are not exact as floats, and times must be divided by their unit.
+        # Recompute with exact integers if the sums are too large for floats, or if the values are
+        # times, which must be divided by their unit.
         rest = sizes * np.maximum(squares, sizes).astype(np.float64) >= 2.0**53
         rest |= (units > 1) & (totals > 0) | (self._ranges[1, series] > 0)
         totals, squares = small[:, rest] + self._large_sums(series[rest])
@@ -167,12 +185,12 @@ class BatchSummary:
         return moments
 
     def _large_sums(self, series: Ints) -> NDArray[np.object_]:
-        """Return the sums of the values of some series that share bins, and of their squares."""
+        """Return the sum and the sum of squares of each series' values that share bins."""
         places = np.where(self._ranges[1, series] > 0, self._with_sums.searchsorted(series), -1)
         return self._sums[:, places]
 
     def _small_sums(self, series: Ints) -> Ints:
-        """Return the sums of the other values of some series, and of their squares."""
+        """Return the sum and the sum of squares of each series' values below EXACT_END."""
         owners, entries = _entries(self._starts[series], self._find(series, EXACT_END + 1))
         values = np.maximum(self._keys[entries] - series[owners] * HISTOGRAM_BINS - 1, 0)
         weighted = values * self._counts[entries]
@@ -194,11 +212,12 @@ class BatchSummary:
         )
 
     def _tallies(self, series: Ints, units: Ints, *, is_censored: bool) -> Tallies:
-        """Return the values of some series.
+        """Return the values of some series, with their counts.
 
-        Observed values are the centers of their bins, but the minimum and the maximum are exact. Of
-        the censored trials in a shared bin, half count as censored before the observed values of
-        that bin and half after them, as in a life table. Otherwise all quantiles would be too high.
+        An observed value is represented by the center of its bin, except that the minimum and the
+        maximum are exact. If a bin covers several values, half of its censored trials count as
+        censored before its observed values and half after them, as in a life table. Otherwise all
+        quantiles would be too high.
         """
         end = self._starts[series + 1]
         owners, entries = _entries(self._find(series, 1), end)
@@ -212,7 +231,7 @@ class BatchSummary:
             early = (so_far // 2 - (so_far - counts) // 2) * is_shared
             early = np.where(is_first, np.maximum(early, 1), early)
             early = np.where(is_last, np.minimum(early, counts - 1), early)
-            # A bin of 2**k whole numbers begins at 2**10 to 2**11 times 2**k.
+            # A bin that is 2**k wide starts between 2**(k + 10) and 2**(k + 11).
             reach = (np.ldexp(1.0, np.frexp(centers)[1] - 11) - 1) / 2 * is_shared
             places = [np.clip(centers + side * reach, least, most) for side in (-1, 1)]
             shares = [early, counts - early]
@@ -227,7 +246,7 @@ class BatchSummary:
 
 
 def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
-    """Return all numbers of the ranges first[i] .. end[i] - 1, after the i of each number."""
+    """Concatenate the ranges first[i] .. end[i] - 1. Return each number's i, and the numbers."""
     sizes = end - first
     owners = np.arange(sizes.size).repeat(sizes)
     return owners, np.arange(owners.size) + (end - sizes.cumsum())[owners]
@@ -235,5 +254,5 @@ def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
 
 @functools.lru_cache(maxsize=1024)
 def _event_sizes(outage_ms: float | None) -> Floats:
-    """The `event_size` of each metric."""
+    """Return the `event_size` of each metric."""
     return np.array([event_size(name, outage_ms) for name in METRICS])

@@ -13,7 +13,10 @@ from ..summary import Ordered
 
 
 class LargeValues(NamedTuple):
-    """Minimum, maximum, sum and sum of squares of the values of a series that share bins."""
+    """The minimum, maximum, sum and sum of squares of a series' large values.
+
+    A value is large if it shares its bin with other values, which is the case from EXACT_END on.
+    """
 
     minimum: int
     maximum: int
@@ -21,7 +24,7 @@ class LargeValues(NamedTuple):
     squares: int
 
     def joined(self, other: LargeValues) -> LargeValues:
-        """Return the same of the values of both."""
+        """Return the minimum, maximum and sums of both sets of values together."""
         return LargeValues(
             min(self.minimum, other.minimum),
             max(self.maximum, other.maximum),
@@ -35,19 +38,22 @@ class LargeValues(NamedTuple):
 
 
 def bin_of(value: int) -> int:
-    """Return the bin of a value of EXACT_END or more (see `core/measurement/histogram.py`)."""
+    """Return the bin of a value that is at least EXACT_END.
+
+    See `core/measurement/histogram.py`.
+    """
     shift = value.bit_length() - constants.EXACT_END.bit_length() + 1
     return 1 + shift * constants.OCTAVE_BINS + (value >> shift)
 
 
 def series_starts(series_count: int) -> Ints:
-    """Return the first key of each series, and the end of the last one."""
+    """Return the first key of each series, followed by the key after the last series."""
     return np.arange(series_count + 1) * constants.HISTOGRAM_BINS
 
 
 @functools.cache
 def bin_centers() -> Floats:
-    """Return the value of each bin, or the center of the integers that share it."""
+    """Return the value that represents each bin: the center of the integers in the bin."""
     plain = np.arange(constants.HISTOGRAM_BINS) - 1
     shifts = np.maximum(plain // constants.OCTAVE_BINS - 1, 0)
     centers: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
@@ -55,7 +61,10 @@ def bin_centers() -> Floats:
 
 
 def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
-    """Return the smallest value of each bin from 1 on, and the smallest value above that bin."""
+    """Return the smallest value in each bin, and the smallest value above each bin.
+
+    The bins must be at least 1, because bin 0 counts missing values.
+    """
     shifts = np.maximum((bins - 1) // constants.OCTAVE_BINS - 1, 0)
     steps = bins - 1 - constants.OCTAVE_BINS * shifts
     return steps << shifts, steps + 1 << shifts
@@ -63,7 +72,7 @@ def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
 
 def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
     """Return the distinct keys in ascending order, and the sum of the counts of each."""
-    order = keys.argsort(kind="stable")  # This merges runs that are in order already.
+    order = keys.argsort(kind="stable")  # A stable sort is fast on runs that are already sorted.
     keys = keys[order]
     (starts,) = np.diff(keys, prepend=-1).nonzero()
     return keys[starts], np.add.reduceat(counts[order], starts)
@@ -72,7 +81,8 @@ def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
 def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
     """Return the means and the standard deviations (ddof=1) of samples, in multiples of `units`.
 
-    The arguments are sequences of integers of any size. A single value has the deviation nan.
+    The arguments are sequences of arbitrarily large integers. The standard deviation of a sample
+    with a single value is nan.
     """
     counts, totals, squares, units = (
         np.asarray(x).astype(object) for x in (counts, totals, squares, units)
@@ -85,9 +95,14 @@ def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
 
 
 class BinnedSeries:
-    """The values of a series, in multiples of `unit`, and the number of `missing` ones.
+    """The histogram of one series.
 
-    bins: ascending; counts: how many values each has; large: None if no values share a bin.
+    Attributes:
+        bins: The non-empty bins in ascending order, without the bin for missing values.
+        counts: The number of values in each bin.
+        missing: The number of missing values.
+        large: The exact sums of the values that share bins, or None if no values do.
+        unit: The divisor that converts the engine's values to the unit that users see.
     """
 
     def __init__(self, bins: Ints, counts: Ints, large: LargeValues | None, unit: int) -> None:
@@ -127,7 +142,10 @@ class BinnedSeries:
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
     def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
-        """Return a sample of this series with `instead`, if not None, for each missing value."""
+        """Return the sample with the value `instead` added for each missing value of this series.
+
+        If `instead` is None, the sample is returned unchanged.
+        """
         if not self.missing or instead is None:
             return sample
         values, counts = sample.value_counts()
@@ -136,7 +154,10 @@ class BinnedSeries:
 
 
 def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:
-    """Split the exact minimum and maximum off the bins from index `first` on."""
+    """Give the exact minimum and maximum of the large values their own entries.
+
+    `first` is the index of the first bin with large values.
+    """
     counts = counts.copy()
     values[first] = large.clip(values[first])
     values[-1] = large.clip(values[-1])

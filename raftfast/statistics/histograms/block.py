@@ -17,22 +17,26 @@ from ..columns import COLUMNS
 from .bins import series_starts
 
 SERIES_COUNT = 2 * len(COLUMNS)
-"""A series is a column over the trials that ended (2 * column), or over those that were censored
-(2 * column + 1)."""
+"""The number of series of a point. Each column has two series: series 2 * column holds the values
+of the trials that ended, and series 2 * column + 1 the values of the censored trials."""
 
 POINT_KEYS = SERIES_COUNT * HISTOGRAM_BINS
-"""The distance between the keys of two points."""
+"""The number of keys that each point occupies in a block."""
 
-_SUMS = 13  # numbers that `HistogramBuilder.read_sums` writes for each series
+_SUMS = 13  # `HistogramBuilder.read_sums` writes this many numbers for each series.
 
 
 @dataclass(frozen=True)
 class HistogramBlock:
-    """The `Histograms` of `size` points, whose series are numbered one after the other.
+    """The `Histograms` of several points, with all their series numbered consecutively.
 
-    `keys` ascend; each is the number of a series times HISTOGRAM_BINS, plus a bin. `large` has a
-    row for each field of `LargeValues`, and a column for each of the ascending `large_series`. Its
-    numbers are Python's, because sums can exceed 64 bits.
+    Attributes:
+        size: The number of points.
+        keys: The non-empty bins in ascending order, each as series * HISTOGRAM_BINS + bin.
+        counts: The number of values in each of these bins.
+        large_series: The series that have large values, in ascending order.
+        large: One row for each field of `LargeValues`, and one column for each of `large_series`.
+            The numbers are Python integers, because sums can exceed 64 bits.
     """
 
     size: int
@@ -43,12 +47,12 @@ class HistogramBlock:
 
     @cached_property
     def starts(self) -> Ints:
-        """The index in `keys` at which each series begins, and the end of the last one."""
+        """The index in `keys` at which each series begins, followed by the number of keys."""
         return self.keys.searchsorted(series_starts(self.size * SERIES_COUNT))
 
     @cached_property
     def before(self) -> Ints:
-        """The sum of the counts before each key, and at the end the sum of all."""
+        """The sum of the counts before each key, followed by the sum of all counts."""
         return running_sum(self.counts)
 
     @cached_property
@@ -58,9 +62,10 @@ class HistogramBlock:
 
 
 class Collector:
-    """Copies the counts of a `HistogramBuilder` of every column into a block, point by point.
+    """Collects the counts of a `HistogramBuilder` into a block, one point at a time.
 
-    `bins` is the number of bins so far.
+    Attributes:
+        bins: The number of non-empty bins collected so far.
     """
 
     def __init__(self) -> None:
@@ -84,7 +89,7 @@ class Collector:
         self._size += 1
 
     def take(self) -> HistogramBlock:
-        """Return the points so far, and begin a new block."""
+        """Return the block of the points collected so far, and start a new block."""
         keys = np.array(self._keys[: self.bins], dtype=np.int64)
         counts = np.array(self._counts[: self.bins], dtype=np.int64)
         sums = np.array(self._sums[: self._sums_end], dtype=np.int64).reshape(-1, _SUMS).T
@@ -94,14 +99,20 @@ class Collector:
 
 
 def _grown(numbers: memoryview, used: int, needed: int) -> memoryview:
-    """Return memory for more than `needed` numbers. What is never written to costs nothing."""
+    """Return a buffer for more than `needed` numbers, with a copy of the first `used` numbers.
+
+    The spare capacity uses no physical memory until it is written to.
+    """
     grown = np.empty(2 * needed + 1, dtype=np.int64)
     grown[:used] = numbers[:used]
     return memoryview(grown.data)
 
 
 def _large_values(rows: Ints) -> NDArray[np.object_]:
-    """Convert minima, maxima and the limbs of five sums (see `HistogramBuilder.read_sums`)."""
+    """Convert the output of `HistogramBuilder.read_sums` to the fields of `LargeValues`.
+
+    The rows hold the minima, the maxima, and five sums that are each split into two integers.
+    """
     numbers = rows.astype(object)
     total, lows, mixed, highs, tops = numbers[2::2] + (numbers[3::2] << LIMB_BITS)
     squares = lows + (mixed << LIMB_BITS + 1) + (highs + (tops << 2 * TOP_SHIFT) << 2 * LIMB_BITS)

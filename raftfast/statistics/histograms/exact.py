@@ -1,9 +1,9 @@
-"""The exact summary and the digest of a run, in linear time and on all cores.
+"""Computes the exact summary and the digest of a run, in linear time and on all cores.
 
-A first pass counts the trials into histograms, which give exact counts, means and deviations, but
-which round large values. A second pass collects the exact values of the few bins that hold a
-quantile or an end of its interval. Only a column in which censored trials lie between the others
-needs all of its values, which are then sorted.
+The first pass counts the trials into histograms. These give exact counts, means and standard
+deviations, but they round large values. The second pass collects the exact values in the few bins
+that contain a quantile or an end of its confidence interval. All values of a column are collected
+and sorted only if its censored values lie among its observed values.
 """
 
 from __future__ import annotations
@@ -38,13 +38,13 @@ from .bins import BinnedSeries, bin_edges, merged_bins
 from .histograms import Histograms, count_block, merge, new_builder
 
 _TASK_TRIALS = 25 * CHUNK_MAX
-"""The trials that a worker takes at a time: some hundredths of a second of work."""
+"""The number of trials in one task of a worker, which takes a few hundredths of a second."""
 
 _STEP_TRIALS = 5 * CHUNK_MAX
-"""The values of one column that are sieved at a time, so that they stay in the cache."""
+"""The number of values of a column that are filtered at a time, few enough to stay in the cache."""
 
 _SIEVE_BITS = 16
-"""A table of this many bits sorts out most values that are not in the wanted bins."""
+"""The number of index bits of the lookup table that quickly rejects most unwanted values."""
 
 
 class ExactSummary:
@@ -70,10 +70,14 @@ class ExactSummary:
     ) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the "metrics" and the "rates" of `run --format json`.
 
-        Each metric is as `summary.summarise` describes it. `limit_ms` is when trials were censored.
-        `outage_ms` is None unless trials end after a fixed duration; it is then the length of an
-        outage to assume if none was seen. Columns that are final (FINAL, FINAL_IF_LASTING) are not
-        censored where they have a value. Rates are over all trials.
+        `summary.summarise` describes the entry of each metric. The columns in FINAL, or for trials
+        of a fixed duration in FINAL_IF_LASTING, do not count as censored if they have a value.
+        Rates refer to all trials.
+
+        Args:
+            limit_ms: The time at which trials were censored.
+            outage_ms: The length of an outage to assume if no outage was observed. None unless
+                trials end after a fixed duration.
         """
         final = FINAL if outage_ms is None else FINAL_IF_LASTING
         histograms = self.histograms.as_ended((*final, *summary.FLAGS))
@@ -94,11 +98,12 @@ class ExactSummary:
         return metrics, self.histograms.rates()
 
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
-        """Return `summary.histogram` of the election_ms of the trials that ended."""
+        """Return the `summary.histogram` of election_ms over the trials that ended."""
         ended, _ = self.histograms.both("election_ms")
         sample = self._ordered("election_ms", ended, _wanted_ranks(ended.size), 0)
         edges = summary.histogram_edges(sample, bars)
-        # The bins around each edge must be exact now; 1 ns allows for the rounding of the edge.
+        # Collect the exact values in the bins around each edge. The margin of 1 ns allows for
+        # rounding of the edge.
         lows, _ = bin_edges(ended.bins)
         places = lows.searchsorted(np.add.outer(edges[1:-1] * ended.unit, [-1, 1]).ravel()) - 1
         ranks = ended.counts.cumsum()[places[places >= 0]].tolist()
@@ -113,9 +118,10 @@ class ExactSummary:
         *,
         is_final: bool,
     ) -> dict[str, Any]:
-        """Return the entry of a metric that some censored trials have no final value of."""
+        """Return the summary entry of a metric whose value is unknown in some censored trials."""
         if not ended.size and ended.missing:
-            # If trials ended without a value, those of censored trials say nothing about it.
+            # If trials ended and none of them has a value, the censored trials give no information
+            # about the metric.
             return summary.summarise_censored(ended.ordered(), ended.ordered(), limit)
         bounds = cut.with_missing(self._ordered(name, cut, None, 1), limit)
         largest = ended.ordered().at(ended.size) if ended.size else 0.0
@@ -134,10 +140,14 @@ class ExactSummary:
     def _ordered(
         self, name: str, series: BinnedSeries, ranks: Iterable[int] | None, censored: int | None
     ) -> Ordered:
-        """Return a series as a sample that is exact at these ranks, or everywhere for None.
+        """Return a series as a sorted sample that is exact at the given ranks.
 
-        The series is the column `name` over the trials whose column "censored" has this value, or
-        over all trials for None.
+        Args:
+            name: The column from which the series was counted.
+            series: The histogram of the series.
+            ranks: The ranks whose values must be exact, or None for all ranks.
+            censored: 0 if the series covers the trials that ended, 1 if it covers the censored
+                trials, or None if it covers all trials.
         """
         is_wanted = np.full(series.bins.size, ranks is None)
         if ranks is not None and series.size:
@@ -159,7 +169,8 @@ class ExactSummary:
 
     @cached_property
     def _first_pass(self) -> tuple[Histograms, str]:
-        spare: list[tuple[Any, Ints]] = []  # Fresh memory would cost more than the counting.
+        # Reuse builders and buffers, because allocating them takes longer than counting.
+        spare: list[tuple[Any, Ints]] = []
 
         def count(trials: range) -> tuple[Histograms, bytes]:
             try:
@@ -183,7 +194,8 @@ class ExactSummary:
     def _collect(self, name: str, edges: Ints, censored: int | None) -> tuple[Ints, Ints]:
         """Return the distinct values of a column in some ranges, and how often each occurs.
 
-        `edges` has the first value of each range and the first value after it, in ascending order.
+        `edges` alternates between the start and the exclusive end of each range, in ascending
+        order.
         """
         key = self._columns.first_equal(name), edges.tobytes(), censored
         if key not in self._collected:
@@ -226,9 +238,9 @@ def _wanted_ranks(size: int) -> list[int]:
 def _tally(
     parts: list[tuple[Ints, Ints]], ends: tuple[int, int] | None = None
 ) -> tuple[Ints, Ints]:
-    """Join pairs of ascending values and their counts into one pair with distinct values.
+    """Merge several pairs of ascending values and their counts, adding the counts of equal values.
 
-    With `ends`, only the values from the first end to just below the second one are joined.
+    If `ends` is given, only values with ends[0] <= value < ends[1] are included.
     """
     if ends is not None:
         cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]

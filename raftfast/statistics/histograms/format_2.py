@@ -1,10 +1,16 @@
-"""Histograms and samples as results files of format 2 and baselines of format 1 have them.
+"""Reads the histograms and samples in results files of format 2 and in baselines of format 1.
 
-A histogram is a byte for its version, four for the CRC-32 of the rest, and then, deflated: the
-number of series, the trials that ended and those that were censored; for each series its number of
-bins and its first bin; for all other bins the distance from the one before, and the count, both
-less one; and for each series with large values the sums of these. The count of a first bin is what
-the others leave of the trials. Numbers are little-endian, their lowest bytes first, then the next.
+A histogram starts with one byte for its version and four bytes for the CRC-32 of the rest. The rest
+is compressed with deflate, and contains the following, in order.
+
+1. The number of series, the number of trials that ended, and the number of censored trials.
+2. For each series, its number of bins and its first bin.
+3. For every other bin, the distance from the previous bin minus one, and the count minus one.
+4. For each series with large values, the fields of `LargeValues`.
+
+The count of a first bin is not stored: it is the number of trials minus the other counts of the
+series. Numbers are little-endian. An array stores the lowest bytes of all its numbers first, then
+the next bytes, and so on.
 """
 
 from __future__ import annotations
@@ -24,17 +30,18 @@ _VERSION = 2
 _COLUMNS = 17
 _SERIES = 2 * _COLUMNS
 _COPIES = ((1, 25), (0, 24))
-"""Series of `unavailable_ms`, the second of each pair, are left out if they equal `election_ms`."""
+"""Pairs of an `election_ms` series and an `unavailable_ms` series. If the two are equal, the second
+series is not stored."""
 
 _HEAD = struct.Struct("<HQQ")
-_LONG = 255  # A byte with this value stands for a number that follows in full.
+_LONG = 255  # A byte with this value is a placeholder for a larger number that is stored later.
 _GAP_BYTES, _COUNT_BYTES = 2, 8
 _LARGE_BYTES = (7, 7, 12, 18)  # minimum, maximum, sum, sum of squares
 _SIZE_MAX = 12 * _SERIES * constants.HISTOGRAM_BINS
 
 
 def to_format_3(record: bytes) -> bytes:
-    """Return a histogram as `packing.pack` does. Raises ValueError if the bytes are damaged."""
+    """Convert a histogram to the format of `packing.pack`. Raises ValueError if it is damaged."""
     if len(record) < 6 or record[0] != _VERSION:
         raise ValueError("not a histogram of this format")
     if zlib.crc32(record[5:]) != int.from_bytes(record[1:5], "little"):
@@ -46,8 +53,10 @@ def to_format_3(record: bytes) -> bytes:
 
 
 def samples_to_format_3(packed: bytes, count: int) -> bytes:
-    """Return the columns of `count` trials as `packing.pack_samples` does. Raises ValueError if the
-    bytes are damaged."""
+    """Convert the samples of `count` trials to the format of `packing.pack_samples`.
+
+    Raises ValueError if the bytes are damaged.
+    """
     if not 0 < count <= TRIALS_MAX:
         raise ValueError(f"a block of {count} trials")
     raw = inflate(packed, _COLUMNS * (2 + 8 * count))
@@ -62,7 +71,7 @@ def samples_to_format_3(packed: bytes, count: int) -> bytes:
 
 
 class _Reader:
-    """Reads the inflated part of a histogram from its beginning to its end."""
+    """Reads the decompressed part of a histogram sequentially."""
 
     def __init__(self, payload: bytes) -> None:
         self.payload = payload
@@ -96,8 +105,7 @@ class _Reader:
         return _with_copies(keys, counts, large)
 
     def _row(self, count: int, width: int) -> Ints:
-        """Read `count` numbers of one byte each, followed by the numbers that do not fit into a
-        byte."""
+        """Read `count` one-byte numbers, and replace each placeholder by its full number."""
         numbers = self._numbers(count, 1)
         (long,) = (numbers == _LONG).nonzero()
         numbers[long] = self._numbers(long.size, width)
@@ -124,7 +132,7 @@ class _Reader:
 def _with_copies(
     keys: Ints, counts: Ints, large: dict[int, LargeValues]
 ) -> tuple[Ints, Ints, dict[int, LargeValues]]:
-    """Insert the series that were left out as they equal another one."""
+    """Restore the series that were not stored because they equal another series."""
     bounds = keys.searchsorted(series_starts(_SERIES))
     for original, copy in _COPIES:
         start, end = bounds[original : original + 2]

@@ -1,8 +1,8 @@
 """The distribution of every column over many trials, as histograms of a few kilobytes.
 
-Values below 2048 have a bin each; a bin of larger values holds those within 0.05 % of its center.
-Sums, minimum and maximum are exact integers, so histograms of parts of the trials merge to exactly
-the histograms of all trials.
+Each value below 2048 has its own bin. Larger values share bins, and are within 0.05 % of the center
+of their bin. The sums, the minimum and the maximum are exact integers, so merging the histograms of
+subsets of the trials gives exactly the histograms of all trials.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _CENSORED = COLUMNS.index("censored")
 
 
 def new_builder(engine: str) -> Any:
-    """Return a new `HistogramBuilder` of every column, to be filled by `count_block`."""
+    """Return a new `HistogramBuilder` for all columns, to be filled by `count_block`."""
     counts = np.zeros(SERIES_COUNT * constants.HISTOGRAM_BINS, dtype=np.int32)
     make = engines.load_vectorised(engine).HistogramBuilder
     return make(len(COLUMNS), _CENSORED, weights().copy().data, counts.data)
@@ -50,11 +50,21 @@ def count_block(builder: Any, block: Ints, sums: NDArray[np.uint64], first: int 
 
 @dataclass(frozen=True, eq=False)
 class Histograms:
-    """The histograms of all columns; immutable. Equal histograms have equal bytes.
+    """The immutable histograms of all measurements of some trials.
 
-    keys: series * HISTOGRAM_BINS + bin of each bin that is not empty, ascending (see
-    `core/measurement/histogram.py`); counts: how many values each has; large: by series, the exact
-    sums of values that share bins.
+    Each column has two series: one for the trials that ended, and one for the censored trials.
+    Equal histograms serialise to equal bytes.
+
+    Attributes:
+        keys: The non-empty bins in ascending order, each as series * HISTOGRAM_BINS + bin (see
+            `core/measurement/histogram.py`).
+        counts: The number of values in each of these bins.
+        large: For each series, the exact minimum, maximum and sums of the values that share bins.
+
+    Example:
+        >>> with sweep({"trials": 100, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     points.whole(0).histograms().trials
+        100
     """
 
     keys: Ints
@@ -67,7 +77,17 @@ class Histograms:
 
     @classmethod
     def from_builder(cls, builder: Any) -> Histograms:
-        """Copy the counts of a `HistogramBuilder` of every column; ValueError if it overflowed."""
+        """Copy the counts of the engine's `HistogramBuilder`.
+
+        Args:
+            builder: A builder that has counted all columns.
+
+        Returns:
+            The histograms of the trials that the builder has counted.
+
+        Raises:
+            ValueError: The builder has overflowed.
+        """
         collector = Collector()
         collector.add(builder)
         block = collector.take()
@@ -76,11 +96,25 @@ class Histograms:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Histograms:
-        """Read what `to_bytes` returned; ValueError for damaged bytes."""
+        """Read serialised histograms.
+
+        Args:
+            data: The result of `to_bytes`.
+
+        Returns:
+            The histograms.
+
+        Raises:
+            ValueError: The bytes are damaged.
+        """
         return cls(*unpack(data, SERIES_COUNT))
 
     def to_bytes(self) -> bytes:
-        """Return the histograms as bytes: a thousand for 100 trials, some thousand for many."""
+        """Serialise the histograms.
+
+        Returns:
+            About a kilobyte for 100 trials, and a few kilobytes for many trials.
+        """
         return pack(block_of([self]))[0]
 
     def __eq__(self, other: object) -> bool:
@@ -96,7 +130,7 @@ class Histograms:
 
     @cached_property
     def bounds(self) -> list[int]:
-        """The index in `keys` at which each series begins, and the end of the last one."""
+        """The index in `keys` at which each series begins, followed by the number of keys."""
         bounds: list[int] = self.keys.searchsorted(series_starts(SERIES_COUNT)).tolist()
         return bounds
 
@@ -116,15 +150,29 @@ class Histograms:
         return int(self.counts[: self.bounds[1]].sum())
 
     def total(self, name: str) -> int:
-        """Return the sum of a column of counts over all trials."""
+        """Return the sum of a column over all trials.
+
+        Args:
+            name: The name of a column that holds counts.
+
+        Returns:
+            The exact sum.
+        """
         return sum(series.total() for series in self.both(name))
 
     def column(self, name: str) -> Floats:
-        """Return the values of a column: first of trials that ended, then of censored ones.
+        """Return the approximate values of a column, one for each trial.
 
-        They are float64 in the units of `Columns`, nan for a missing value. Each column is sorted
-        on its own, so that values at the same index are not of the same trial. Values that share a
-        bin become its center. In two samples such values tie, so that neither seems to be smaller.
+        Each column is sorted separately, so the same index in two columns does not refer to the
+        same trial. Values that share a bin are replaced by its center. When two samples are
+        compared, such values tie, so that neither sample wrongly appears smaller.
+
+        Args:
+            name: The name of the column.
+
+        Returns:
+            The values of the trials that ended, followed by the values of the censored trials. They
+                are float64 in the units of `Columns`, with nan for a missing value.
         """
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
@@ -137,50 +185,83 @@ class Histograms:
         return values.repeat(counts)
 
     def samples(self) -> dict[str, Floats]:
-        """Return every `column`: the values of `Result.samples` within 0.05 %, in another order."""
+        """Return the approximate values of all columns.
+
+        Returns:
+            The result of `column` for each name. The values are within 0.05 % of `Result.samples`,
+                but in a different order.
+        """
         return {name: self.column(name) for name in COLUMNS}
 
     def summary(
         self, *, limit_ms: float, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the metrics and rates of `exact.ExactSummary.summary`, with p99.99.
+        """Return the metrics and rates as in the summary of a run, with p99.99 added.
 
         Counts, means, standard deviations, minima, maxima and rates are exact. Quantiles are exact
-        below 2048, in the engine's unit, and within 0.05 % above. If some trials ended and others
-        were censored within the same bin, their order is unknown: the survival curve is that of a
-        life table, and a quantile may be a neighbour of the sample's. This happens only for counts
-        of 2048 and more, and for `unavailable_ms` if trials continue after the first leader.
+        below 2048 in the engine's unit, and within 0.05 % above that.
+
+        If a bin contains both observed and censored values, their order is unknown. The survival
+        curve is then estimated as in a life table, and a quantile may be a neighbour of the exact
+        quantile. This happens only for counts of 2048 or more, and for `unavailable_ms` if trials
+        continue after the first leader is elected.
+
+        Args:
+            limit_ms: The time at which trials were censored.
+            outage_ms: The length of an outage to assume if no outage was observed. None unless
+                trials end after a fixed duration.
+
+        Returns:
+            The "metrics" and the "rates" of `Result.summary`.
         """
         batch = BatchSummary(block_of([self]), [outage_ms], [limit_ms])
         table, restricted = batch.statistics()
         entries = [uncensored.entry(row, PERCENTILES) for row in table[0].tolist()]
         for i, mean in enumerate(restricted[0].tolist() if self.censored else ()):
             items = [*entries[i].items()]
-            # As in the summary of a run, it follows the mean and the deviation that it replaces.
+            # Keep the order of a run's summary, where the restricted mean follows the mean and the
+            # standard deviation that it replaces.
             place = 3 if batch.is_cut[0, i] else len(items)
             items.insert(place, ("restricted_mean", None if math.isnan(mean) else mean))
             entries[i] = dict(items)
         return dict(zip(METRICS, entries, strict=True)), self.rates()
 
     def rates(self) -> dict[str, Any]:
-        """Return each of `summary.RATES` over all trials, with its interval."""
+        """Return the rates of events, such as split votes, over all trials.
+
+        Returns:
+            For the name of each rate, a dict with its "value" and its interval "ci95".
+        """
         return {
             name: summary.rate(self._above(column, most), self.trials)
             for name, (column, most) in summary.RATES.items()
         }
 
     def availability(self, duration_ms: float) -> dict[str, Any]:
-        """Return the rate of availability of trials that all last `duration_ms`.
+        """Return the fraction of the time in which clients are served. Deprecated.
 
-        `Result.summary` has it with the other rates, and allows for outages that are too rare to
-        have happened.
+        Use the rate "availability" of `Result.summary` instead. Its interval also allows for
+        outages that are too rare to have occurred in the trials.
+
+        Args:
+            duration_ms: The duration of every trial.
+
+        Returns:
+            A dict with the "value" and its interval "ci95".
         """
         warn_renamed("Histograms.availability", 'Result.summary()["rates"]["availability"]')
         metrics, _ = self.summary(limit_ms=duration_ms, outage_ms=0.0)
         return summary.availability(metrics["unavailable_ms"], duration_ms)
 
     def as_ended(self, final: Sequence[str]) -> Histograms:
-        """Return the same with the values of censored trials in these columns as ended ones."""
+        """Return a copy in which the values of some columns no longer count as censored.
+
+        Args:
+            final: The columns whose values are exact even in censored trials.
+
+        Returns:
+            Histograms in which these values have moved to the series of the trials that ended.
+        """
         moved = [2 * COLUMNS.index(name) + 1 for name in final]
         series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
         keys = self.keys - (np.isin(series, moved) & (bins > 0)) * constants.HISTOGRAM_BINS
@@ -188,7 +269,14 @@ class Histograms:
         return _added_up(keys, self.counts, large)
 
     def both(self, name: str) -> tuple[BinnedSeries, BinnedSeries]:
-        """Return the series of a column: of the trials that ended, and of the censored ones."""
+        """Return both series of a column.
+
+        Args:
+            name: The name of the column.
+
+        Returns:
+            The histogram of the trials that ended, and the histogram of the censored trials.
+        """
         series = 2 * COLUMNS.index(name)
         return self._series(series), self._series(series + 1)
 
@@ -204,7 +292,7 @@ class Histograms:
 
 
 def merge(parts: Iterable[Histograms]) -> Histograms:
-    """Return the histograms of all trials of the parts, in any order and grouping.
+    """Return the histograms of all trials in `parts`, regardless of their order and grouping.
 
     Raises ValueError for more than 2**40 trials.
     """
@@ -218,7 +306,7 @@ def merge(parts: Iterable[Histograms]) -> Histograms:
 
 
 def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]]) -> Histograms:
-    """Return the histograms of bins and of sums by series, which may be repeated and unordered."""
+    """Build histograms from keys and sums that may be unordered and may contain duplicates."""
     large: dict[int, LargeValues] = {}
     for series, total in sorted(sums):
         large[series] = large[series].joined(total) if series in large else total
@@ -226,7 +314,7 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
 
 
 def block_of(records: Sequence[Histograms]) -> HistogramBlock:
-    """Return the block of one or more points."""
+    """Combine the histograms of one or more points into a block."""
     large = [
         (point * SERIES_COUNT + series, *values)
         for point, record in enumerate(records)

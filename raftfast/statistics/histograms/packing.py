@@ -1,6 +1,6 @@
-"""Histograms and samples as bytes, compressed by zlib, whose checksum finds damage.
+"""Serialises histograms and samples. The bytes use zlib's format, whose checksum detects damage.
 
-The bytes may come from an untrusted file: their size is limited and their content is checked.
+The bytes may come from an untrusted file, so their size is limited and their content is checked.
 """
 
 from __future__ import annotations
@@ -19,23 +19,34 @@ from .bins import LargeValues, bin_of, series_starts
 from .block import SERIES_COUNT, HistogramBlock
 
 TRIALS_MAX = 1 << 40
-"""The most trials of a histogram: up to here, sums over exact values fit int64."""
+"""The maximum number of trials in a histogram. Up to this number, sums of small values fit into
+int64."""
 
-_LEVEL = 1  # of zlib: higher levels take several times as long and save a tenth
-_COMPRESSED_MIN = 2048  # bytes: to compress fewer takes longer than to simulate what they are about
-_LARGE_BYTES = 18  # of each number of `LargeValues`: squares are below 2**142
-_LONG_BYTES = 20  # the same if there are values from LONG_VALUE on: squares are below 2**160
-_COLUMNS_MIN = 17  # of the first release; columns that were added later may be missing
-_BINS = 43009  # of each series without such values: records of older versions have no others
+_LEVEL = 1  # Higher zlib levels take several times as long and save only a tenth of the size.
+# Records with fewer bytes are not compressed, because that would take longer than simulating their
+# trials.
+_COMPRESSED_MIN = 2048
+_LARGE_BYTES = 18  # Bytes per field of `LargeValues`. Sums of squares are below 2**142.
+# Bytes per field if a value reaches LONG_VALUE. Sums of squares are then below 2**160.
+_LONG_BYTES = 20
+_COLUMNS_MIN = 17  # The number of columns in the first release. Later columns may be missing.
+# Bins per series if no value reaches LONG_VALUE, which is true of all records of older versions.
+_BINS = 43009
 
-_THREE_FIELDS = b"\x93"  # how MessagePack begins `_Stored`
+_THREE_FIELDS = b"\x93"  # The first byte of a `_Stored` in MessagePack.
 
 _TrialCount = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
 
 
 class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
-    """`gaps` are the differences between successive keys, the first one that to -1; `large` holds
-    the numbers of each series' `LargeValues`, which MessagePack's integers are too small for."""
+    """The stored form of one point's histograms.
+
+    Attributes:
+        gaps: The differences between successive keys. The first gap is measured from -1.
+        counts: The number of values in each bin.
+        large: The `LargeValues` of each series, as bytes, because MessagePack's integers are too
+            small for them.
+    """
 
     gaps: list[_TrialCount]
     counts: list[_TrialCount]
@@ -43,7 +54,7 @@ class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
 
 
 def pack(block: HistogramBlock) -> list[bytes]:
-    """Return the bytes of each point of a block: `unpack` reads them."""
+    """Serialise the histograms of each point of a block, in the format that `unpack` reads."""
     is_long = np.zeros(block.size, dtype=bool)
     is_long[block.large_series[block.large[1] >= constants.LONG_VALUE] // SERIES_COUNT] = True
     # A gap has up to 5 bytes, a count up to 9, and the length of each list up to 5.
@@ -73,16 +84,21 @@ def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, b
 
 
 def _as_stored(raw: bytes) -> bytes:
-    """Return what `zlib.compress(raw, 0)` does. To set up its compressor takes as long as fifty
-    elections."""
+    """Return the same bytes as `zlib.compress(raw, 0)`, but faster.
+
+    Setting up zlib's compressor takes as long as simulating fifty elections.
+    """
     size = len(raw)
     lengths = size.to_bytes(2, "little") + (size ^ 0xFFFF).to_bytes(2, "little")
     return b"\x78\x01\x01" + lengths + raw + zlib.adler32(raw).to_bytes(4, "big")
 
 
 def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeValues]]:
-    """Return what `pack` was given, with a missing value in each trial for columns that are newer
-    than the bytes. Raises ValueError for bytes that `pack` cannot have returned."""
+    """Return the fields of the `Histograms` that `pack` serialised.
+
+    Columns that were added to raftfast after the bytes were written get a missing value in every
+    trial. Raises ValueError if the bytes are not a valid result of `pack`.
+    """
     bins_max = series_count * constants.HISTOGRAM_BINS
     # A gap has up to 5 bytes in MessagePack, a count up to 9.
     raw = inflate(data, 14 * bins_max + series_count * 100)
@@ -99,7 +115,7 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     keys += keys // bins_each * (constants.HISTOGRAM_BINS - bins_each)
     keys, counts = _with_new_columns(keys, counts, series_count)
     bounds = keys.searchsorted(series_starts(series_count))
-    # By column the trials that ended, and those that were censored.
+    # For each column, count the trials that ended and the censored trials.
     trials = np.diff(np.append(0, counts.cumsum())[bounds]).reshape(-1, 2)
     _require(bool((trials == trials[0]).all()), "the columns differ in their number of trials")
     _require(int(trials[0].sum()) <= TRIALS_MAX, "too many trials")
@@ -116,10 +132,11 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
 
 
 def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints, Ints]:
-    """Add the columns that a histogram lacks: every trial has a missing value."""
+    """Add the columns that a histogram lacks, with a missing value in every trial."""
     if not keys.size:
         return keys, counts
-    # The last column has all trials, in one of its series or both.
+    # Find the last stored column from the last key. Every stored column counts all trials, so it
+    # has at least one key.
     series = int(keys[-1]) // constants.HISTOGRAM_BINS // 2 * 2 + 2
     if series == series_count:
         return keys, counts
@@ -133,11 +150,12 @@ def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints
 
 
 def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> LargeValues:
-    """Read the sums of the large values of a series, whose first and last bin are `ends`.
+    """Read and check the `LargeValues` of a series.
 
-    Each number has `size` bytes.
+    `ends` holds the first and the last bin of the `count` large values. Each field has `size`
+    bytes.
     """
-    _require(len(data) == 4 * size, "sums of another length")
+    _require(len(data) == 4 * size, "the sums have the wrong length")
     minimum, maximum, total, squares = (
         int.from_bytes(data[i : i + size], "little") for i in range(0, len(data), size)
     )
@@ -146,7 +164,7 @@ def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> 
         and (bin_of(minimum), bin_of(maximum)) == ends,
         "the smallest or the largest value is not in its bin",
     )
-    # Otherwise a standard deviation would be the root of a negative number.
+    # Check the sums, or a standard deviation could be the root of a negative number.
     others = count - 1
     _require(
         minimum * others + maximum <= total <= minimum + maximum * others
@@ -157,8 +175,11 @@ def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> 
 
 
 def inflate(data: bytes, size_max: int, *, wbits: int = zlib.MAX_WBITS) -> bytes:
-    """Decompress bytes of zlib. Raises ValueError for damaged bytes, and if the result has
-    more than `size_max` bytes: a small file can expand to a thousand times its size."""
+    """Decompress zlib data.
+
+    Raises ValueError if the data is damaged or expands to more than `size_max` bytes. The limit is
+    needed because a small file can expand to a thousand times its size.
+    """
     try:
         inflater = zlib.decompressobj(wbits)
         inflated = inflater.decompress(data, size_max + 1)
@@ -175,13 +196,16 @@ def _require(condition: bool, problem: str) -> None:
 
 
 def pack_samples(values: Ints) -> bytes:
-    """Return a block of trials (int64, columns x count) as bytes: `unpack_samples` reads them."""
+    """Serialise a block of trials (int64, columns x count) for `unpack_samples` to read."""
     return zlib.compress(values.astype("<i8").tobytes(), _LEVEL)
 
 
 def unpack_samples(data: bytes, count: int) -> Ints:
-    """Return the block of `count` trials that `pack_samples` was given, with -1 in columns that are
-    newer than the bytes. Raises ValueError for bytes that it cannot have returned."""
+    """Return the block of `count` trials that `pack_samples` serialised.
+
+    Columns that were added to raftfast after the bytes were written are filled with -1. Raises
+    ValueError if the bytes are not a valid result of `pack_samples`.
+    """
     _require(0 < count <= BLOCK, f"a block of {count} trials")
     size = 8 * len(COLUMNS) * count
     raw = inflate(data, size)

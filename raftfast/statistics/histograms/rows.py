@@ -1,4 +1,4 @@
-"""The statistics in a point's row: their names and order."""
+"""The names and the order of the statistics in the row of a sweep's point."""
 
 from __future__ import annotations
 
@@ -10,17 +10,18 @@ from ..uncensored import ENDS
 METRICS = summary.METRICS
 
 PERCENTILES = {**intervals.PERCENTILES, "p99.99": 0.9999}
-"""The quantiles of every metric of a point: one more than of a run, as a point may have many more
-trials."""
+"""The quantiles of every metric of a point. Unlike a run, a point also reports p99.99, because a
+point may have many more trials."""
 
 STATISTICS = ("count", "mean", "sd", "min", *PERCENTILES, "max", "restricted_mean")
-"""The statistics of a metric, one cell each, such as "election_ms.p99"."""
+"""The statistics of each metric. Each has one column in a row, such as "election_ms.p99"."""
 
 RATES = (*summary.RATES, "availability")
-"""The rates, three cells each: "rate.multi_term" and the ends of its interval."""
+"""The names of the rates. Each rate has three columns in a row: its value, such as
+"rate.multi_term", and both ends of its interval."""
 
 COUNTS = ("trials", "censored", "violations", "digest")
-"""The cells between a point's swept values and its statistics."""
+"""The columns of a row that come after the swept values and before the statistics."""
 
 
 def statistics(metrics: Sequence[str] = METRICS) -> list[str]:

@@ -1,1 +1,1 @@
-"""The specs of sweeps: from TOML tables to points, each with a scenario."""
+"""Reads sweep files, and turns their tables into points that each have a scenario."""

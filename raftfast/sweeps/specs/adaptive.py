@@ -1,4 +1,4 @@
-"""[adaptive]: adds trials to a point until a metric is precise enough."""
+"""The [adaptive] table, which adds trials to a point until a metric is precise enough."""
 
 from __future__ import annotations
 
@@ -16,14 +16,15 @@ _KEYS = ("metric", "precision", "max_trials")
 
 @dataclass(frozen=True)
 class Adaptive:
-    """Adds trials while half of the 95 % interval of `metric` is wider than `precision` times the
-    value of the metric, up to `max_trials` in all.
+    """The rule for adding trials to a point until a metric is precise enough.
 
-    If the value is 0, such as the rate of something that never occurred, `precision` itself is the
-    limit, in the unit of the metric.
-
-    `metric` is "COLUMN.mean", .p50, .p99 or .p99.9 of a column in a summary's metrics, or
-    "rate.NAME".
+    Attributes:
+        metric: "rate.NAME", or a measurement followed by .mean, .p50, .p99 or .p99.9.
+        precision: The target for the half-width of the 95 % interval, relative to the metric's
+            value. If the value is 0, as for the rate of an event that never occurred, the target is
+            absolute, in the unit of the metric.
+        max_trials: The maximum total number of trials of a point.
+        source: The name of the sweep file, for error messages.
     """
 
     metric: str
@@ -33,8 +34,10 @@ class Adaptive:
 
     @classmethod
     def read(cls, table: object, trials: int, source: str | None) -> Adaptive:
-        """Read the [adaptive] table of a spec whose points begin with `trials` trials. Raises
-        InputError."""
+        """Read an [adaptive] table. `trials` is the initial number of trials of each point.
+
+        Raises InputError if the table is invalid.
+        """
         at = Origin("adaptive", source)
         table = at.table(table, "[adaptive]", _KEYS)
         precision = table.get("precision", _PRECISION)
@@ -55,7 +58,7 @@ class Adaptive:
         return adaptive
 
     def check_trials(self, trials: int) -> None:
-        """Raise InputError if `max_trials` is below the trials that a point begins with."""
+        """Raise InputError if `max_trials` is less than the initial number of trials."""
         if self.max_trials < trials:
             at = Origin("adaptive.max_trials", self.source)
             raise at.wrong(self.max_trials, f"must be at least trials ({trials})")
@@ -68,7 +71,7 @@ class Adaptive:
 
     @property
     def columns(self) -> tuple[str, str, str]:
-        """The columns of a point's row that `is_enough` takes: the value and its interval."""
+        """The columns that `is_enough` needs: the metric and both ends of its interval."""
         return self.metric, f"{self.metric}.low", f"{self.metric}.high"
 
     def is_enough(self, trials: int, *cells: float | None) -> bool:

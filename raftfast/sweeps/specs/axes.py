@@ -30,14 +30,14 @@ POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
 
 BASE_KEYS = ("preset", "file", "under")
-"""The keys of a point that are not keys of a scenario; see `base`."""
+"""The keys that select a point's preset, scenario file and built-in scenario. See `base`."""
 
 TOP_KEYS = ("name", "seed", "trials")
-"""The keys of a scenario that a spec has before its first table."""
-ONLY_AT_TOP = "is the same for all points; move it to the top of the spec"
+"""The scenario keys that belong at the top of a sweep file, before its first table."""
+ONLY_AT_TOP = "is the same for all points; move it to the top of the sweep file"
 
 RANGE, LIST = "-P", "-L"
-"""The sources of command line axes, as errors name them."""
+"""The options that define axes on the command line. Error messages name them as the source."""
 
 AxisValues = tuple[Sequence[Any], ...]
 
@@ -53,9 +53,17 @@ _RANGE = re.compile(r"([^:]+?)\.\.([^:]+)(?::([^:]+))?")
 
 @dataclass(frozen=True)
 class Axis:
-    """Keys that vary together: `columns[k][j]` is the value of `keys[k]` at position j.
+    """One dimension of a sweep: one or more keys whose values vary together.
 
-    `source` is the file or option that errors name.
+    Attributes:
+        keys: The dotted names of the keys.
+        columns: The values of each key. `columns[k][j]` is the value of `keys[k]` at position j.
+        source: The file or option that defined the axis, for error messages.
+
+    Example:
+        >>> axis = Axis(("cluster.nodes",), ([3, 5, 7],), None)
+        >>> Spec.from_dict({}, axes=[axis]).point(2).values
+        {'cluster.nodes': 7}
     """
 
     keys: tuple[str, ...]
@@ -67,17 +75,27 @@ class Axis:
 
     @cached_property
     def comparable(self) -> AxisValues:
-        """The columns, with each value as `comparable` returns it."""
+        """The columns in a form in which values that count as equal compare equal."""
         return tuple([*map(comparable, column)] for column in self.columns)
 
     def values(self, position: int) -> dict[str, Any]:
-        """Return the value of each key at a position."""
+        """Return the values at one position of the axis.
+
+        Args:
+            position: The position, from 0.
+
+        Returns:
+            The value of each key.
+        """
         return {k: column[position] for k, column in zip(self.keys, self.columns, strict=True)}
 
 
 def scenario_key(key: str) -> str:
-    """Return the scenario key that a key sets: itself, network.latency_ms for a part of that
-    distribution, such as network.latency_ms.plus, or settings.NAME for the name of a setting."""
+    """Return the scenario key that a swept key sets.
+
+    This is usually the key itself. A part of a distribution, such as network.latency_ms.plus, sets
+    network.latency_ms. The name of a setting sets settings.NAME.
+    """
     whole = key
     while whole and whole not in KEYS:
         whole = whole.rpartition(".")[0]
@@ -85,8 +103,10 @@ def scenario_key(key: str) -> str:
 
 
 def layer_key(key: str) -> str:
-    """Return the key under which a layer has the value: `scenario_key`, a part of a range, or a
-    parameter."""
+    """Return the key under which a layer stores the value of a swept key.
+
+    Parts of ranges and parameters keep their own key. All other keys use their `scenario_key`.
+    """
     return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
 
 
@@ -101,19 +121,21 @@ def round_to_12_digits(number: float) -> float:
 
 
 def comparable(value: Any) -> object:
-    """Return an object that is equal for values that [[exclude]] treats as equal: numbers are
-    compared to 12 digits."""
+    """Return a form of a value for equality tests, as in [[exclude]].
+
+    Floats are rounded to 12 significant digits.
+    """
     if isinstance(value, float):
         return round_to_12_digits(value)
     return value if type(value) is int else canonical(value)
 
 
 def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
-    """Yield the dotted scenario keys in a table of a spec, with their values.
+    """Yield the dotted scenario keys in a table of a sweep file, with their values.
 
-    "cluster.nodes" = 3 and cluster.nodes = 3 are the same. `at` is where the table was given.
-    Raises InputError for a value that is not a table, an unknown key, and a key given twice or
-    together with a part of it.
+    The spellings "cluster.nodes" = 3 and cluster.nodes = 3 are equivalent. `at` is the origin of
+    the table. Raises InputError if `table` is not a table, or if a key is unknown, given twice, or
+    given together with one of its parts.
     """
     seen: set[str] = set()
     for key, value in _walk(at.table(table), ""):
@@ -139,7 +161,7 @@ def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, objec
 
 
 def check_key(key: str, at: Origin) -> None:
-    """Raise InputError for a key that points cannot have; `at` is where it was given."""
+    """Raise InputError if a point cannot set this key. `at` is the origin of the key."""
     if key in _ONCE:
         raise at.error(ONLY_AT_TOP)
     if key == PARAMETERS:
@@ -162,11 +184,11 @@ def is_integer_key(key: str) -> bool:
 
 
 def expand(key: str, written: object, at: Origin) -> list[Any]:
-    """Return the values of a list or a range: at least one, at most POINTS_MAX.
+    """Return the values of a list or a range.
 
-    Values of a range are rounded to 12 significant digits. They are whole numbers if the ends and
-    the step are, and if the key takes only those. Raises InputError for anything else, and for an
-    empty list.
+    A range has at most POINTS_MAX values, which are rounded to 12 significant digits. They are
+    integers if the start and the step are integers, or if the key takes only integers. Raises
+    InputError if `written` is neither a non-empty list nor a valid range.
     """
     if isinstance(written, Mapping):
         return _range(key, written, at)
@@ -178,11 +200,14 @@ def expand(key: str, written: object, at: Origin) -> list[Any]:
 
 
 def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
-    """Return a value without units, as results are stored with numbers, and with a folder, with
-    absolute file names."""
+    """Convert quantities with units to plain numbers, which is how results store them.
+
+    If `folder` is given, file names are also made absolute.
+    """
     if key in BASE_KEYS:
         return value
-    # Only the whole distribution shows what a part, such as network.latency_ms.samples, means.
+    # Parse a part such as network.latency_ms.samples within its distribution, which determines what
+    # the part means.
     ((whole, value),) = from_keys({key: value}, source=None, folder=PurePath()).values.items()
     value = value if folder is None else with_absolute_paths(whole, value, folder)
     for part in parts_of(key):
@@ -191,14 +216,14 @@ def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
 
 
 def _axis_of(key: str, written: object, at: Origin) -> Axis:
-    """Return the axis of one key with a list or a range. Raises InputError."""
+    """Return the axis for one key and its list or range. Raises InputError if that is invalid."""
     return _one_axis((key,), (expand(key, written, at),), at)
 
 
 def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
-    """Return an axis. Raises InputError for equal positions, which would repeat points."""
+    """Create an axis. Raises InputError if two positions are equal, which would repeat points."""
     rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
-    are_numbers = all(type(row) in (int, float) for row in rows)  # Much faster to compare.
+    are_numbers = all(type(row) in (int, float) for row in rows)  # Numbers compare much faster.
     if not are_numbers or len({*rows}) < len(rows):
         seen: set[str] = set()
         for row in rows:
@@ -209,7 +234,10 @@ def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
 
 
 def canonical(value: object) -> str:
-    """Return a text that is equal for equal values: JSON without spaces, keys sorted, 7.0 as 7."""
+    """Return a string that is the same for equal values.
+
+    The string is JSON without spaces, with sorted keys, and with 7.0 written as 7.
+    """
     if isinstance(value, float):
         return str(int(value)) if value.is_integer() else repr(value)
     if isinstance(value, Mapping):
@@ -290,7 +318,7 @@ def _steps(first: Fraction, by: Fraction, count: int) -> list[float]:
 
 
 def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
-    """Read the axes of [sweep], then those of every [[zip]]. Raises InputError."""
+    """Read the axes of [sweep], followed by those of each [[zip]]. Raises InputError if invalid."""
     at = Origin("sweep", source)
     axes = [_axis_of(key, written, at.part(key)) for key, written in entries(sweep, at)]
     for table, at in tables_of(zips, Origin("zip", source)):
@@ -306,17 +334,17 @@ def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
 
 
 def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
-    """Return each of a list of tables with its origin. Raises InputError for anything else."""
+    """Yield each table of a list with its origin. Raises InputError if the value is not a list."""
     if not isinstance(value, list):
         raise at.mismatch(value, f"a list of tables, [[{at.key}]]")
     return ((table, at.item(i)) for i, table in enumerate(value))
 
 
 def parse_range(text: str) -> Axis:
-    """Parse an option `-P KEY=START..STOP[:STEP]`. STOP is included.
+    """Parse the value of an option `-P KEY=START..STOP[:STEP]`. The range includes STOP.
 
-    The numbers can have units, as for -p. By default, STEP is 1 in the unit of both ends. Raises
-    InputError with the source "-P".
+    The numbers may have units, as for -p. STEP defaults to 1 in the unit of both ends. Raises
+    InputError with the source "-P" if the value is invalid.
     """
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     match = _RANGE.fullmatch(written)
@@ -324,7 +352,7 @@ def parse_range(text: str) -> Axis:
     units = [*map(_unit_of, texts)]
     if not texts or None in units:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
-    # Zero is the same in every unit, and bare times are in ms.
+    # Zero needs no unit, and times without a unit are in ms.
     used = {x or "" for x, text in zip(units, texts, strict=True) if x or text.strip("+-0._")}
     if "" in used and used - {"", "ms"}:
         raise at.wrong(written, "must have a unit after every number, or after none")
@@ -335,13 +363,13 @@ def parse_range(text: str) -> Axis:
     numbers = [parse_value(text, key, RANGE) for text in texts]
     numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
     if not all(map(_is_number, numbers)):
-        problem = "has a unit that the key does not take, or a number that is too large"
+        problem = "has a unit that does not suit this key, or a number that is too large"
         raise at.wrong(written, problem)
     return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
 
 
 def _unit_of(text: str) -> str | None:
-    """Return the unit of a quantity, which may be empty or that of a rate; None for other texts."""
+    """Return the unit of a quantity, such as "ms", "/s" or "", or None if it is not a quantity."""
     quantity, slash, period = text.partition("/")
     if parts := split(quantity):
         return parts[1] + slash + period
@@ -349,15 +377,17 @@ def _unit_of(text: str) -> str | None:
 
 
 def parse_list(text: str) -> Axis:
-    """Parse an option `-L KEY=A,B,C`: values as for `-p`; commas in brackets do not separate them.
+    """Parse the value of an option `-L KEY=A,B,C`.
 
-    Raises InputError with the source "-L".
+    Each value is written as for -p. Commas inside brackets or quotes do not separate values. Raises
+    InputError with the source "-L" if the list is invalid.
     """
     key, written, at = _option(text, LIST, "timeouts.election_ms=[150,300],[300,600]")
     parts = _split(written)
     if not all(parts):
         raise at.wrong(written, "must be values separated by commas, such as 3,5,7")
-    # In options, files are relative to the working directory, in a spec to its folder.
+    # Make file names absolute. In an option they are relative to the working directory, but in a
+    # sweep file they are relative to that file's folder.
     folder = Path.cwd()
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":

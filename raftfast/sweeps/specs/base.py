@@ -1,7 +1,8 @@
-"""[base]: what all points of a sweep share.
+"""The [base] table, which holds what all points of a sweep share.
 
-The layers of a point, each laid over the ones before it: the preset, the scenario file, the
-built-in scenario (`under`), the keys of [base], the -p options, and the point's own values.
+A point's scenario is built from layers, each of which overrides the previous layers. In order, they
+are the preset, the scenario file, the built-in scenario (`under`), the keys of [base], the -p
+options, and the point's own values.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ Layers = tuple[Layer, ...]
 """Layers of a scenario, the lowest first."""
 
 _SELF = "."
-"""The name of the scenario file that is itself the spec; no other file can have it."""
+"""The name used for a scenario file that serves as the sweep file. No real file has this name."""
 
 _EXPECTED = {
     "preset": "the name of a preset, a string",
@@ -35,7 +36,7 @@ _EXPECTED = {
 
 
 class BaseSources(NamedTuple):
-    """The preset, the scenario file and the built-in scenario of a point; None without one."""
+    """The names of a point's preset, scenario file and built-in scenario. Each may be None."""
 
     preset: str | None
     file: str | None
@@ -44,10 +45,17 @@ class BaseSources(NamedTuple):
 
 @dataclass(eq=False)
 class Base:
-    """The layers below a point's own values; presets and files are read once.
+    """The layers below a point's own values. Each preset and file is read only once.
 
-    `presets` and `files` map the names read so far to their layers. A file that names a preset has
-    two layers, the preset's and its own.
+    Attributes:
+        sources: The preset, scenario file and built-in scenario that [base] names.
+        own: The layer with the keys of [base].
+        over: The layers of the -p options.
+        source: The name of the sweep file, for error messages.
+        folder: The folder that file names are relative to.
+        presets: The layers of each preset that has been read so far.
+        files: The layers of each file that has been read so far. A file that names a preset has the
+            preset's layers below its own.
     """
 
     sources: BaseSources
@@ -60,7 +68,7 @@ class Base:
 
     @classmethod
     def read(cls, table: object, over: Layers, source: str | None, folder: PurePath) -> Base:
-        """Read a [base] table; `over` is the layer of the -p options. Raises InputError."""
+        """Read a [base] table. `over` holds the -p options. Raises InputError if it is invalid."""
         table = Origin("base", source).table(table, "[base]")
         for name in TOP_KEYS:
             if name in table:
@@ -81,10 +89,10 @@ class Base:
     def of_scenario(
         cls, tables: Mapping[str, Any], over: Layers, source: str | None, folder: PurePath
     ) -> Base:
-        """Return the base of a spec that is a scenario file with these tables. Raises InputError.
+        """Return the base for a scenario file that is used as a sweep file.
 
-        Points can replace its preset, and a built-in scenario lies over its keys, as for
-        `raftfast run`.
+        Points can replace the file's preset, and a built-in scenario overrides the file's keys, as
+        in `raftfast run`. Raises InputError if the tables are invalid.
         """
         base = cls(BaseSources(None, None, None), Layer(source, folder, {}), over, source, folder)
         own = {name: value for name, value in tables.items() if name != "preset"}
@@ -94,13 +102,13 @@ class Base:
 
     @property
     def is_scenario(self) -> bool:
-        """Whether `of_scenario` returned it."""
+        """Whether this base was created from a scenario file by `of_scenario`."""
         return self.sources.file == _SELF
 
     def sources_of(self, values: Mapping[str, Any]) -> BaseSources:
-        """Return the sources of a point with these values, and read those not read before.
+        """Return the sources of a point with these values, and read any that are new.
 
-        Raises InputError for an unknown name and for an unreadable file.
+        Raises InputError if a name is unknown or a file is unreadable.
         """
         named = {name: values[name] for name in BASE_KEYS if name in values}
         for name, value in named.items():
@@ -118,7 +126,8 @@ class Base:
         return sources
 
     def read_sources(self, axes: Iterable[Axis], points: Iterable[Mapping[str, Any]]) -> None:
-        """Read the presets and files of [base] and of all points. Raises InputError."""
+        """Read the presets and files that [base] or any point names. Raises InputError on
+        failure."""
         self.sources_of({})
         for axis in axes:
             for key, column in zip(axis.keys, axis.columns, strict=True):
@@ -128,9 +137,10 @@ class Base:
             self.sources_of(values)
 
     def _folder_to_read(self, key: str, name: str) -> Path:
-        """Return the folder of the spec. Raises InputError for a spec from a results file.
+        """Return the folder of the sweep file, in order to read a preset or file.
 
-        That contains everything it needs; an untrusted file must not make raftfast read others.
+        Raises InputError if the sweep was loaded from a results file. A results file contains
+        everything that it needs, and an untrusted file must not make raftfast read other files.
         """
         if isinstance(self.folder, Path):
             return self.folder
@@ -145,7 +155,7 @@ class Base:
             raise Origin("file", self.source).wrong(name, str(error)) from None
 
     def with_layers(self, replaced: Mapping[str | None, Layer]) -> Base:
-        """Return the same base with other layers of presets and files, by their sources."""
+        """Return a copy in which layers of presets and files are replaced, matched by source."""
 
         def with_replaced(layers: Layers) -> Layers:
             return tuple(replaced.get(layer.source, layer) for layer in layers)
@@ -155,9 +165,9 @@ class Base:
         return replace(self, presets=presets, files=files)
 
     def below(self, sources: BaseSources) -> Layers:
-        """Return the layers of the preset and the file, which must have been read.
+        """Return the layers of the preset and the file, both of which must have been read already.
 
-        Raises InputError if both are given and the file names a preset itself.
+        Raises InputError if a preset is given although the file names its own preset.
         """
         preset, file = self.source_layers(sources)
         if preset and len(file) > 1:
@@ -166,12 +176,13 @@ class Base:
         return (*preset, *file)
 
     def source_layers(self, sources: BaseSources) -> tuple[Layers, Layers]:
-        """Return the layers of the preset, and those of the file."""
+        """Return the layers of the preset and the layers of the file, separately."""
         preset = () if sources.preset is None else self.presets[sources.preset]
         return preset, () if sources.file is None else self.files[sources.file]
 
     def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
-        """Return the layer of a built-in scenario; it depends on servers and timeouts."""
+        """Return the layer of a built-in scenario, which depends on the cluster and its
+        timeouts."""
         own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
         longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
         with Origin("under", self.source).blamed():
@@ -180,7 +191,7 @@ class Base:
         return layer
 
     def layer_of(self, own: Mapping[str, Any]) -> Layer:
-        """Return the layer of a point's own values, without its sources."""
+        """Return the layer of a point's own values, without the keys in BASE_KEYS."""
         keys = {key: value for key, value in own.items() if key not in BASE_KEYS}
         return from_keys(keys, source=self.source, folder=self.folder)
 
@@ -189,7 +200,7 @@ class Base:
         return (self.own, *self.over, self.layer_of(own))
 
     def layers(self, own: Mapping[str, Any]) -> Layers:
-        """Return all layers of a point with these values of its own. Raises InputError."""
+        """Return all layers of a point that sets the values `own`. Raises InputError if invalid."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
         below, above = self.below(sources), self.above(own)
         if sources.under is None:
@@ -203,7 +214,7 @@ class Base:
         return (*below, self._builtin_layer(sources.under, values), *above)
 
     def all_layers(self) -> Iterator[Layer]:
-        """Yield every layer read so far, and those of [base] and -p."""
+        """Yield the layers of all presets and files read so far, then of [base] and of -p."""
         for layers in (*self.presets.values(), *self.files.values()):
             yield from layers
         yield from (self.own, *self.over)

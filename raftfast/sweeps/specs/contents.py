@@ -1,4 +1,4 @@
-"""The contents of the files that a spec names: read once, stored with it, and hashed."""
+"""Reads the data files that a sweep refers to, and stores and hashes their contents."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ from .axes import BASE_KEYS, canonical
 def read(
     values: Iterable[tuple[str, object]], source: str | None, folder: PurePath, known: ParsedFiles
 ) -> None:
-    """Add the contents of the files named in some (key, value) pairs to `known`.
+    """Read the files that some (key, value) pairs name, and add their contents to `known`.
 
-    Unreadable files are left out; the scenario that needs one raises the error.
+    Unreadable files are skipped. The error is raised later, by the scenario that needs the file.
     """
     for key, value in values:
         if key in KEYS and names_file(key, value):
@@ -37,10 +37,10 @@ def read(
 
 
 def store(known: ParsedFiles) -> list[dict[str, Any]]:
-    """Return contents ready for JSON.
+    """Return the contents of the files in a form that can be written as JSON.
 
-    "written" has the keys of tables in their original order, which must be kept: `restore` finds
-    the contents by this text.
+    Each entry's "written" string lists the keys of its table in their original order. That order
+    must be preserved, because the restored contents are looked up by this string.
     """
     return [
         {"written": written, "folder": folder, **_stored(read)}
@@ -52,12 +52,12 @@ def _stored(read: Distribution | Latencies) -> dict[str, Any]:
     if isinstance(read, Distribution):
         return {"law": msgspec.to_builtins(read)}
     fields = msgspec.to_builtins(read._asdict())
-    # Earlier versions have stored no names, and read none.
+    # Leave out empty names, because earlier versions neither store nor accept them.
     return fields if read.names else {"matrix": fields["matrix"]}
 
 
 class _Entry(Struct, rename={"distribution": "law"}):
-    """The contents of one file as `store` returns them: a distribution or a matrix."""
+    """The stored contents of one file, which are either a distribution or a matrix."""
 
     written: str
     folder: str
@@ -68,7 +68,8 @@ class _Entry(Struct, rename={"distribution": "law"}):
 
     @property
     def is_valid(self) -> bool:
-        """Whether a valid file can have these contents; any others could crash the engine."""
+        """Whether a valid file could have these contents. Invalid contents could crash the
+        engine."""
         if self.distribution is not None:
             return is_valid(self.distribution)
         rows = self.matrix or ()
@@ -79,7 +80,7 @@ class _Entry(Struct, rename={"distribution": "law"}):
 
 
 def restore(stored: object) -> ParsedFiles:
-    """Return the contents from what `store` returned. Raises InputError for anything else."""
+    """Restore the contents from the result of `store`. Raises InputError if they are invalid."""
     try:
         entries = msgspec.convert(stored, list[_Entry])
     except msgspec.ValidationError:
@@ -95,9 +96,10 @@ def restore(stored: object) -> ParsedFiles:
 def comparable_value(
     key: str, value: Any, source: str | None, folder: PurePath, known: ParsedFiles
 ) -> Any:
-    """Return a value that is equal for specs that mean the same; for a file, its hash.
+    """Return a normalised value, so that equivalent sweeps compare equal.
 
-    Raises InputError for a file that is not in `known` and cannot be read.
+    A file name is replaced by the hash of the file's contents. Raises InputError if a file is not
+    in `known` and cannot be read.
     """
     if key in BASE_KEYS or type(value) in (int, float, bool):
         return value
@@ -112,5 +114,5 @@ def comparable_value(
 
 
 def digest(value: object) -> str:
-    """Return the SHA-256 of the canonical text of a value."""
+    """Return the SHA-256 of a value's `canonical` string."""
     return hashlib.sha256(canonical(value).encode()).hexdigest()

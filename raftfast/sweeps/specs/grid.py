@@ -1,4 +1,4 @@
-"""The grid of a sweep: all combinations of its axes without the excluded ones, numbered from 0."""
+"""The grid of a sweep, which numbers the combinations of its axes from 0, skipping exclusions."""
 
 from __future__ import annotations
 
@@ -17,16 +17,17 @@ if TYPE_CHECKING:
 
 Excludes = tuple[Mapping[str, Any], ...]
 
-# More comparisons of values, or of points, take longer than some seconds.
+# These limits on the comparisons of values and of points keep [[exclude]] within a few seconds.
 _COMPARED_MAX = 50_000_000
 _EXCLUDED_MAX = 20_000_000_000
 
 
 class Grid:
-    """All combinations of the axes but the excluded ones; the last axis varies fastest.
+    """All combinations of the axes that are not excluded. The last axis varies fastest.
 
-    Without an axis there are no points. Raises InputError for more than POINTS_MAX combinations,
-    before any is built, and if all of them are excluded.
+    A grid without axes has no points. The constructor raises InputError if all combinations are
+    excluded, or if there are more than POINTS_MAX combinations. It checks their number before
+    building any.
     """
 
     def __init__(self, axes: Sequence[Axis], excludes: Excludes, source: str | None) -> None:
@@ -36,11 +37,13 @@ class Grid:
         """The keys of all axes, in order."""
         sizes = [len(axis) for axis in self.axes]
         self._steps = [(math.prod(sizes[i + 1 :]), size) for i, size in enumerate(sizes)]
-        """By axis the number of combinations of those that vary faster, and its length."""
+        """The stride and the length of each axis. The stride is the number of combinations of all
+        later axes."""
         self.total = math.prod(sizes) if sizes else 0
         if self.total > POINTS_MAX:
             lengths = " x ".join(f"{size:,}" for size in sizes)
-            problem = f"{lengths} combinations are {self.total:,} points; at most {POINTS_MAX:,}"
+            problem = f"{lengths} combinations are {self.total:,} points"
+            problem += f"; a sweep can have at most {POINTS_MAX:,}"
             raise InputError(problem, key="sweep", source=source)
         compared = len(excludes) * sum(sizes)
         if compared > _COMPARED_MAX or len(excludes) * self.total > _EXCLUDED_MAX:
@@ -54,7 +57,7 @@ class Grid:
 
     @property
     def combinations(self) -> NDArray[np.integer]:
-        """The number of each point's combination, among all of the axes."""
+        """For each point, its index among all combinations, including the excluded combinations."""
         import numpy as np
 
         return np.arange(self.total) if self._included is None else self._included
@@ -80,7 +83,7 @@ class Grid:
         return [(at // step % size).tolist() for step, size in self._steps]
 
     def first_points(self, axes: Collection[int]) -> NDArray[np.integer]:
-        """Return the first point with each combination of positions on some of the axes."""
+        """Return the first point for each combination of positions on the given axes."""
         import numpy as np
 
         place = np.zeros(len(self), dtype=np.int64)
@@ -91,7 +94,7 @@ class Grid:
 
     @cached_property
     def _included(self) -> NDArray[np.integer] | None:
-        """The number of each point's combination; None if none is excluded."""
+        """The index of each point among all combinations, or None if nothing is excluded."""
         if not self.excludes or not self.total:
             return None
         import numpy as np
@@ -108,7 +111,10 @@ class Grid:
 
 
 def matching(axis: Axis, exclude: Mapping[str, Any]) -> Sequence[int]:
-    """Return the positions of an axis that have the values of an exclude, if it has its keys."""
+    """Return the positions of an axis that match an [[exclude]] table.
+
+    Only the keys of this axis are compared. If the table has none of them, all positions match.
+    """
     named = [
         (column, comparable(exclude[key]))
         for key, column in zip(axis.keys, axis.comparable, strict=True)
@@ -124,10 +130,11 @@ def matching(axis: Axis, exclude: Mapping[str, Any]) -> Sequence[int]:
 def read_excludes(
     tables: object, written: Sequence[Axis], axes: Sequence[Axis], source: str | None
 ) -> Excludes:
-    """Read [[exclude]]: each table has values by key, and excludes the points with all of them.
+    """Read the [[exclude]] tables. Each table excludes the points that have all of its values.
 
-    `written` are the axes of the spec, `axes` the same after -P and -L replaced some. Raises
-    InputError for a table that excludes nothing: its key does not vary, or no point has its values.
+    `written` holds the axes of the sweep file, and `axes` the axes after applying -P and -L. Raises
+    InputError if a table excludes nothing, because one of its keys does not vary or no point has
+    its values.
     """
     excludes = []
     swept = [key for axis in axes for key in axis.keys]
@@ -137,7 +144,7 @@ def read_excludes(
             raise at.error("has no key; it would exclude every point")
         for key in exclude:
             if key not in swept:
-                meant = hint(key, swept, f"{', '.join(swept)} vary")
+                meant = hint(key, swept, f"the keys that vary are {', '.join(swept)}")
                 raise at.part(key).error(f"does not vary; {meant}")
         if not _occurs(exclude, written) and not _occurs(exclude, axes):
             raise _no_match_error(exclude, axes, at)
@@ -155,5 +162,5 @@ def _no_match_error(exclude: Mapping[str, Any], axes: Sequence[Axis], at: Origin
         axis = next(axis for axis in axes if key in axis.keys)
         if not matching(axis, {key: value}):
             values = ", ".join(map(show, axis.columns[axis.keys.index(key)][:10]))
-            return at.part(key).wrong(value, f"no point has it; the values are {values}")
+            return at.part(key).wrong(value, f"no point has this value; the values are {values}")
     return at.wrong(exclude, "no point has all of these values")

@@ -1,4 +1,5 @@
-"""The identity of a sweep: all that determines its results, to hash and to compare."""
+"""Collects everything that determines a sweep's results, so that sweeps can be hashed and
+compared."""
 
 from __future__ import annotations
 
@@ -27,15 +28,16 @@ _BELOW = " (below base.under)"
 _LOSS, _LATENCY = "network.loss", "network.latency_ms"
 
 Identity = Mapping[str, Any]
-"""All that determines results, by names for a reader; ready for JSON, with hashes for files."""
+"""Everything that determines a sweep's results, under readable names. The mapping can be written as
+JSON, and represents files by their hashes."""
 
 
 def identity(spec: SpecParts, grid: Grid) -> Identity:
-    """Return the identity of a spec with its grid.
+    """Return the identity of a sweep.
 
-    It is the same whether a key is given by a preset, a file or [base], unless points have layers
-    in between, and it ignores a preset that no point uses. Raises InputError for an unreadable
-    file.
+    The identity does not depend on whether a preset, a file or [base] sets a key, unless points
+    insert layers between them. Presets that no point uses are ignored. Raises InputError if a file
+    is unreadable.
     """
     base, known = spec.base, spec.known
     points = [values for _, values in spec.points]
@@ -47,7 +49,7 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
 
     parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
     parts |= _base(spec, grid, varied)
-    # The values of the presets and files that points choose themselves.
+    # Add the values of the presets and files that individual points select.
     for name, layers_of in (("preset", base.presets), ("file", base.files)):
         chosen = [point[name] for point in points if name in point]
         for choice in dict.fromkeys([*chosen, *columns.get(name, ())]):
@@ -67,9 +69,10 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
 
 
 def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, Any]]:
-    """Yield the values below those of the points, without the defaults that depend on them.
+    """Yield the values that all points start from, without defaults that depend on the point.
 
-    Layers are merged, except for those that points can replace and those below a built-in scenario.
+    The layers are merged, except for layers that points can replace and layers below a built-in
+    scenario.
     """
     base, known = spec.base, spec.known
     in_grid = {*grid.keys} if len(grid) else varied
@@ -90,9 +93,9 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
 
 
 def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
-    """Return what determines the keys behind settings, or nothing if no setting is used.
+    """Return the values that determine the keys controlled by settings, or {} without settings.
 
-    Such a key depends on the order of the layers, so each layer is listed by itself.
+    Such a key depends on the order of the layers, so each layer is listed separately.
     """
     layers = [layer.values for layer in base.all_layers()]
     if not any(map(is_setting, {*map(scenario_key, varied)}.union(*layers))):
@@ -107,8 +110,7 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
 
 
 def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
-    """Yield the keys that layers give, with the value as `comparable_value` returns it and the
-    number of its layer, from 1."""
+    """Yield each key that the layers set, its `comparable_value`, and its layer's number from 1."""
     merged = merge_layers(layers)
     for key, value in merged.values.items():
         if key in merged and key not in _ELSEWHERE:
@@ -116,7 +118,7 @@ def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple
             comparable = comparable_value(key, value, layer.source, layer.folder, known)
             is_below = key == _LOSS and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
             if is_below and names_file(_LATENCY, merged.values[_LATENCY]):
-                # The loss measured by a ping file replaces one that a lower layer gives.
+                # The loss measured in a ping file overrides a loss that is set in a lower layer.
                 comparable = {f"below {_LATENCY}": value}
             yield key, comparable, merged.rank[key]
 
@@ -129,9 +131,9 @@ def fingerprint(parts: Identity) -> str:
 def differences(
     first: Identity, other: Identity, places: tuple[str, str] = ("here", "there")
 ) -> list[str]:
-    """Return the differences between two identities, one line each.
+    """Return one line for each difference between two identities.
 
-    `places` says where each of the two is, such as "in wan.db" and "now".
+    `places` labels the two identities in these lines, for example "in wan.db" and "now".
     """
     lines = []
     for name in dict.fromkeys((*first, *other)):

@@ -1,4 +1,4 @@
-"""Reads the tables of a sweep's spec and checks each of them."""
+"""Reads and checks the tables of a sweep file."""
 
 from __future__ import annotations
 
@@ -48,15 +48,18 @@ _ONLY_SPEC = (
 _KEYS = (*TOP_KEYS, *_ONLY_SPEC)
 
 Explicit = tuple[str | None, dict[str, Any]]
-"""A [[point]]: its name or None, and its values by key."""
+"""One [[point]] table, as its name (or None) and its values by key."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SpecParts:
-    """The checked parts of a spec.
+    """The validated parts of a sweep file.
 
-    The last of the `axes` varies fastest; `points` are those of [[point]]; `known` has the contents
-    of all files that a value names. `codes` are the loaded strategies, which are never stored.
+    Attributes:
+        axes: The axes of the grid. The last axis varies fastest.
+        points: The [[point]] tables.
+        known: The contents of all data files that values refer to.
+        codes: The loaded code of strategies, which is never stored in a results file.
     """
 
     name: str
@@ -74,7 +77,7 @@ class SpecParts:
 
 
 def is_scenario(tables: Mapping[str, Any]) -> bool:
-    """Return whether tables are those of a scenario file, which has keys that a spec has not."""
+    """Return whether the tables come from a scenario file instead of a sweep file."""
     return not any(name in _ONLY_SPEC for name in tables) and any(
         name in TABLES or name in ("preset", "strategy", SETTINGS) or is_setting(whole_key(name))
         for name in tables
@@ -82,14 +85,14 @@ def is_scenario(tables: Mapping[str, Any]) -> bool:
 
 
 class SpecParser:
-    """Reads the tables of a spec, or of a scenario file to vary with -P and -L."""
+    """Reads the tables of a sweep file, or of a scenario file that is varied with -P and -L."""
 
     def __init__(self, tables: Mapping[str, Any], source: str | None, folder: Path) -> None:
         self.tables = Origin(None, source).table(tables)
         self.is_scenario = is_scenario(tables)
         for name in () if self.is_scenario else tables:
             if name not in _KEYS:
-                problem = unknown_key(name, _KEYS, "a spec")
+                problem = unknown_key(name, _KEYS, "a sweep file")
                 if name in KEYS or name in TABLES or name in (*BASE_KEYS, "strategy"):
                     problem = "unknown key; keys of a scenario belong in [base]"
                 raise InputError(problem, key=str(name), source=source)
@@ -99,7 +102,7 @@ class SpecParser:
     def parts(
         self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None = None
     ) -> SpecParts:
-        """Read all parts; the arguments are those of `Spec.from_dict`. Raises InputError."""
+        """Read all parts, or raise InputError. `Spec.from_dict` describes the arguments."""
         base = self.tables if self.is_scenario else self.tables.get("base")
         with of_preset(base.get("preset") if isinstance(base, Mapping) else None):
             return self._parts(overrides, axes, under)
@@ -153,8 +156,11 @@ class SpecParser:
         )
 
     def _top(self, base: Base, over: Layers) -> dict[str, Any]:
-        """Return the name, seed and trials: from the options, else from the spec. Without those,
-        the seed and trials are those of the file or preset that [base] names."""
+        """Return the name, the seed and the number of trials.
+
+        Options take precedence over the sweep file. If neither sets the seed or the trials, these
+        come from the file or preset that [base] names.
+        """
         top = asdict(Top())
         preset, file = base.source_layers(base.sources)
         own = Layer(self.source, self.folder, self.tables)
@@ -165,7 +171,11 @@ class SpecParser:
         return top
 
     def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
-        """Replace the axes of the spec that the command line gives again, and append its others."""
+        """Combine the axes of the sweep file with the axes from the command line.
+
+        An axis from the command line replaces the file's axis for the same key, or else is
+        appended.
+        """
         both = list(written)
         for axis in (_from_folder(given, self.folder) for given in axes):
             (key,) = axis.keys
@@ -173,7 +183,7 @@ class SpecParser:
             if at < len(both) and both[at].source != self.source:
                 raise InputError("is given twice", key=key, source=axis.source)
             if at < len(both) and both[at].keys != axis.keys:
-                problem = f"varies together with other keys in {self.source or 'the spec'}"
+                problem = f"varies together with other keys in {self.source or 'the sweep'}"
                 raise InputError(f"{problem}; remove it there", key=key, source=axis.source)
             both[at : at + 1] = [axis]
         swept: dict[str, tuple[int, str]] = {}
@@ -202,7 +212,7 @@ class SpecParser:
         return points
 
     def _check_over(self, over: Layers, varied: set[str], base: Base) -> None:
-        """Raise InputError for a -p option of a key that varies: it would have no effect."""
+        """Raise InputError if a -p option sets a key that varies, since it would have no effect."""
         vary = {*map(layer_key, varied)}
         behind = keys_behind(base.all_layers())
         for layer in over:
@@ -222,7 +232,7 @@ class SpecParser:
                     raise InputError(problem, key=key, source=layer.source)
 
     def _known(self, base: Base, axes: Sequence[Axis], points: Sequence[Explicit]) -> ParsedFiles:
-        """Read all files that the spec names, and return the contents of those with latencies."""
+        """Read all files that the sweep names, and return the contents of the latency files."""
         base.read_sources(axes, (values for _, values in points))
         known: ParsedFiles = {}
         for layer in base.all_layers():
@@ -235,8 +245,10 @@ class SpecParser:
 
 
 def _from_folder(axis: Axis, folder: Path) -> Axis:
-    """Make the file names in the axis of an option relative to the spec's folder, so that the axis
-    is the same in a copy of that folder."""
+    """Make the file names in a -L axis relative to the folder of the sweep file.
+
+    The axis then stays the same if the folder is copied or moved.
+    """
 
     def named(value: Any) -> Any:
         if isinstance(value, str):
@@ -267,6 +279,6 @@ def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
 
 
 def varying_key_error(key: str, value: object, source: str | None, spec: str | None) -> InputError:
-    """Return the error for a source that gives one value to a key that varies in a spec."""
-    problem = f"value {show(value)}: the key varies in {spec or 'the spec'}; use -L {key}=... to "
+    """Return the error for an attempt to give a single value to a key that the sweep varies."""
+    problem = f"value {show(value)}: the key varies in {spec or 'the sweep'}; use -L {key}=... to "
     return InputError(f"{problem}replace its values", key=key, source=source)

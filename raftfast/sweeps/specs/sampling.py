@@ -1,4 +1,4 @@
-"""[sample]: random points, or a Latin hypercube, as one axis of a sweep.
+"""The [sample] table, which draws random points or a Latin hypercube as one axis of a sweep.
 
 All draws come from `random.Random.random`, whose sequence is the same in every version of Python.
 Each key has its own generator, seeded with its name and the seed, so that adding a key does not
@@ -23,10 +23,10 @@ _FORMS = "{ low = 0, high = 1 }, { log = [1, 100] }, { int = [3, 9] } or { choic
 
 
 def read_sample(sample: object, source: str | None) -> Axis:
-    """Draw the values of [sample] and return them as an axis. Raises InputError.
+    """Draw the values of [sample] and return them as an axis.
 
     For a Latin hypercube, the range of each key is divided into as many equal parts as there are
-    points, and each part has one value.
+    points, and one value is drawn from each part. Raises InputError if the table is invalid.
     """
     at = Origin("sample", source)
     sample = at.table(sample, "[sample]", _KEYS)
@@ -64,7 +64,10 @@ def _shares(method: str, points: int, random: Random) -> list[float]:
 
 
 def _reader(key: str, spec: object, at: Origin) -> Callable[[float], Any]:
-    """Return a function from a number in [0, 1) to a value of a key. Raises InputError."""
+    """Return a function that maps a number in [0, 1) to a value of the key.
+
+    Raises InputError if `spec` does not describe a valid range or choice.
+    """
 
     def both(ends: object, expected: str, above: float = -math.inf) -> tuple[Any, Any]:
         if (

@@ -1,7 +1,8 @@
-"""The spec of a sweep: what all points share, what varies, and the scenario of each point.
+"""The definition of a sweep: what all points share, what varies, and the scenario of each point.
 
-`parser` reads the tables of a spec: [base] with `base`, lists and ranges with `axes`, [sample] with
-`sampling`. `grid` numbers the points. Nothing is simulated here.
+The module `parser` reads the tables of a sweep file. It uses `base` for [base], `axes` for lists
+and ranges, and `sampling` for [sample]. The module `grid` numbers the points. None of these modules
+simulates anything.
 """
 
 from __future__ import annotations
@@ -56,17 +57,25 @@ __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "te
 _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
 _TRIED_MAX = 20
-_BUILT_MAX = 1 << 17  # structs that are kept of each table, mostly of some hundred bytes
+# The maximum number of cached structs per table. Most take a few hundred bytes.
+_BUILT_MAX = 1 << 17
 _TABLES = [field.name for field in fields(Simulated) if field.name != "seed"]
 
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """One point of a sweep: its number from 0, its name or None, and the values it sets.
+    """One combination of values in a sweep.
 
-    `values` maps keys to values as a scenario file has them; the keys may include "preset", "file"
-    and "under". A [[point]] may leave out keys that vary elsewhere; `Spec.effective_values` returns
-    the values of all of them.
+    Attributes:
+        index: The number of the point, from 0.
+        name: The name that a [[point]] table gives the point, or None.
+        values: The values that the point sets, written as in a scenario file. The keys may include
+            "preset", "file" and "under". A [[point]] table may omit keys that vary elsewhere.
+            `Spec.effective_values` includes those keys, too.
+
+    Example:
+        >>> Spec.from_dict({"sweep": {"cluster.nodes": [3, 5]}}).point(1)
+        Point(index=1, name=None, values={'cluster.nodes': 5})
     """
 
     index: int
@@ -75,10 +84,10 @@ class Point:
 
 
 class Spec:
-    """The spec of a sweep: `size` points, each a scenario. Immutable.
+    """The immutable definition of a sweep, which has `size` points with one scenario each.
 
-    Create one with `load`, `from_dict` or `from_resolved`. These check the spec itself; `validate`
-    checks the scenario of every point.
+    Create a `Spec` with `load`, `from_dict` or `from_resolved`. These methods check the structure
+    of the sweep, and `validate` checks the scenario of every point.
 
     Example:
         >>> Spec.from_dict({"sweep": {"cluster.nodes": [3, 5, 7]}}).point(1).values
@@ -90,31 +99,33 @@ class Spec:
         self.name = parts.name
         """The name of the sweep, or an empty string."""
         self.source = parts.base.source
-        """The name of the spec in errors: its file, as it was given, or None."""
+        """The name of the sweep in error messages. This is the path of its file as given, or
+        None."""
         self.seed = parts.seed
-        """The random seed. By default, it comes from the file or preset that [base] names, or else
-        it is 1."""
+        """The random seed. It defaults to the seed of the file or preset that [base] names, or to
+        1."""
         self.trials = parts.trials
-        """The trials of each point, before [adaptive] adds any; the default is as for `seed`, else
-        10,000."""
+        """The number of trials of each point, before [adaptive] adds any. It defaults to the number
+        in the file or preset that [base] names, or to 10,000."""
         self.common_random_numbers = parts.common_random_numbers
-        """Whether all points use the seed of the sweep. Otherwise the seed of a point is a function
-        of that seed and the point's values."""
+        """Whether all points use the seed of the sweep. Otherwise each point's seed is derived from
+        the sweep's seed and the point's values."""
         self.adaptive = parts.adaptive
-        """The rule for adding trials to a point; None if no trials are added."""
+        """The rule for adding trials to a point, or None if no trials are added."""
         self.is_scenario = parts.base.is_scenario
-        """Whether it was read from a scenario file, so that only options say what varies."""
+        """Whether the sweep was read from a scenario file, so that only options define what
+        varies."""
         self._base = parts.base
         self._grid = Grid(parts.axes, parts.excludes, parts.base.source)
         self._is_valid = False
         self._last: Scenario | None = None
         self._comparable: dict[tuple[str, str], Any] = {}
         if self.size > POINTS_MAX:
-            problem = f"{self.size:,} points with those of the grid; at most {POINTS_MAX:,}"
+            problem = f"{self.size:,} points including the grid; the limit is {POINTS_MAX:,}"
             raise InputError(problem, key="point", source=self.source)
 
     def __repr__(self) -> str:
-        """One line for a reader; `to_dict` returns the spec in full."""
+        """Return a one-line description. `to_dict` returns the full definition."""
         varied = ", ".join(self.keys)
         return f"<Spec {self.name!r}: {self.size} points over {varied}, {self.trials} trials each>"
 
@@ -127,18 +138,28 @@ class Spec:
         preset: str | None = None,
         under: str | None = None,
     ) -> Spec:
-        """Read the spec in a TOML file, or a scenario file, in which only `axes` vary.
+        """Read a sweep file, or read a scenario file and vary it along `axes`.
 
-        preset: the name of a preset for the keys that a scenario file does not have, instead of the
-            file's own preset.
-        The other arguments are those of `from_dict`. File names in the file are relative to its
-        folder, those in overrides and axes to the working directory. Raises InputError, one line,
-        for an invalid file.
+        File names inside the file are relative to its folder. File names in `overrides` and in the
+        results of `parse_list` are relative to the working directory.
+
+        Args:
+            path: The path of the TOML file.
+            overrides: Strings of the form "KEY=VALUE", as for `from_dict`.
+            axes: Additional or replacement axes, as for `from_dict`.
+            preset: For a scenario file, a preset to use instead of the file's own preset.
+            under: The name of a built-in scenario for all points, as for `from_dict`.
+
+        Returns:
+            The sweep.
+
+        Raises:
+            InputError: The file is unreadable or invalid.
         """
-        tables = read_toml(path, what="a scenario or a sweep's spec")
+        tables = read_toml(path, what="a scenario or a sweep file")
         if preset is not None:
             if not is_scenario(tables):
-                problem = "cannot be combined with a spec; set preset in its [base]"
+                problem = "cannot be combined with a sweep file; set preset in its [base]"
                 raise InputError(problem, key="--preset")
             tables["preset"] = preset
         folder = Path(os.path.abspath(path)).parent
@@ -154,32 +175,56 @@ class Spec:
         axes: Sequence[Axis] = (),
         under: str | None = None,
     ) -> Spec:
-        """Read a spec from tables as a TOML file has them.
+        """Create a sweep from a dict with the same structure as a sweep file.
 
-        source: the name of the spec in errors.
-        folder: where the files are that the spec names.
-        overrides: "KEY=VALUE" as for -p. They replace keys of [base], and `name`, `seed` and
-            `trials` of the spec; a key that varies cannot be overridden.
-        axes: results of `parse_range` and `parse_list`. An axis replaces the axis of the same key
-            in [sweep], in its place; others follow those of the spec and vary faster.
-        under: the name of a built-in scenario for all points, instead of the one in [base].
-        Raises InputError for an invalid spec, and for one in which nothing varies.
+        Args:
+            tables: The contents of the sweep file.
+            source: The name of the sweep in error messages.
+            folder: The folder that file names in `tables` are relative to.
+            overrides: Strings of the form "KEY=VALUE", as for -p. They replace keys of [base], or
+                the sweep's `name`, `seed` and `trials`. A key that varies cannot be overridden.
+            axes: Axes such as `parse_range` and `parse_list` return. If [sweep] has the same key,
+                the axis takes its place. Other axes are appended, and so vary faster.
+            under: The name of a built-in scenario for all points. It replaces `under` in [base].
+
+        Returns:
+            The sweep.
+
+        Raises:
+            InputError: The sweep is invalid, or nothing varies in it.
         """
         parser = SpecParser(tables, source, Path(os.path.abspath(folder)))
         return cls(parser.parts(overrides, axes, under))
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:
-        """Read what `to_dict` returned, on any machine: no other file is read. Raises
-        InputError."""
+        """Restore a sweep without reading any file, so that this works on any machine.
+
+        Args:
+            stored: The result of `to_dict`.
+
+        Returns:
+            The sweep.
+
+        Raises:
+            InputError: `stored` is not a valid result of `to_dict`.
+        """
         from .stored import from_stored
 
         return cls(from_stored(stored))
 
     def replace(self, *, seed: int | None = None, trials: int | None = None) -> Spec:
-        """Return the same spec with another seed, or another number of trials.
+        """Return a copy of the sweep with another seed or number of trials.
 
-        Raises InputError for an invalid number, and for a seed if `seed` varies in the spec.
+        Args:
+            seed: The new seed, or None to keep the current seed.
+            trials: The new number of trials of each point, or None to keep the current number.
+
+        Returns:
+            The changed copy.
+
+        Raises:
+            InputError: A number is invalid, or a seed is given although the sweep varies `seed`.
         """
         if seed is not None and "seed" in self.keys:
             raise varying_key_error("seed", seed, None, self.source)
@@ -190,9 +235,16 @@ class Spec:
         return Spec(replace(self.parts, **changes))
 
     def with_strategy(self, strategy: object) -> Spec:
-        """Return the same spec with one strategy for all points: see `Scenario.with_strategy`.
+        """Return a copy of the sweep in which all points use the given strategy.
 
-        Raises InputError for an invalid strategy, and if the strategy varies in the spec.
+        Args:
+            strategy: The strategy, as for `Scenario.with_strategy`.
+
+        Returns:
+            The changed copy.
+
+        Raises:
+            InputError: The strategy is invalid, or the sweep varies the strategy.
         """
         from ...scenarios.strategy_code import loaded
 
@@ -204,11 +256,25 @@ class Spec:
         return Spec(replace(self.parts, base=replace(self._base, over=over), codes=codes))
 
     def with_code(self, codes: Mapping[str, Code]) -> Spec:
-        """Return the same spec with the code that its strategies refer to, by these references."""
+        """Return the sweep with the code of its strategies attached.
+
+        Args:
+            codes: The loaded code, by the reference with which a strategy names it.
+
+        Returns:
+            A changed copy, or this sweep if `codes` is empty.
+        """
         return Spec(replace(self.parts, codes=codes)) if codes else self
 
     def with_presets_of(self, other: Spec) -> Spec:
-        """Return the same spec with its presets as they were when `other` was made."""
+        """Return a copy of the sweep that uses another sweep's versions of its presets.
+
+        Args:
+            other: A sweep that may have been created before a preset changed.
+
+        Returns:
+            The changed copy.
+        """
         layers = {layer.source: layer for layer in other.parts.base.all_layers()}
         presets = {source: layers[source] for source in layers if is_preset(source)}
         return Spec(replace(self.parts, base=self.parts.base.with_layers(presets)))
@@ -223,12 +289,23 @@ class Spec:
 
     @cached_property
     def keys(self) -> tuple[str, ...]:
-        """The keys that vary: those of the axes in order, then those that only a [[point]] sets."""
+        """The keys that vary. The keys of the axes come first, then keys that only a [[point]]
+        sets."""
         explicit = (key for _, values in self.parts.points for key in values)
         return tuple(dict.fromkeys((*self._grid.keys, *explicit)))
 
     def point(self, index: int) -> Point:
-        """Return a point by its number. Raises IndexError if there is none."""
+        """Return one point of the sweep.
+
+        Args:
+            index: The number of the point, from 0.
+
+        Returns:
+            The point, with the values that it sets.
+
+        Raises:
+            IndexError: The sweep has no such point.
+        """
         if not 0 <= index < self.size:
             raise IndexError(f"point {index} of {self.size}")
         if index < len(self._grid):
@@ -237,14 +314,26 @@ class Spec:
         return Point(index, name, dict(values))
 
     def points(self) -> Iterator[Point]:
-        """Yield all points in order."""
+        """Iterate over all points.
+
+        Returns:
+            An iterator over the points, in order.
+        """
         return map(self.point, range(self.size))
 
     def effective_values(self, index: int) -> dict[str, Any]:
-        """Return the value that every key of `keys` has at a point, whether or not it sets it.
+        """Return the value of every varying key at a point, even if the point does not set it.
 
-        Values are as a scenario file has them; None for an unset key, and without a preset, a file
-        or a built-in scenario. Raises the errors of `scenario`.
+        Args:
+            index: The number of the point, from 0.
+
+        Returns:
+            The value of each of `keys`, written as in a scenario file. The value is None for an
+                unset key, including "preset", "file" and "under" if the point has none.
+
+        Raises:
+            IndexError: The sweep has no such point.
+            InputError: The point's scenario is needed and is invalid.
         """
         own = self.point(index).values
         if all(key in own for key in self.keys):
@@ -255,7 +344,7 @@ class Spec:
         for key in self.keys:
             if key in own or key in BASE_KEYS:
                 values[key] = own.get(key, sources.get(key))
-            elif key == "seed":  # That of the scenario may be derived from the point's values.
+            elif key == "seed":  # The scenario's seed may be derived from the point's values.
                 values[key] = self.seed
             else:
                 scenario = scenario or self.scenario(index)
@@ -266,15 +355,23 @@ class Spec:
         return values
 
     def in_force(self, index: int) -> dict[str, Any]:
-        """The earlier name of `effective_values`."""
+        """Call `effective_values`. This is the deprecated name of that method."""
         warn_renamed("Spec.in_force", "Spec.effective_values")
         return self.effective_values(index)
 
     def scenario(self, index: int) -> Scenario:
-        """Return the scenario of a point, with its seed and `trials`.
+        """Return the scenario of a point.
 
-        Raises IndexError if there is no such point, and InputError for an invalid scenario: one
-        line with the spec, the key, the value, and the point with its values.
+        Args:
+            index: The number of the point, from 0.
+
+        Returns:
+            The scenario, with the point's seed and the sweep's number of trials.
+
+        Raises:
+            IndexError: The sweep has no such point.
+            InputError: The scenario is invalid. The message names the sweep file, the key, its
+                value, and the point with its values.
         """
         point = self.point(index)
         try:
@@ -283,9 +380,16 @@ class Spec:
             raise self._point_error(point, error) from None
 
     def simulated(self, index: int) -> Simulated:
-        """Return what is simulated at a point of a valid spec, as `scenario` has it.
+        """Return the parts of a point's scenario that the simulator needs.
 
-        This is much faster, as points share most tables with others.
+        This is much faster than `scenario`, because points share most of their tables. The sweep
+        must be valid.
+
+        Args:
+            index: The number of the point, from 0.
+
+        Returns:
+            The seed and the tables, with the same values as in `scenario`.
         """
         if index >= len(self._grid):
             return self.scenario(index)
@@ -298,7 +402,15 @@ class Spec:
         return Simulated(seed, *tables)  # type: ignore[arg-type]
 
     def table(self, name: str, index: int) -> Any:
-        """Return one table of `simulated`, such as "timeouts", without building the others."""
+        """Return one table of a point's scenario, from the cache if possible.
+
+        Args:
+            name: The name of the table, such as "timeouts".
+            index: The number of the point, from 0.
+
+        Returns:
+            The same table as in `simulated`.
+        """
         if index < len(self._grid):
             place, built = self._tables[_TABLES.index(name)]
             if (table := built.get(place(self._grid.positions(index)))) is not None:
@@ -306,15 +418,26 @@ class Spec:
         return getattr(self._with_tables_kept(index), name)
 
     def distinct_points(self, table: str) -> list[int]:
-        """Return some points, in order, among which a table has all of its values."""
+        """Return a subset of the points that covers every variant of one table.
+
+        Args:
+            table: The name of a scenario table, such as "timeouts".
+
+        Returns:
+            The numbers of the points, in ascending order.
+        """
         return self._first_points([self._axes_of([table])])
 
     def strategy_points(self) -> list[int]:
-        """Return some points, in order, among which all strategies and detectors occur."""
+        """Return a subset of the points that covers every strategy and failure detector.
+
+        Returns:
+            The numbers of the points, in ascending order.
+        """
         return self._first_points([self._axes_of([STRATEGY, FORMULA, "timeouts.detector"])])
 
     def _check_parameters(self) -> None:
-        """Raise InputError for a parameter that varies, or is set by -p, and that no point uses."""
+        """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
         all_keys = (*self.keys, *(key for layer in self._base.over for key in layer.values))
         for key in filter(is_parameter, all_keys):
             name = key.removeprefix(f"{PARAMETERS}.")
@@ -325,21 +448,24 @@ class Spec:
                 raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
 
     def _with_tables_kept(self, index: int) -> Scenario:
-        """Return the scenario of a point, and keep its tables for the points that share them."""
+        """Return the scenario of a point, and cache its tables for other points that share them."""
         scenario = self.scenario(index)
         if index < len(self._grid):
             positions = self._grid.positions(index)
             for table, (place, built) in zip(_TABLES, self._tables, strict=True):
-                # With places, each network has a matrix of its own, which can take megabytes.
+                # Do not cache a network with places, because its latency matrix can take megabytes.
                 if len(built) < _BUILT_MAX and not (table == "network" and scenario.network.places):
                     built[place(positions)] = getattr(scenario, table)
         return scenario
 
     @cached_property
     def _tables(self) -> list[tuple[Callable[[Sequence[int]], Any], dict[Any, Any]]]:
-        """For each table: a function that picks a point's positions on the axes that decide the
-        table, and the structs that were built so far, by these positions."""
-        # The network depends on the cluster only through places, and is not kept then.
+        """The cache of each scenario table, as a key function and a dict of the structs built so
+        far.
+
+        The key function selects a point's positions on the axes that affect the table.
+        """
+        # The network depends on the cluster only if it has places, and then it is not cached.
         sources = {table: source for source, table in DEPENDENT.items() if table != "network"}
         deciding = (self._axes_of({table, sources.get(table, table)}) for table in _TABLES)
         return [(itemgetter(*axes) if axes else len, {}) for axes in deciding]
@@ -347,7 +473,15 @@ class Spec:
     def swept_values(
         self, points: Sequence[int], convert: Callable[[Any], Any]
     ) -> dict[str, list[Any]]:
-        """Return the `effective_values` of many points by key, each passed through `convert`."""
+        """Return the `effective_values` of many points at once.
+
+        Args:
+            points: The numbers of the points.
+            convert: A function that is applied to each value.
+
+        Returns:
+            For each varying key, a list with its converted value at each of the points.
+        """
         if self.parts.points or not points:
             rows = [*map(self.effective_values, points)]
             return {key: [convert(row[key]) for row in rows] for key in self.keys}
@@ -359,7 +493,8 @@ class Spec:
         return values
 
     def _scenario(self, values: Mapping[str, Any]) -> Scenario:
-        """Build the scenario of a point from the last one, which is mostly its neighbour."""
+        """Build a point's scenario, reusing parts of the previous scenario, which is usually
+        similar."""
         *below, own = self._base.layers(values)
         top = {**own.values, "seed": self._seed(values), "trials": self.trials}
         layers = (*below, Layer(own.source, own.folder, top))
@@ -371,7 +506,14 @@ class Spec:
     def validate(self, progress: Progress | None = None) -> None:
         """Check the scenario of every point, so that a sweep does not fail halfway.
 
-        A second call returns at once. Raises the error of `scenario` for the first invalid point.
+        After a successful check, further calls return immediately.
+
+        Args:
+            progress: A function that is called regularly with the number of points checked so far
+                and the total number of points.
+
+        Raises:
+            InputError: A point is invalid. The error describes the first invalid point.
         """
         for index in self._reporting(() if self._is_valid else self._to_check(), progress):
             self._with_tables_kept(index)
@@ -380,11 +522,19 @@ class Spec:
         self._is_valid = True
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
-        """Return the spec without combinations that are refused, though each value is valid by
-        itself, and a line for each that says why.
+        """Exclude the points whose values are valid individually but conflict with each other.
 
-        An election timeout, for instance, may be too short for some of the heartbeat intervals.
-        Raises the error of `scenario` for points that are invalid for another reason.
+        For example, an election timeout may be too short for some of the heartbeat intervals.
+
+        Args:
+            progress: A function that receives the progress, as for `validate`.
+
+        Returns:
+            The sweep without these points, and one line for each of them that explains the
+                conflict.
+
+        Raises:
+            InputError: A point is invalid for another reason.
         """
         with suppress(InputError):
             self.validate(progress)
@@ -398,7 +548,7 @@ class Spec:
                 if not self._is_conflict(point):
                     raise self._point_error(point, error) from None
                 excludes.append(point.values)
-                # The options gave the values, not the file that the error names.
+                # Leave out the error's source: it names the file, but the values came from options.
                 reasons.append(f"{_shown(point)}: {InputError(error.problem, key=error.key)}")
         spec = Spec(replace(self.parts, excludes=(*self.parts.excludes, *excludes)))
         spec._check_parameters()
@@ -406,16 +556,17 @@ class Spec:
         return spec, reasons
 
     def _to_check(self) -> Sequence[int]:
-        """Return points in order; if all of them are valid, so are the others.
+        """Return a sorted subset of the points whose validity implies that all points are valid.
 
-        Each rule concerns the values of few keys. Of the points in which these are the same, it is
-        enough to check the first.
+        Each validation rule depends on only a few keys. If several points have the same values for
+        these keys, it is enough to check the first point.
         """
         each_axis = {(i,) for i in range(len(self._grid.axes))}
         return self._first_points(each_axis | {*map(self._axes_of, CHECKS.values())})
 
     def _first_points(self, groups: Iterable[tuple[int, ...]]) -> list[int]:
-        """Return the first point with each combination of each group of axes, and all [[point]]."""
+        """Return the first point for each combination within each group of axes, and every
+        [[point]]."""
         import numpy as np
 
         firsts = map(self._grid.first_points, groups if self._grid.axes else ())
@@ -432,22 +583,23 @@ class Spec:
         )
 
     def _named_in_checks(self, key: str) -> set[str]:
-        """Return the names by which `CHECKS` refers to a key, and "under" if all rules concern it.
+        """Return the names under which `CHECKS` may refer to a key.
 
-        A setting sets times in two tables, and so does a strategy.
+        The names include "under" if the key affects a built-in scenario, and thus every rule. A
+        setting or a strategy can set times in both [timeouts] and [protocol].
         """
         whole = scenario_key(key)
         names = {whole, whole.rpartition(".")[0]}
         sets_others = is_setting(whole) or whole in (STRATEGY, FORMULA)
         if sets_others:
             names |= {"timeouts", "protocol", "protocol.priority"}
-        # The events of a built-in scenario depend on these.
+        # The events of a built-in scenario depend on these keys.
         decides = sets_others or whole in builtin.DECIDING_KEYS
         has_builtin = self._base.sources.under is not None or "under" in self.keys
         return names | {"under"} if has_builtin and decides else names
 
     def _reporting(self, points: Sequence[int], progress: Progress | None) -> Iterator[int]:
-        """Yield points, and report the progress among all of the spec."""
+        """Yield the given points, and report the progress relative to all points of the sweep."""
         for number, index in enumerate(points):
             if progress is not None and number % _PROGRESS_EVERY == 0:
                 progress(index, self.size)
@@ -456,9 +608,11 @@ class Spec:
             progress(self.size, self.size)
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the spec, ready for JSON, with the contents of all presets and files it uses.
+        """Return the full definition of the sweep, including all presets and files that it uses.
 
-        `from_resolved` turns it back into an equal spec. The order of keys matters: keep it.
+        Returns:
+            A dict that can be written as JSON, and from which `from_resolved` restores an equal
+                sweep. The order of its keys matters and must be preserved.
         """
         from .stored import to_stored
 
@@ -466,27 +620,38 @@ class Spec:
 
     @cached_property
     def identity(self) -> identity.Identity:
-        """All that determines the results; see `fingerprint`. Raises InputError for an unreadable
-        file."""
+        """Everything that determines the results, which `fingerprint` hashes.
+
+        Raises InputError if a file that the sweep names is unreadable.
+        """
         return identity.identity(self.parts, self._grid)
 
     def fingerprint(self) -> str:
-        """Return a SHA-256, in hex, of all that determines the results of a trial.
+        """Return a hash of everything that determines the results of the trials.
 
-        Names and the number of trials are not part of it, so that a sweep can add trials to results
-        with the same fingerprint.
+        Names and the number of trials are not included, so a sweep can add trials to existing
+        results with the same fingerprint.
+
+        Returns:
+            A SHA-256 in hexadecimal.
         """
         return identity.fingerprint(self.identity)
 
     def differences(self, other: Spec, places: tuple[str, str] = ("here", "there")) -> list[str]:
-        """Return what differs in the identities of two specs, one line each.
+        """Describe the differences between two sweeps that affect their results.
 
-        `places` says where this spec and the other one are. Equal fingerprints give an empty list.
+        Args:
+            other: The sweep to compare with.
+            places: The labels for this sweep and for the other sweep in the descriptions.
+
+        Returns:
+            One line for each difference. The list is empty if the fingerprints are equal.
         """
         return identity.differences(self.identity, other.identity, places)
 
     def _seed(self, values: Mapping[str, Any]) -> int:
-        """Return the seed of a point: the sweep's, or a hash of that and the point's values."""
+        """Return a point's seed, which is the sweep's seed or a hash of it and the point's
+        values."""
         seed: int = checked("seed", values["seed"], self.source) if "seed" in values else self.seed
         if self.common_random_numbers:
             return seed
@@ -494,9 +659,9 @@ class Spec:
         return int(digest([seed, others])[:16], 16)  # The first 64 bits.
 
     def _comparable_value(self, key: str, value: Any) -> Any:
-        """Return a value as in the fingerprint, so that equal specs give their points equal seeds.
+        """Normalise a value as for the fingerprint, so that equal sweeps derive equal seeds.
 
-        The contents of a file are hashed once, not for every point.
+        The contents of a file are hashed only once, instead of once for every point.
         """
         if type(value) in (int, float, bool):
             return value
@@ -507,7 +672,7 @@ class Spec:
         return self._comparable[at]
 
     def _point_error(self, point: Point, error: InputError) -> InputError:
-        """Add the point to an error, and the option that gave the wrong value."""
+        """Return the error with the point added, and with the option that gave the wrong value."""
         source = error.source
         for axis in self.parts.axes:
             keys = tuple(map(scenario_key, axis.keys))
@@ -521,8 +686,10 @@ class Spec:
         return InputError(problem, key=error.key, source=source)
 
     def _is_conflict(self, point: Point) -> bool:
-        """Return whether an invalid point is a combination of values that are valid by themselves:
-        for at least two axes, another value of that axis alone makes the point valid."""
+        """Return whether a point is invalid only because of the combination of its values.
+
+        This is the case if at least two axes can each make the point valid by changing alone.
+        """
 
         def is_valid(values: Mapping[str, Any]) -> bool:
             try:
@@ -539,24 +706,24 @@ class Spec:
 
 
 def _shown(point: Point) -> str:
-    """The values of a point, for a message."""
+    """Format the values of a point for a message."""
     values = ", ".join(f"{key} = {show(value)}" for key, value in point.values.items())
     values = values or "[base] unchanged"
     return values if len(values) <= _SHOWN_MAX else values[: _SHOWN_MAX - 3] + "..."
 
 
 def template() -> str:
-    """Return the text of an example spec, with comments that explain what else can be set."""
+    """Return an example sweep file, with comments that explain what else can be set."""
     return (resources.files(__package__) / "template.toml").read_text(encoding="utf-8")
 
 
 def needed_columns(spec: Spec) -> tuple[str, ...]:
-    """Return the columns of a point's row that `has_enough` takes."""
+    """Return the names of the columns whose values `has_enough` needs."""
     return ("trials", *(spec.adaptive.columns if spec.adaptive else ()))
 
 
 def has_enough(spec: Spec, trials: int, *cells: float | None) -> bool:
-    """Return whether a point needs no more trials; the arguments are its `needed_columns`."""
+    """Return whether a point needs no more trials, given the values of its `needed_columns`."""
     if trials < spec.trials:
         return False
     return spec.adaptive is None or spec.adaptive.is_enough(trials, *cells)

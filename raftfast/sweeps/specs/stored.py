@@ -1,4 +1,4 @@
-"""Specs in results files: stored with the contents of all files they name."""
+"""Converts a sweep to and from its stored form, which includes the contents of all its files."""
 
 from __future__ import annotations
 
@@ -27,21 +27,22 @@ from .base import Base, BaseSources
 from .parser import SpecParts
 
 FORMAT = 1
-"""The version of the stored form."""
+"""The version of the form in which results files store a sweep's definition."""
 
 _SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
-"""The parts of a spec that are stored as they are."""
+"""The fields of `SpecParts` that are stored without conversion."""
 
 # Limits for untrusted files.
 _CONTAINERS_MAX = 1 << 21
-"""Lists and tables: each takes some hundred bytes of memory, but as few as three in the file."""
+"""The maximum number of lists and tables. Each takes a few hundred bytes of memory, but as little
+as three bytes in the file."""
 
 TEXT_MAX = 1 << 20
-"""Characters in one string, which may be shown in a table or an error."""
+"""The maximum number of characters in a string, since any string may appear in the output."""
 
 _DEPTH_MAX = 60
-"""Levels of nesting, so that recursive functions do not run out of stack. Nested mixtures need some
-thirty."""
+"""The maximum nesting depth, which keeps recursive functions from overflowing the stack. Nested
+mixture distributions need about thirty levels."""
 
 
 class _Layer(Struct):
@@ -62,11 +63,13 @@ class _Point(Struct):
 
 
 class _StoredSpec(Struct, kw_only=True):
-    """The stored form of a spec.
+    """The stored form of a sweep.
 
-    base: the scenario of [base] alone, for readers of the file; None if it is not valid.
-    ways: the preset, the scenario file and the built-in scenario of [base].
-    own, over: the keys of [base] and those of the -p options.
+    Attributes:
+        base: The scenario of [base] alone, for people who inspect the file. None if it is invalid.
+        ways: The preset, the scenario file and the built-in scenario of [base].
+        own: The keys of [base].
+        over: The keys of the -p options.
     """
 
     format: int
@@ -91,7 +94,7 @@ class _StoredSpec(Struct, kw_only=True):
 
 
 def to_stored(parts: SpecParts) -> dict[str, Any]:
-    """Return the parts of a spec ready for JSON."""
+    """Return the parts of a sweep in a form that can be written as JSON."""
     base = parts.base
     stored = _StoredSpec(
         format=FORMAT,
@@ -136,7 +139,8 @@ def _read(layer: _Layer) -> Layer:
 
 
 def parse(text: str) -> Any:
-    """Parse the JSON of a stored spec from an untrusted file. Raises InputError."""
+    """Parse JSON from an untrusted results file. Raises InputError if it is invalid or too
+    large."""
     if text.count("[") + text.count("{") > _CONTAINERS_MAX:
         raise InputError("has too many lists and tables", key="spec")
     try:
@@ -166,15 +170,14 @@ def _parts(value: Any) -> Iterable[Any]:
 
 
 def from_stored(tables: Mapping[str, Any]) -> SpecParts:
-    """Return the parts of a spec from what `to_stored` returned. Raises InputError for anything
-    else."""
+    """Restore the parts of a sweep from the result of `to_stored`. Raises InputError if invalid."""
     version = tables.get("format") if isinstance(tables, Mapping) else None
     if version != FORMAT:
-        raise InputError(f"must be a stored spec of format {FORMAT}, not {version}", key="spec")
+        raise InputError(f"must be a stored sweep of format {FORMAT}, not {version}", key="spec")
     try:
         stored = msgspec.convert(tables, _StoredSpec)
     except msgspec.ValidationError as error:
-        raise InputError(f"is not a stored spec: {error}", key="spec") from None
+        raise InputError(f"is not a stored sweep: {error}", key="spec") from None
     _check(stored)
     base = Base(
         stored.ways,
@@ -198,8 +201,10 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
 
 
 def _check(stored: _StoredSpec) -> None:
-    """Raise InputError for parts that `SpecParser` refuses. The values of scenario keys are checked
-    when a scenario is built from them."""
+    """Raise InputError if a stored sweep has parts that `SpecParser` would reject.
+
+    The values of scenario keys are checked later, when a scenario is built from them.
+    """
     for name in TOP_KEYS:
         checked(name, getattr(stored, name))
     if stored.adaptive is not None:

@@ -1,1 +1,1 @@
-"""The results file of a sweep: an SQLite database, and its earlier formats."""
+"""Reads and writes the results file of a sweep, an SQLite database, and migrates older formats."""

@@ -1,4 +1,4 @@
-"""Opens SQLite files, and turns SQLite's errors into errors of raftfast."""
+"""Opens SQLite files, and converts SQLite errors to raftfast errors."""
 
 from __future__ import annotations
 
@@ -11,13 +11,14 @@ from ..._util.files import is_special
 from ...errors import InputError, RunError
 
 MEMORY = ":memory:"
-"""The path of a store in memory."""
+"""The special path of a store that exists only in memory."""
 
 CELL_MAX = 1 << 25
-"""The most bytes of a value. The largest is the spec; to read this many takes some 500 MB."""
+"""The maximum size of one database value, in bytes. The largest value is the sweep's definition,
+and parsing a definition of this size takes about 500 MB of memory."""
 
 BUSY_S = 10.0
-"""The time to wait for another program that writes to the file."""
+"""The number of seconds to wait if another program is writing to the file."""
 
 _MOUNTS = "/proc/self/mounts"
 _NETWORK_KINDS = (
@@ -25,11 +26,12 @@ _NETWORK_KINDS = (
     "sshfs", "9p",
 )  # fmt: skip
 _MAGIC = b"SQLite format 3\0"
-_DAMAGE = ("no such", "decode", "overflow")  # in messages of errors without a specific code
+# These words indicate damage in errors that have no specific code.
+_DAMAGE = ("no such", "decode", "overflow")
 _PROBLEMS = {
     sqlite3.SQLITE_NOTADB: "is not a raftfast results file",
     sqlite3.SQLITE_INTERRUPT: "is damaged: it seems to have more rows than its size allows",
-    sqlite3.SQLITE_TOOBIG: f"a value takes more than {CELL_MAX >> 20} MiB; use a spec with fewer "
+    sqlite3.SQLITE_TOOBIG: f"a value takes more than {CELL_MAX >> 20} MiB; use a sweep with fewer "
     "points",
 }
 _KIND = 0xFF  # the bits of an extended error code that hold the primary code
@@ -51,12 +53,12 @@ def refuse_special(path: str | os.PathLike[str]) -> None:
 
 
 def is_database(path: str | os.PathLike[str]) -> bool:
-    """Return whether `path` is an SQLite file, by its first bytes.
+    """Return whether `path` is an SQLite file, judging by its first bytes.
 
-    Must not be called while this process has the file open: SQLite would lose its locks on it.
+    Do not call this function while this process has the file open, or SQLite loses its locks.
     """
     try:
-        if is_special(path):  # To read a pipe would take its text away from the next reader.
+        if is_special(path):  # Reading from a pipe would consume data that the next reader needs.
             return False
         with open(path, "rb") as file:
             return file.read(len(_MAGIC)) == _MAGIC
@@ -65,7 +67,10 @@ def is_database(path: str | os.PathLike[str]) -> bool:
 
 
 def uri_of(path: PurePath) -> str:
-    """Return the URI of an absolute path. SQLite refuses the server of a UNC path as a host."""
+    """Return the URI of an absolute path.
+
+    The server of a UNC path goes into the URI's path, because SQLite rejects a URI with a host.
+    """
     uri = path.as_uri()
     return uri if uri.startswith("file:///") else f"file:////{uri.removeprefix('file://')}"
 
@@ -78,14 +83,14 @@ def is_on_network(path: str) -> bool:
             mounts = [line.split()[1:3] for line in file]
     except OSError:  # Only Linux has this list.
         return place.startswith("\\\\")
-    # Of two file systems at one folder, the later one hides the earlier one.
+    # If two file systems are mounted on the same folder, the later mount hides the earlier.
     kinds = {re.sub(r"\\([0-7]{3})", lambda x: chr(int(x[1], 8)), at): kind for at, kind in mounts}
     nearest = next((str(x) for x in PurePath(place).parents if str(x) in kinds), "")
     return kinds.get(nearest, "").removeprefix("fuse.") in _NETWORK_KINDS
 
 
 def connect(path: str, how: str) -> sqlite3.Connection:
-    """Open a database in autocommit mode; `how` is the query of an SQLite URI."""
+    """Open a database in autocommit mode. `how` is the query string of the SQLite URI."""
     try:
         if path == MEMORY:
             return sqlite3.connect(path, isolation_level=None, check_same_thread=False)
@@ -103,7 +108,7 @@ def connect(path: str, how: str) -> sqlite3.Connection:
 
 
 def open_to_read(path: str) -> sqlite3.Connection:
-    """Open a database to read, also in a folder that cannot be written to."""
+    """Open a database for reading, even in a read-only folder."""
     connection = connect(path, "mode=ro")
     try:
         connection.execute("PRAGMA schema_version")
@@ -116,8 +121,9 @@ def open_to_read(path: str) -> sqlite3.Connection:
         return connect(path, "mode=rw")
     log = f"{os.path.realpath(path)}-wal"
     if code & _KIND == sqlite3.SQLITE_CANTOPEN and not os.path.exists(log):
-        # An open reader prevented the end of the write-ahead log, and SQLite cannot create one in
-        # this folder. Nobody else can write there either, so the file does not change.
+        # The file is still in write-ahead mode because a reader had it open when the sweep ended,
+        # and SQLite cannot create the log in this folder. Open the file as immutable, assuming that
+        # no other process can write to the folder either.
         connection.close()
         return connect(path, "mode=ro&immutable=1")
     return connection
@@ -133,9 +139,9 @@ def temporary_copy(db: sqlite3.Connection) -> sqlite3.Connection:
 
 
 def identity(path: str) -> tuple[int, int] | None:
-    """Return device and inode of a file; None if it is missing.
+    """Return the device and inode of a file, or None if the file is missing.
 
-    To open and close the file would end SQLite's locks on it.
+    The file is not opened, because closing it again would release SQLite's locks on it.
     """
     try:
         status = os.stat(path)
@@ -145,7 +151,7 @@ def identity(path: str) -> tuple[int, int] | None:
 
 
 def to_raftfast_error(error: sqlite3.DatabaseError, path: str) -> InputError | RunError:
-    """Turn an error of SQLite into one line that names the file."""
+    """Convert an SQLite error to a raftfast error with a one-line message that names the file."""
     text = str(error)
     code = getattr(error, "sqlite_errorcode", 0) & _KIND
     if code == sqlite3.SQLITE_FULL:

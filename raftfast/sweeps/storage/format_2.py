@@ -1,6 +1,6 @@
-"""Migrates results files from format 2, that of the first release, to format 3.
+"""Migrates results files from format 2, which the first release wrote, to format 3.
 
-The tables are the same, but histograms, samples and checksums are stored in another way.
+Both formats have the same tables, but they encode histograms, samples and checksums differently.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _Convert = Callable[[Sequence[Any]], Sequence[Any]]
 
 
 def migrate(db: sqlite3.Connection) -> None:
-    """Convert all rows, in a transaction of the caller. Raises ValueError if any is damaged."""
+    """Convert all rows within the caller's transaction. Raises ValueError if a row is damaged."""
     names = header_of(db)
     head = names.index(COUNTS[-1]) + 1
     _update(db, "result", ("checksum",), lambda row: (_row_checksum(row, names, head),))
@@ -61,7 +61,7 @@ def _row_checksum(row: Sequence[Any], names: Sequence[str], head: int) -> int:
 
 
 def _part(part: Part, stored: int) -> tuple[bytes, int]:
-    """Return the histograms and the checksum of some trials."""
+    """Verify the old checksum of a part, and return its converted histograms and new checksum."""
     facts = _FACTS.pack(part.point, part.first, part.trials, part.events, part.elapsed_s)
     _compare(stored, crc32(facts, crc32(part.blocks, crc32(part.record))))
     part = part._replace(record=to_format_3(part.record))

@@ -1,7 +1,8 @@
-"""Brings results files of earlier formats to today's.
+"""Migrates results files from earlier formats to the current format.
 
-A new metric needs nothing here: files get its columns, without values. For any other change, give
-the new format a module as `format_2`, with what the old one needs, such as a checksum.
+Adding a metric requires no change here, because older files get empty columns for it automatically.
+For any other change, add a module like `format_2` that contains the code needed to read the old
+format, such as its checksum.
 """
 
 from __future__ import annotations
@@ -18,8 +19,10 @@ OLDEST = 2
 
 
 def migrate(db: sqlite3.Connection, version: int) -> None:
-    """Bring an open file of a format from OLDEST on to today's, within a transaction of the caller.
-    Raises ValueError if it is damaged."""
+    """Migrate an open file to the current format, within the caller's transaction.
+
+    `version` must be at least OLDEST. Raises ValueError if the file is damaged.
+    """
     if version == OLDEST:
         format_2.migrate(db)
     if metrics_of(version) != rows.METRICS:
@@ -32,7 +35,7 @@ def _add_metrics(db: sqlite3.Connection) -> None:
     old = header_of(db)
     head = old.index(rows.COUNTS[-1]) + 1
     new = rows.header(old[1 : head - len(rows.COUNTS)])
-    # An added metric has no values, which its count says.
+    # An added metric has no values, so its count is 0.
     added: dict[str, Any] = {name: 0 if name.endswith(".count") else None for name in new}
     db.execute("CREATE TEMP TABLE earlier AS SELECT * FROM result")
     db.execute("DROP TABLE result")

@@ -1,4 +1,4 @@
-"""Opens the results file of a spec to write, for one sweep at a time, and merges files."""
+"""Opens a results file for writing, by one sweep at a time, and merges results files."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from ..specs.spec import Spec
 from .database import MEMORY, refuse_special
 from .store import Finished, Store
 
-_TIMEOUT_S = 3.0  # for another sweep that is ending: its workers end soon after it
+# How long to wait for the lock. When a sweep ends, its workers may hold the lock a little longer.
+_TIMEOUT_S = 3.0
 _POLL_S = 0.1
 
 
@@ -26,16 +27,18 @@ _POLL_S = 0.1
 def open_locked(
     spec: Spec, path: str | os.PathLike[str] | None, place: str = "now"
 ) -> Iterator[tuple[Store, Spec, Callable[[], None] | None]]:
-    """Open the results file of a spec and lock it; yields what `open_for` returns, and the function
-    that a forked worker must call. The file stays open, unless an error leaves the context.
+    """Lock and open the results file of a sweep.
 
-    Raises RunError if another sweep is writing to the file, and InputError as `open_for`.
+    The context yields the two results of `open_for`, and a function that each forked worker must
+    call. On exit the lock is released, but the file stays open unless an exception was raised.
+
+    Raises RunError if another sweep is writing to the file, and InputError as `open_for` does.
     """
     if path is None:
         yield *open_for(spec, None), None
         return
     refuse_special(path)
-    # The lock comes first: otherwise two sweeps that start together could both create the file.
+    # Take the lock first, or two sweeps that start together could both create the file.
     lock = Lock(path)
     try:
         store, spec = open_for(spec, path, place)
@@ -48,11 +51,13 @@ def open_locked(
 def open_for(
     spec: Spec, path: str | os.PathLike[str] | None, place: str = "now"
 ) -> tuple[Store, Spec]:
-    """Open the results file of a spec, or create it; in memory if `path` is None.
+    """Open or create the results file of a sweep. If `path` is None, the results stay in memory.
 
-    Also returns the spec to go on with: if only presets have changed since the sweep began, it has
-    the old ones, and a `Notice` says so. Raises InputError if the file has another spec. The error
-    lists the differences, and says that the values of `spec` are those at `place`.
+    Return the store and the `Spec` to continue with. If presets have changed since the sweep began,
+    that `Spec` uses the old presets, and a `Notice` is issued.
+
+    Raises InputError if the file belongs to another sweep. The message lists the differences, and
+    labels the values of `spec` with `place`.
     """
     spec_json = json.dumps(spec.to_dict(), allow_nan=False)
     meta = {"spec": spec_json, "fingerprint": spec.fingerprint(), "version": VERSION}
@@ -67,8 +72,10 @@ def open_for(
 
 
 def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
-    """Return a spec with the presets that it had when the sweep began. Raises InputError if
-    anything else differs."""
+    """Return the sweep with the presets that it had when it began.
+
+    Raises InputError if anything else differs from the stored sweep.
+    """
     begun = store.spec()
     begun_spec = spec.with_presets_of(begun)
     changes = begun.differences(begun_spec, (f"in {store.path}", place))
@@ -78,29 +85,32 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     if changed := begun.differences(spec):
         keys = ", ".join(dict.fromkeys(line.partition(": ")[0] for line in changed))
         problem = f"a preset has changed since the sweep began ({keys})"
-        remedy = "it goes on with the old one. For today's, give another file with -o"
+        remedy = "continuing with the old preset. To use the current one, give a new file with -o"
         warnings.warn(f"{store.path}: {problem}; {remedy}", Notice, stacklevel=2)
     return begun_spec
 
 
 class Lock:
-    """Prevents other sweeps from creating a results file, or writing to it, until `release` or the
-    end of the process.
+    """Prevents other sweeps from creating or writing a results file.
 
-    It locks a file beside the results: to close any descriptor of the results file would end
-    SQLite's locks on it, and on macOS and NFS our lock would also exclude SQLite.
+    The lock lasts until `release` is called or the process ends. It is held on a separate file next
+    to the results, for two reasons. Closing any descriptor of the results file would release
+    SQLite's locks on it. Also, on macOS and NFS our lock would block SQLite itself.
     """
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Raises RunError if another sweep holds the lock, InputError if the folder is missing or
-        cannot be written to."""
+        """Acquire the lock.
+
+        Raises RunError if another sweep holds the lock, and InputError if the folder is missing or
+        read-only.
+        """
         self._shown = os.fspath(path)
         self._path = f"{os.path.realpath(path)}.lock"
         self._owner = os.getpid()
         self._file: int | None = None
         try:
             import fcntl  # noqa: F401
-        except ImportError:  # Windows has no flock; SQLite's own locks keep the file whole there.
+        except ImportError:  # Windows has no flock, but SQLite's own locks keep the file intact.
             return
         folder = os.path.dirname(self._shown) or "."
         if not os.path.isdir(folder):
@@ -113,7 +123,8 @@ class Lock:
         self._file = file
 
     def _take(self) -> int | None:
-        """Return the descriptor of the locked file; None if another sweep holds the lock."""
+        """Try to lock the file, and return its descriptor, or None if another sweep holds the
+        lock."""
         import fcntl
 
         try:
@@ -135,7 +146,8 @@ class Lock:
         return None
 
     def release(self) -> None:
-        """Release the lock. In a forked worker: keep it for the parent process alone."""
+        """Release the lock. In a forked worker, only close the descriptor, so the parent keeps
+        it."""
         if self._file is None:
             return
         if self._owner == os.getpid():
@@ -148,14 +160,15 @@ class Lock:
 
 
 def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) -> SweepResult:
-    """Copy the points of several results files of one spec into `out`, and return its results.
+    """Copy the points of several results files of the same sweep into `out`, and return the
+    results.
 
-    `out` is created if it is missing. If several files have a point, the one with the most trials
-    is kept. Unfinished points are not copied; the error of a failed point is, if no file has the
-    point.
+    `out` is created if it is missing. If several files contain a point, the version with the most
+    trials is kept. Unfinished points are not copied. The error of a failed point is copied only if
+    no file has results for that point.
 
-    Raises InputError if the files have different specs or cannot be read, RunError if two files
-    have different results for the same trials.
+    Raises InputError if the files belong to different sweeps or cannot be read. Raises RunError if
+    two files have different results for the same trials.
     """
     if not parts:
         raise InputError("expects the files to merge", key="merge")
@@ -174,7 +187,7 @@ def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) 
 
 
 def _copy(source: Store, store: Store) -> None:
-    """Copy the points that the store lacks, or has fewer trials of."""
+    """Copy the points that are missing from `store`, or that have more trials in `source`."""
     theirs = source.header()
     trials, digest = theirs.index("trials"), theirs.index("digest")
     # The keys of a [[point]] may be in another order.

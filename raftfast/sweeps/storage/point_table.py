@@ -1,7 +1,8 @@
-"""The finished points of a sweep as a table, which is read column by column or in blocks of rows.
+"""Presents the finished points of a sweep as a table, to be read by column or in blocks of rows.
 
-Besides the stored columns, the table has one for each range of a scenario and for each of its
-parts, such as timeouts.election_ms.low. If these are not swept, they are derived from the spec.
+Besides the stored columns, the table has a column for each timeout range and for each part of a
+range, such as timeouts.election_ms.low. If such a column is not swept, its values are derived from
+the sweep's definition.
 """
 
 from __future__ import annotations
@@ -25,14 +26,14 @@ from ..specs.stored import parse
 from .store import RowBlock, Store
 
 DERIVED = (*RANGES, *PART_KEYS)
-"""The columns that every sweep has, even if its file does not."""
+"""The columns that are available for every sweep, even if its results file does not store them."""
 
-_KEPT_MAX = 32  # columns
+_KEPT_MAX = 32  # The maximum number of cached columns.
 _ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
 
 
 class PointTable:
-    """The rows of a results file, with swept values as the spec has them instead of as JSON."""
+    """The rows of a results file, with swept values decoded from their stored JSON."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -48,14 +49,15 @@ class PointTable:
 
     @cached_property
     def spec(self) -> Spec:
-        """The resolved spec."""
+        """The definition of the sweep, as stored in the results file."""
         return self._store.spec()
 
     def columns(self, names: Sequence[str], also: Sequence[str] = ()) -> list[Sequence[Any]]:
-        """Return the values of some columns; they are shared, and must not be changed.
+        """Return the values of some columns. The lists are shared, so the caller must not change
+        them.
 
-        Reading one column takes almost as long as reading several. So columns are kept until the
-        file changes, and those in `also`, which will be needed later, are read with them.
+        Reading one column takes almost as long as reading several. Columns are therefore cached
+        until the file changes, and the columns in `also` are read at the same time for later use.
         """
         with self._store.reading():
             revision = self._store.revision()
@@ -73,7 +75,7 @@ class PointTable:
         return [self._kept[name] for name in names]
 
     def numbers(self, name: str, also: Sequence[str] = ()) -> Floats | None:
-        """Return a column of numbers as a shared array with nan for None, or else None."""
+        """Return a column as a shared array with nan for None, or None if it is not numeric."""
         (values,) = self.columns([name], also)
         if name not in self._arrays:
             is_statistic = self._places.get(name, 0) >= self.head_size
@@ -84,7 +86,7 @@ class PointTable:
     def meet(
         self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
     ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
-        """Return which points meet all conditions, and their numbers followed by other columns."""
+        """Return which points meet all conditions, and the columns "point" and `names`."""
         compared = [condition.column for condition in conditions]
         columns = self.columns(["point", *names, *compared], also)
         meets = np.ones(len(columns[0]), dtype=bool)
@@ -93,7 +95,8 @@ class PointTable:
         return meets, columns[: 1 + len(names)]
 
     def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
-        """Yield the whole rows of all points or of some, after a check of their checksums."""
+        """Yield the complete rows of all points or of the given points, verifying their
+        checksums."""
         for block in self._store.blocks(points):
             by_column = zip(self.header, zip(*block.heads, strict=True), strict=False)
             columns = (self._values(name, cells) for name, cells in by_column)
@@ -115,7 +118,7 @@ class PointTable:
         return [*zip(*columns, strict=True)]
 
     def _values(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
-        """Return the values that were stored as cells."""
+        """Decode the stored cells of a column."""
         if name not in self.header[1 : self.head_size - len(COUNTS)]:
             return cells
         return [self._decoded(cell) if type(cell) is str else cell for cell in cells]
@@ -131,7 +134,7 @@ class PointTable:
 
 
 def _decoded(cell: str) -> Any:
-    """Return a swept value that was stored as text: lists, tables and flags are stored as JSON."""
+    """Decode a swept value that is stored as a string. Lists, tables and booleans are JSON."""
     if cell[:1] in ("[", "{", "t", "f"):
         with suppress(InputError):
             return parse(cell)

@@ -21,14 +21,15 @@ APPLICATION = 0x52414654
 _METRICS_OF_3 = 15
 
 FORMAT = 3 + len(rows.METRICS) - _METRICS_OF_3
-"""SQLite's user_version of results files. Since format 3, each new metric raises it by one."""
+"""The format number of results files, stored as SQLite's user_version. Since format 3, each new
+metric raises the number by one."""
 
 OBJECTS = "SELECT type, name, tbl_name, sql FROM sqlite_master"
-"""The query for all that a database defines."""
+"""The query that lists all tables, indexes, views and triggers of a database."""
 
 _CHECKSUM = "checksum INTEGER NOT NULL"
 
-# SQLite stores whole numbers in a REAL column in few bytes, which it does not do without a type.
+# Declare the column types, because SQLite stores whole floats compactly only in a typed column.
 _TYPES = {name: " INTEGER" if name.endswith(".count") else " REAL" for name in rows.statistics()}
 
 _TABLES = f"""
@@ -72,7 +73,7 @@ def result_table(header: Sequence[str]) -> str:
 
 
 def metrics_of(version: int) -> tuple[str, ...]:
-    """Return the metrics of files of a format, all of which come before newer ones."""
+    """Return the metrics that files of a format contain. Newer metrics are always appended."""
     return rows.METRICS[: _METRICS_OF_3 + max(version - 3, 0)]
 
 
@@ -85,20 +86,21 @@ def objects(header: Sequence[str]) -> set[tuple[Any, ...]]:
 
 
 def header_of(db: sqlite3.Connection) -> list[str]:
-    """Return the columns of the points' rows in a file, without that of the checksum."""
+    """Return the column names of a file's `result` table, without the checksum column."""
     return [column[1] for column in db.execute("PRAGMA table_info(result)")][:-1]
 
 
 def quoted(name: str) -> str:
-    """Return a column's name as SQL."""
+    """Quote a column name for use in SQL."""
     escaped = name.replace('"', '""')
     return f'"{escaped}"'
 
 
 def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
-    """Return statistics, of one point or of many, as `row_checksum` takes them.
+    """Normalise the statistics of one or more points for `row_checksum`.
 
-    SQLite returns None for nan, 0.0 for -0.0, and may return a whole number as int or float.
+    The checksum must survive a round trip through SQLite, which returns None for nan and 0.0 for
+    -0.0, and may return a whole number as an int or a float.
     """
     numbers = np.array(statistics, dtype=np.float64)
     numbers += 0.0
@@ -107,10 +109,11 @@ def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
 
 
 def insert_rows(head_size: int, statistics: NDArray[np.float64]) -> tuple[str, list[int]]:
-    """Return the SQL that inserts rows with these statistics, and the columns that it needs.
+    """Return an SQL statement that inserts rows, and the indices of the statistics to bind.
 
-    Its parameters are the cells before the statistics, those columns, and the checksum. Binding a
-    value takes longer than storing it, and most columns are constant or equal to another one.
+    The parameters of the statement are the cells before the statistics, the statistics at these
+    indices, and the checksum. The other statistics are constant or equal to another column, as most
+    are. They are not bound, because binding a value takes longer than storing it.
     """
     first = statistics[0]
     is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
@@ -129,12 +132,12 @@ def insert_rows(head_size: int, statistics: NDArray[np.float64]) -> tuple[str, l
 
 
 def row_checksum(head: Sequence[Any], statistics: NDArray[np.float64]) -> int:
-    """Return the checksum of a point's row: the cells before its statistics, and these."""
+    """Return the checksum of a point's row, given its leading cells and its statistics."""
     return crc32(statistics.data, crc32(repr([*head]).encode()))
 
 
 def part_checksum(part: Part) -> int:
-    """Return the checksum of the histograms of some trials, and of all else known of them."""
+    """Return a checksum over all fields of a part."""
     facts = (part.point, part.first, part.trials, part.events, part.elapsed_s)
     return crc32(repr(facts).encode(), crc32(part.blocks, crc32(part.record)))
 

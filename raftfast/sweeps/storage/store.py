@@ -1,5 +1,7 @@
-"""The results file of a sweep: an SQLite database with the spec, and each point's row and
-histograms."""
+"""The results file of a sweep.
+
+The file is an SQLite database with the sweep's definition and each point's row and histograms.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._util.limits import INT64_MAX
+from ..._util.wording import counted
 from ...errors import InputError
 from ...statistics.histograms import rows
 from ..part import Part
@@ -28,19 +31,21 @@ from . import database, sql_schema
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
 
-_CHECKED_MAX = 1 << 28  # bytes: checking the pages of a larger file takes seconds
-_CHECKED_TO_READ_MAX = 1 << 25  # bytes: for a larger file, the check takes longer than a query
-_READ_MAX = 1 << 22  # bytes: all points of a smaller file are read when it is opened
-_STEPS = 10_000_000  # of SQLite's virtual machine, between two calls of the progress handler
-_STEPS_A_BYTE = 4  # reading a whole file takes two at most
-_NUMBER_MAX = 1e30  # far beyond any statistic, and its square is finite
+# The pages of a file with more bytes are not checked, because that would take seconds.
+_CHECKED_MAX = 1 << 28
+# Readers check pages only up to this file size. Above it, the check takes longer than a query.
+_CHECKED_TO_READ_MAX = 1 << 25
+_READ_MAX = 1 << 22  # A file with at most this many bytes is read completely when it is opened.
+_STEPS = 10_000_000  # The number of SQLite VM steps between two calls of the progress handler.
+_STEPS_A_BYTE = 4  # Reading a whole file takes at most two VM steps per byte.
+_NUMBER_MAX = 1e30  # This is far larger than any statistic, but its square is still finite.
 _SESSIONS_MAX = 100_000
 _MANY_POINTS = 1000
-_BLOCK = 256  # rows that are read or written at once
-_OBJECTS_MAX = 100  # read of what a file defines; a results file defines ten
+_BLOCK = 256  # The number of rows that are read or written at once.
+_OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 _META = ("spec", "fingerprint", "version")
 
-# Types of cells: SQLite stores any value in any column.
+# The expected types of cells. They must be checked, because SQLite allows any value in any column.
 _Count = Annotated[int, msgspec.Meta(ge=0)]
 _Duration = Annotated[float, msgspec.Meta(ge=0, lt=_NUMBER_MAX)]
 _Statistic = Annotated[float, msgspec.Meta(gt=-_NUMBER_MAX, lt=_NUMBER_MAX)] | None
@@ -52,9 +57,9 @@ _COUNTS = dict(zip(rows.COUNTS, (_Count, _Count, _Count, str), strict=True))
 
 
 def _are(kind: Any, cells: Sequence[object]) -> bool:
-    """Whether all cells have this type."""
+    """Return whether all cells have this type."""
     try:
-        # Without `builtin_types`, text in base64 would pass for bytes.
+        # Without `builtin_types`, a base64 string would be accepted as bytes.
         msgspec.convert(cells, list[kind], builtin_types=(bytes,))
     except msgspec.ValidationError:
         return False
@@ -62,8 +67,13 @@ def _are(kind: Any, cells: Sequence[object]) -> bool:
 
 
 class Finished(NamedTuple):
-    """A finished point: the cells of its row before the statistics, in the order of the file's
-    header, the statistics, with nan for a missing one, and all trials."""
+    """A finished point that is ready to be stored.
+
+    Attributes:
+        head: The cells of its row before the statistics, in the order of the file's header.
+        statistics: Its statistics, with nan for a missing value.
+        whole: The results of all its trials.
+    """
 
     head: Sequence[Any]
     statistics: NDArray[np.float64]
@@ -71,8 +81,19 @@ class Finished(NamedTuple):
 
 
 class RowBlock(NamedTuple):
-    """Some rows of finished points: the cells before the statistics, the statistics as cells with
-    None for a missing value, and the statistics as an array with nan."""
+    """The rows of several finished points of a sweep.
+
+    Attributes:
+        heads: For each row, the cells before the statistics. These are the number of the point, its
+            swept values, and the columns trials, censored, violations and digest.
+        cells: For each row, the statistics, with None for a missing value.
+        statistics: The same statistics as a two-dimensional array, with nan for a missing value.
+
+    Example:
+        >>> with sweep({"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        ...     [head[:3] for block in points.blocks() for head in block.heads]
+        [(0, 3, 10), (1, 5, 10)]
+    """
 
     heads: Sequence[Sequence[Any]]
     cells: Sequence[Sequence[float | None]]
@@ -80,18 +101,19 @@ class RowBlock(NamedTuple):
 
 
 class Store:
-    """An open results file; its tables are defined in `schema`.
+    """An open results file, whose tables are defined in `sql_schema`.
 
-    A file of an earlier format is migrated when it is opened to write. To read it, a temporary copy
-    is, and the file stays as it was.
+    A file of an earlier format is migrated when it is opened for writing. When it is opened for
+    reading, a temporary copy is migrated instead, and the file stays unchanged.
 
-    Table `result` has the row of each finished point, as `raftfast export` writes it;
-    `distribution` the histograms that the row was computed from; `part` the trials so far of
-    unfinished points; `failure` the errors of failed points; `sample` every trial's columns, if the
-    sweep keeps them; `session` when, where and how fast the sweep ran; `meta` the spec.
+    The table `result` holds the row of each finished point, as `raftfast export` writes it, and
+    `distribution` holds the histograms behind that row. The table `part` holds the trials of
+    unfinished points, and `failure` holds the errors of failed points. The table `sample` holds the
+    measurements of every trial, if the sweep keeps them. The table `session` records when, where
+    and how fast the sweep ran, and `meta` holds the sweep's definition.
 
-    Errors of the file are raised as InputError (not a results file, damaged) or RunError (a full
-    disk, for example); committed data stays.
+    Methods raise InputError if the file is damaged or is not a results file. They raise RunError
+    for other problems, such as a full disk. Committed data is kept in either case.
     """
 
     def __init__(self, connection: sqlite3.Connection, path: str) -> None:
@@ -106,10 +128,14 @@ class Store:
 
     @classmethod
     def open(cls, path: str | os.PathLike[str]) -> Store:
-        """Open an existing file to read. Raises InputError if it is missing, damaged, no results
-        file, or of another format."""
+        """Open an existing file for reading.
+
+        Raises InputError if the file is missing, damaged, not a results file, or in an unsupported
+        format.
+        """
         source = os.fspath(path)
-        # Only SQLite may open it: to close any descriptor ends all locks of this process on a file.
+        # Check the file without opening it, because closing any descriptor of a file releases all
+        # locks that this process holds on it.
         try:
             os.stat(source)
         except OSError as error:
@@ -127,8 +153,11 @@ class Store:
         header: Sequence[str],
         points: int = 0,
     ) -> Store:
-        """Open a file to write, or create it; `header` names the columns of a new file's rows,
-        `point` first, and `points` is their expected number. Raises InputError as `open` does."""
+        """Open a file for writing, and create it if necessary.
+
+        For a new file, `header` lists the columns of a row, starting with `point`, and `points` is
+        the expected number of rows. Raises InputError as `open` does.
+        """
         source = os.fspath(path)
         store = cls(database.connect(source, "mode=rwc"), source)
         with store.closed_on_error(), store._translate_errors():
@@ -136,7 +165,8 @@ class Store:
             # SQLite rolls back to empty at the first query.
             (pages,) = store._db.execute("PRAGMA page_count").fetchone()
             if not pages and (source == database.MEMORY or not os.path.getsize(source)):
-                if points >= _MANY_POINTS:  # The default page holds two rows and is a fifth empty.
+                # A default page holds only two rows, and wastes a fifth of its space.
+                if points >= _MANY_POINTS:
                     store._db.execute("PRAGMA page_size = 16384")
                 store._create_tables(meta, header)
         return store if source == database.MEMORY else store._checked(log=True)
@@ -149,11 +179,10 @@ class Store:
                 self._set_meta(key, value)
 
     def _checked(self, log: bool = False) -> Store:
-        """Return this store if the file is a valid results file; otherwise close it and raise
-        InputError.
+        """Return this store if its file is a valid results file, or close it and raise InputError.
 
-        With a write-ahead `log`, readers and the writer do not wait for each other, and committed
-        data survives a killed process.
+        If `log` is true, a write-ahead log is started. Readers and the writer then do not block
+        each other, and committed data survives if the process is killed.
         """
         with self.closed_on_error(), self._translate_errors():
             self._db.set_progress_handler(self._is_endless, _STEPS)
@@ -167,7 +196,8 @@ class Store:
         return self
 
     def _begin_log(self) -> None:
-        # The log needs memory that all readers share, which a network file system cannot provide.
+        # Do without the log on a network file system, which cannot provide the shared memory that
+        # the log needs.
         if database.is_on_network(self._place):
             self._db.execute("PRAGMA journal_mode = DELETE")
             return
@@ -178,7 +208,7 @@ class Store:
         self._log = database.identity(f"{self._place}-wal")
 
     def _migrate(self, version: int, *, in_place: bool) -> None:
-        """Bring the file, or a copy of it that replaces it here, to today's format."""
+        """Migrate the file to the current format, or switch this store to a migrated copy."""
         if in_place:
             # With a log, the file itself stays as it was until the migration is complete.
             self._begin_log()
@@ -190,19 +220,23 @@ class Store:
         with self.writing():
             try:
                 migrate(self._db, version)
-                del self._header  # It may have more columns now.
+                del self._header  # The table may have more columns now.
             except ValueError as error:
                 raise self._damaged(str(error)) from None
 
     def _is_endless(self) -> bool:
-        """Whether a query takes more steps than the file has data for: SQLite calls this now and
-        then, and ends the query. In a damaged file, which is too large for all its pages to be
-        checked, many pages may refer to the same one."""
+        """Return whether a query has taken more steps than the size of the file can explain.
+
+        SQLite calls this method regularly, and aborts the query if the result is true. This guards
+        against damaged files in which many pages refer to the same page, and which are too large
+        for a full check.
+        """
         self._steps += _STEPS
         return self._steps > _STEPS_A_BYTE * max(_CHECKED_MAX, os.path.getsize(self._place))
 
     def _check_format(self) -> int:
-        """Return the format. Raises InputError if it is unknown, or if this is no results file."""
+        """Return the file's format number. Raises InputError if it is not a supported results
+        file."""
         (application,) = self._db.execute("PRAGMA application_id").fetchone()
         (version,) = self._db.execute("PRAGMA user_version").fetchone()
         (pages,) = self._db.execute("PRAGMA page_count").fetchone()
@@ -229,8 +263,10 @@ class Store:
             deque(self._wholes(), maxlen=0)
 
     def _check_tables(self, metrics: Sequence[str]) -> None:
-        """Raise InputError unless the file defines the tables of `schema` and nothing else: a view
-        in place of a table may never end, and triggers run when something is written."""
+        """Raise InputError unless the file defines exactly the tables of `sql_schema`.
+
+        Other objects are dangerous: a query on a view may never finish, and triggers run on writes.
+        """
         objects = self._db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
         (result,) = [sql for _, name, _, sql in objects if name == "result"] or [None]
         if isinstance(result, str) and result.startswith("CREATE TABLE"):
@@ -246,8 +282,11 @@ class Store:
     def _select(
         self, query: str, kinds: Sequence[Any], *values: object
     ) -> Iterator[tuple[Any, ...]]:
-        """Yield the rows of a query. Raises InputError if a cell is not of its kind; cells beyond
-        `kinds` are not checked."""
+        """Yield the rows of a query.
+
+        Raises InputError if a cell does not have the type given in `kinds`. Any further cells are
+        not checked.
+        """
         return chain.from_iterable(self._select_blocks(query, kinds, *values))
 
     def _select_blocks(
@@ -256,7 +295,7 @@ class Store:
         with self._translate_errors():
             cursor = self._db.execute(query, values)
             while block := cursor.fetchmany(_BLOCK):
-                # Column by column this takes a fraction of the time.
+                # Check column by column, which is much faster than row by row.
                 for i, kind in enumerate(kinds):
                     if not _are(kind, [row[i] for row in block]):
                         wrong = next(row for row in block if not _are(kind, [row[i]]))
@@ -267,33 +306,37 @@ class Store:
     # Reading.
 
     def meta(self) -> dict[str, str]:
-        """Return the spec, its fingerprint, and the version of raftfast that began the sweep."""
+        """Return the sweep's definition and fingerprint, and the raftfast version that began it."""
         query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
         rows = list(self._select(query, (str, str, _Count), *_META))
         for key, value, checksum in rows:
-            self._compare(f"the {key} of the sweep", checksum, text_checksum(key, value))
+            name = "definition" if key == "spec" else key
+            self._compare(f"the {name} of the sweep", checksum, text_checksum(key, value))
         if len(rows) < len(_META):
             raise self._damaged(f"it lacks one of {', '.join(_META)}")
         return {key: value for key, value, _ in rows}
 
     def spec(self) -> Spec:
-        """Return the resolved spec. Raises InputError if it is damaged, or does not match the
-        points of the file."""
+        """Return the stored definition of the sweep.
+
+        Raises InputError if the definition is damaged, or does not match the points in the file.
+        """
         text = self.meta()["spec"]
         try:
             spec = Spec.from_resolved(parse(text))
         except InputError as error:
             raise self._damaged(str(error)) from None
         if {*rows.header(spec.keys)} != {*self._header}:
-            raise self._damaged("its columns are not those of its spec")
+            raise self._damaged("its columns do not match its sweep")
         for table in ("result", "part", "failure"):
             ((last,),) = self._select(f"SELECT max(point) FROM {table}", ())
             if last is not None and not (_are(_Count, [last]) and last < spec.size):
-                raise self._damaged(f"it has a point {last!r:.30}, and its spec has {spec.size:,}")
+                size = counted(spec.size, "point")
+                raise self._damaged(f"it has a point {last!r:.30}, but its sweep has {size}")
         return spec
 
     def header(self) -> list[str]:
-        """Return the columns of a row."""
+        """Return the column names of a row."""
         return list(self._header)
 
     @cached_property
@@ -303,7 +346,7 @@ class Store:
 
     @cached_property
     def _head(self) -> int:
-        """How many cells of a row precede its statistics."""
+        """The number of cells in a row before its statistics."""
         return self._header.index(rows.COUNTS[-1]) + 1
 
     @cached_property
@@ -314,12 +357,13 @@ class Store:
         return {"point": _Count, **swept, **_COUNTS, **others}
 
     def _compare(self, name: str, stored: int, checksum: int) -> None:
-        """Raise InputError if the checksums of what has this name differ."""
+        """Raise InputError if the two checksums differ. `name` identifies the data in the
+        message."""
         if stored != checksum:
             raise self._damaged(f"{name} does not match its checksum")
 
     def blocks(self, points: Iterable[int] | None = None) -> Iterator[RowBlock]:
-        """Yield the rows of all finished points, or of some, in the spec's order.
+        """Yield the rows of all finished points, or of the given points, in the order of the sweep.
 
         Raises InputError for a row that does not match its checksum.
         """
@@ -337,9 +381,9 @@ class Store:
             yield RowBlock(heads, cells, statistics)
 
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
-        """Return the cells of some columns, in the spec's order and all as of the same moment.
+        """Return the cells of some columns, in the order of the sweep and from a single snapshot.
 
-        Checksums are not checked, because they are of whole rows.
+        Checksums are not verified, because they cover whole rows.
         """
         query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
         with self._translate_errors():
@@ -353,7 +397,7 @@ class Store:
 
     @contextmanager
     def reading(self) -> Iterator[None]:
-        """Let all queries within the context see the file as it was at the first of them."""
+        """Make all queries within the context see the same snapshot of the file."""
         with self._translate_errors():
             self._db.execute("SAVEPOINT reading")
             try:
@@ -368,17 +412,17 @@ class Store:
             return self._db.execute("PRAGMA data_version").fetchone()[0], self._db.total_changes
 
     def trials_begun(self) -> dict[int, int]:
-        """Return the number of trials so far of each unfinished point."""
+        """Return the number of stored trials of each unfinished point."""
         query = "SELECT point, sum(trials) FROM part GROUP BY point"
         return dict(self._select(query, (_Count, _Count)))
 
     def parts(self, point: int) -> list[Part]:
-        """Return the trials so far of an unfinished point, in order."""
+        """Return the stored parts of an unfinished point, in order."""
         query = "SELECT * FROM part WHERE point = ? ORDER BY first"
         return [self._part(row) for row in self._select(query, _PART, point)]
 
     def whole(self, point: int) -> Part | None:
-        """Return all trials of a finished point; None if it is not finished."""
+        """Return the results of all trials of a point, or None if the point is not finished."""
         return next(self._wholes("WHERE d.point = ?", point), None)
 
     def _wholes(self, chosen: str = "", *points: int) -> Iterator[Part]:
@@ -402,7 +446,8 @@ class Store:
         return dict(self._select(query, (_Count, str)))
 
     def samples(self, point: int) -> list[tuple[int, int, bytes]]:
-        """Return (first, count, packed columns) of the samples of a point, in order."""
+        """Return the samples of a point in order, as tuples of (first, count, compressed
+        columns)."""
         query = "SELECT first, count, columns FROM sample WHERE point = ? ORDER BY first"
         return list(self._select(query, (_Count, _Count, bytes), point))
 
@@ -418,17 +463,17 @@ class Store:
             raise self._damaged(f"more than {_SESSIONS_MAX:,} sessions")
         return [dict(zip(sql_schema.SESSION, row, strict=True)) for row in rows]
 
-    # Writing, always within `writing`.
+    # Writing. Methods that do not start a transaction must be called within `writing`.
 
     @contextmanager
     def writing(self, timeout_s: float = database.BUSY_S) -> Iterator[None]:
-        """Commit all that is written within the context, or nothing after an error.
+        """Commit everything that is written within the context, or nothing if an error occurs.
 
         Raises BusyError if another program writes to the file for longer than the timeout.
         """
         with self._translate_errors():
             self._db.execute(f"PRAGMA busy_timeout = {round(1000 * timeout_s)}")
-            if self._db.in_transaction:  # An interrupt came before the last rollback.
+            if self._db.in_transaction:  # An interrupt prevented the previous rollback.
                 self._db.execute("ROLLBACK")
             try:
                 self._db.execute("BEGIN IMMEDIATE")
@@ -462,7 +507,8 @@ class Store:
                 self._db.executemany(f"DELETE FROM {table} WHERE point = ?", numbers)
 
     def keep_parts(self, parts: Iterable[Part]) -> None:
-        """Store parts of unfinished points; each replaces the parts that it contains."""
+        """Store parts of unfinished points. Each part replaces the stored parts that it
+        contains."""
         for part in parts:
             within = (part.point, part.first, part.first + part.trials - 1)
             self._db.execute("DELETE FROM part WHERE point = ? AND first BETWEEN ? AND ?", within)
@@ -474,7 +520,7 @@ class Store:
         self._db.execute("DELETE FROM part WHERE point = ?", (point,))
 
     def keep_samples(self, samples: Iterable[tuple[int, int, int, bytes]]) -> None:
-        """Store samples: (point, first, count, packed columns)."""
+        """Store samples, given as tuples of (point, first, count, compressed columns)."""
         self._db.executemany("INSERT OR REPLACE INTO sample VALUES (?, ?, ?, ?)", samples)
 
     def fail(self, failures: Iterable[tuple[int, str]]) -> None:
@@ -486,7 +532,7 @@ class Store:
         self._db.executemany("DELETE FROM failure WHERE point = ?", [(p,) for p in points])
 
     def set_spec(self, spec: str) -> None:
-        """Store the spec, which may ask for another number of trials than before."""
+        """Store the sweep's definition, whose number of trials may have changed."""
         if self.meta()["spec"] != spec:
             with self.writing():
                 self._set_meta("spec", spec)
@@ -498,7 +544,7 @@ class Store:
     def record_session(
         self, elapsed_s: float, points: int, trials: int, facts: Sequence[Any]
     ) -> None:
-        """Store the progress of this session; `facts` are workers, version, backend, machine."""
+        """Store the progress of this session. `facts` is (workers, version, backend, machine)."""
         if self._session is None:
             (last,) = self._db.execute("SELECT coalesce(max(id), 0) FROM session").fetchone()
             self._session = (last + 1, time.time() - elapsed_s)
@@ -507,15 +553,17 @@ class Store:
         self._db.execute(f"INSERT OR REPLACE INTO session VALUES ({marks})", values)
 
     def checkpoint(self) -> None:
-        """Copy the write-ahead log into the file, as far as no reader prevents it, so that a copy
-        of the file alone has the results."""
+        """Copy the write-ahead log into the file, so that the file alone contains the results.
+
+        Active readers may prevent part of the log from being copied.
+        """
         with self._translate_errors():
             self._db.execute("PRAGMA wal_checkpoint(PASSIVE)")
 
     def lost(self) -> str | None:
-        """Return "deleted" or "replaced" if that happened to the file since it was opened.
+        """Return "deleted" or "replaced" if that has happened to the open file, and otherwise None.
 
-        SQLite does not notice, and goes on writing to a file that nobody else can open.
+        SQLite does not notice either event, and keeps writing to a file that no one else can open.
         """
         now = database.identity(self._place)
         if now == self._file:
@@ -523,9 +571,11 @@ class Store:
         return "replaced" if now else "deleted"
 
     def rescue(self) -> str | None:
-        """Copy a lost file to `path`.saved and return that path; None if the copy fails."""
+        """Save a deleted or replaced file as `path`.saved, and return that path, or None on
+        failure."""
         copy = f"{self._place}.saved"
-        self._db.set_progress_handler(None, 0)  # It asks for the size of the lost file.
+        # The handler would look up the size of the lost file.
+        self._db.set_progress_handler(None, 0)
         try:
             self._db.execute("VACUUM INTO ?", (copy,))
         except sqlite3.Error:
@@ -533,15 +583,18 @@ class Store:
         return copy
 
     def close(self) -> None:
-        """Close the file. The write-ahead log is merged into it: a file with a log can only be read
-        in a folder that can be written to."""
+        """Merge the write-ahead log into the file, and close the file.
+
+        The log is removed because a file with a log can be read only in a writable folder.
+        """
         if self._logs:
             with suppress(sqlite3.Error):
                 self._db.execute("PRAGMA busy_timeout = 0")
-                # An open reader prevents the change of the journal mode, but not this.
+                # An open reader prevents changing the journal mode, but does not prevent a
+                # checkpoint.
                 self._db.execute("PRAGMA wal_checkpoint(PASSIVE)")
-                # This deletes the log by name. If the file was replaced, the log may belong to the
-                # new file.
+                # Changing the mode deletes the log by name, so first check that the log is ours. If
+                # the file was replaced, the log may belong to the new file.
                 if database.identity(f"{self._place}-wal") in (self._log, None):
                     self._db.execute("PRAGMA journal_mode = DELETE")
         with suppress(sqlite3.Error):
@@ -549,7 +602,7 @@ class Store:
 
     @contextmanager
     def closed_on_error(self) -> Iterator[None]:
-        """Close the file if an error or an interrupt leaves the context."""
+        """Close the file if an exception or an interrupt occurs within the context."""
         try:
             yield
         except BaseException:
@@ -558,7 +611,7 @@ class Store:
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:
-        """Turn SQLite's errors into errors of raftfast, in one line that names the file."""
+        """Convert SQLite errors to raftfast errors with a one-line message that names the file."""
         self._steps = 0
         try:
             yield
@@ -569,7 +622,7 @@ class Store:
 
 
 def as_cell(value: Any) -> Any:
-    """Return a swept value as a cell of a row: numbers and strings unchanged, others as JSON."""
+    """Encode a swept value for storage. Lists, tables and booleans become JSON."""
     if isinstance(value, int) and abs(value) > INT64_MAX:
         return str(value)
     if isinstance(value, str | int | float) and not isinstance(value, bool):

@@ -159,21 +159,23 @@ def test_bytes_that_are_too_few_or_too_many_are_refused(cut):
             Histograms.from_bytes(damaged)
 
 
-@settings(max_examples=15)
-@given(columns(most=20), st.data())
-def test_damage_with_a_valid_checksum_is_refused_or_makes_sense(values, data):
-    payload = bytearray(zlib.decompress(histograms(values).to_bytes()))
-    for _ in range(data.draw(st.integers(1, 3))):
-        payload[data.draw(st.integers(0, len(payload) - 1))] = data.draw(st.integers(0, 255))
-    try:
-        found = Histograms.from_bytes(zlib.compress(payload))
-    except ValueError:
-        return
-    assert np.all(np.diff(found.keys) > 0) and np.all(found.counts > 0)
-    all_series = [found._series(i) for i in range(2 * len(COLUMNS))]
-    totals = {series.size + series.missing for series in all_series[::2]}
-    assert totals == {found.trials - found.censored}
-    assert Histograms.from_bytes(found.to_bytes()) == found
+def test_damage_with_a_valid_checksum_is_refused_or_makes_sense():
+    record = histograms(draw(["times"] * len(COLUMNS), 3, 4, 0.2)).to_bytes()
+    original = zlib.decompress(record)
+    rng = np.random.default_rng(5)
+    accepted = []
+    for at in rng.integers(len(original), size=200):
+        payload = bytearray(original)
+        payload[at] ^= 1 << int(rng.integers(8))
+        with suppress(ValueError):
+            accepted.append(Histograms.from_bytes(zlib.compress(payload)))
+    assert 0 < len(accepted) < 200
+    for found in accepted:
+        assert np.all(np.diff(found.keys) > 0) and np.all(found.counts > 0)
+        all_series = [found._series(i) for i in range(2 * len(COLUMNS))]
+        totals = {series.size + series.missing for series in all_series[::2]}
+        assert totals == {found.trials - found.censored}
+        assert Histograms.from_bytes(found.to_bytes()) == found
 
 
 # What they say, of trials that all ended.

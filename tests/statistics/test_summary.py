@@ -9,7 +9,7 @@ from itertools import pairwise
 import numpy as np
 import pytest
 import scipy.stats
-from hypothesis import assume, given, settings, strategies as st
+from hypothesis import assume, example, given, settings, strategies as st
 
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import t_quantile
@@ -386,6 +386,7 @@ def test_a_summary_of_no_trials():
 
 @settings(max_examples=40)
 @given(st.lists(times | st.just(math.nan) | whole, max_size=80), st.integers(1, 30))
+@example([*range(50), 1e6], 10)
 def test_a_histogram_holds_every_value_once_and_in_its_bin(sample, bins):
     values = np.array(sample, dtype=np.float64)
     edges, counts = histogram(values, bins)

@@ -9,6 +9,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import threading
 import time
 from contextlib import closing, suppress
 from pathlib import Path
@@ -88,37 +89,36 @@ def is_running(process: int) -> bool:
         return False
 
 
-def test_killed_at_random_moments(spec, tmp_path, monkeypatch):
+def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
     """The sweep is a forked process that commits after every task, so it takes little time."""
     monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)
-    loaded = Spec.load(spec).replace(trials=2000)
-    out, undisturbed = tmp_path / "killed.db", tmp_path / "undisturbed.db"
-    fork = multiprocessing.get_context("fork")
+    loaded = Spec.load(spec).replace(trials=int(TRIALS))
+    out = tmp_path / "killed.db"
 
-    def run(path: Path, timeout: float | None) -> float:
-        began = time.monotonic()
-        process = fork.Process(target=lambda: sweep(loaded, path, jobs=2).close())
-        process.start()
-        process.join(timeout)
-        process.kill()
-        process.join()
-        return time.monotonic() - began
+    def run_until_killed(points: int, delay_s: float) -> None:
+        def kill(progress):
+            if progress.done < points:
+                return
+            if not delay_s:
+                os.kill(os.getpid(), signal.SIGKILL)
+            threading.Timer(delay_s, os.kill, (os.getpid(), signal.SIGKILL)).start()
 
-    seconds = run(undisturbed, None)
-    expected = contents(undisturbed)
-    assert len(expected) == loaded.size
+        sweep(loaded, out, jobs=2, progress=kill).close()
+
     rng = random.Random(4)
     found = []
-    for _ in range(KILLS):
-        run(out, rng.uniform(0.1, 0.7) * seconds)
-        found.append(len(contents(out)) if out.exists() and out.stat().st_size else 0)
-        if found[-1] == len(expected):
-            for path in tmp_path.glob("killed.db*"):
-                path.unlink()
-    run(out, None)
-    assert contents(out) == expected
-    assert any(0 < n < len(expected) for n in found), found
+    for kills in range(KILLS):
+        # The first kill is certain to come before the end. Later ones may interrupt a commit.
+        moment = 1 + 6 * kills, rng.uniform(0.001, 0.01) if kills else 0
+        process = multiprocessing.get_context("fork").Process(target=run_until_killed, args=moment)
+        process.start()
+        process.join()
+        found.append(len(contents(out)))
+    finish(spec, out)
+    assert contents(out) == undisturbed
+    assert 0 < found[0] < len(undisturbed) == loaded.size
+    assert found == sorted(found)
 
 
 def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):

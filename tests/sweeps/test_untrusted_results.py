@@ -203,7 +203,6 @@ def test_cells_of_another_kind_are_damage(file: Path, statement: str) -> None:
     with pytest.raises(InputError, match="is damaged"), SweepResult.open(file) as result:
         assert result.status() and result.failures is not None
         result.samples(0)
-        result._store.parts(0)
 
 
 @pytest.mark.parametrize(

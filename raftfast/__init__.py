@@ -1,4 +1,4 @@
-"""Simulates Raft leader elections by the million and reports how long they take."""
+"""Simulates millions of Raft leader elections and reports how long they take."""
 
 from __future__ import annotations
 
@@ -124,11 +124,11 @@ def _public(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    """The public names, including those not imported yet, for completion."""
+    """Return the public names for tab completion, including names that are not imported yet."""
     return sorted({*globals(), *_MODULES, "backend"})
 
 
-# A type checker sees only the imports above, so that it can report a name that does not exist.
+# Hide `__getattr__` from type checkers, so that they can report a name that does not exist.
 if not TYPE_CHECKING:
     __all__ = [*_MODULES, "__version__", "backend"]  # noqa: PLE0604
     __getattr__ = _public

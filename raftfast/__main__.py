@@ -1,4 +1,4 @@
-"""The command `raftfast`, and `python -m raftfast`."""
+"""The entry point of the `raftfast` command and of `python -m raftfast`."""
 
 import gc
 import os
@@ -10,15 +10,15 @@ _KEPT_BYTES = 30 << 20
 
 
 def main() -> int:
-    """Run the command line and return its exit code, also if Ctrl-C interrupts its import.
+    """Run the command line and return its exit code, even if Ctrl-C interrupts the imports.
 
-    SIGTERM, which stops containers and CI jobs, has the effect of Ctrl-C.
+    SIGTERM, which stops containers and CI jobs, is handled like Ctrl-C.
     """
-    # raftfast needs no threads for linear algebra, and numpy's threads wait busily at first.
+    # Disable numpy's linear algebra threads. raftfast does not need them, and they spin at startup.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    gc.set_threshold(100_000)  # Imports create many objects, but no garbage.
-    # Once glibc has freed a large block, it keeps freed memory up to that size. Otherwise it
-    # returns every temporary array to the system, and the next array causes page faults again.
+    gc.set_threshold(100_000)  # Collect rarely, because imports create many objects but no garbage.
+    # Allocate and free one large block, after which glibc keeps freed memory up to that size.
+    # Otherwise glibc returns every temporary array to the system, and each new array page-faults.
     bytes(_KEPT_BYTES)
     process = os.getpid()
 
@@ -31,7 +31,7 @@ def main() -> int:
         if not isinstance(error.exc_value, KeyboardInterrupt):
             sys.__unraisablehook__(error)
             return
-        # Python drops an exception that is raised in a finaliser, so raise it again a bit later.
+        # Python ignores exceptions in finalisers, so raise the KeyboardInterrupt again shortly.
         import _thread
         import threading
 
@@ -45,7 +45,7 @@ def main() -> int:
         sys.stderr.write("raftfast: interrupted\n")
         return 130
     code = run()
-    # Otherwise, Python looks through all objects for garbage, several times, before it exits.
+    # Freeze all objects, so that Python does not scan them for garbage several times at exit.
     gc.freeze()
     return code
 

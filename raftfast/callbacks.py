@@ -1,4 +1,4 @@
-"""Timeout strategies in Python or C: what they are given, and how the engine calls them."""
+"""Timeout strategies written in Python or C: their inputs, and how the simulator calls them."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .errors import InputError
 SIGNATURE = "int64_t (int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double)"
 """The C signature of a compiled strategy.
 
-The arguments are the first seven fields of `Draw`, with times in whole nanoseconds; it returns the
-timeout in nanoseconds. It is called without the GIL and from several threads at once, so its result
-must depend on its arguments alone.
+The arguments are the first seven fields of `Draw`, with times in whole nanoseconds. The function
+returns the timeout in nanoseconds. The simulator calls the function without the GIL and from
+several threads at once, so the result must depend only on the arguments.
 """
 
 # The base class of every ctypes function. It has no public name.
@@ -38,24 +38,32 @@ def _later_field(index: int) -> Any:
 
 
 class Draw(_FirstFields):
-    """The values that a strategy can use when a server starts its timer with a new timeout.
+    """The inputs from which a strategy chooses a server's next election timeout.
 
-    As a tuple, a `Draw` has the first seven fields. The others are attributes only.
+    As a tuple, a `Draw` contains only the first seven fields. The other fields are available only
+    as attributes.
 
-    server: the server that waits, from 0.
-    campaigning: whether it waits as a candidate or pre-candidate.
-    lost: how many campaigns it has started in a row before this one.
-    now_ms: the simulated time.
-    low_ms, high_ms: the timeout range that the scenario gives this server.
-    u: a random number in [0, 1). Under one seed it is the same for every strategy, so comparisons
-        use common random numbers.
-    nodes: the number of servers.
-    term: the server's term.
-    previous_ms: its last timeout, or 0 before the first.
-    campaign_ms: how long its last campaign took, including the pre-vote, or 0 before the first.
-    gap_ms: the moving average of the gaps between the heartbeats that it has received. The latest
-        gap has a weight of 0.2, and the first value is the heartbeat interval.
-    uniform_ms: the timeout that it would draw from its range without a strategy.
+    Attributes:
+        server: The index of the server that needs a timeout, starting at 0.
+        campaigning: Whether the server is a candidate or a pre-candidate.
+        lost: The number of consecutive campaigns that the server started before the current one.
+        now_ms: The simulated time.
+        low_ms: The lower end of the timeout range that the scenario gives this server.
+        high_ms: The upper end of the server's timeout range.
+        u: A random number in [0, 1). With the same seed, every strategy gets the same number, so
+            comparisons use common random numbers.
+        nodes: The number of servers.
+        term: The server's current term.
+        previous_ms: The server's previous timeout, or 0 if this timeout is its first.
+        campaign_ms: The duration of the server's last campaign, including the pre-vote, or 0 if the
+            server has not campaigned yet.
+        gap_ms: The moving average of the time between the heartbeats that the server has received.
+            The average starts at the heartbeat interval, and the latest gap has a weight of 0.2.
+        uniform_ms: The timeout that the server would draw from its range without a strategy.
+
+    Example:
+        >>> Draw(0, False, 0, now_ms=0, low_ms=150, high_ms=300, u=0.5).uniform_ms
+        225.0
     """
 
     _later: tuple[Any, ...]
@@ -89,20 +97,36 @@ class Draw(_FirstFields):
 
 @runtime_checkable
 class Strategy(Protocol):
-    """A strategy in Python.
+    """The interface of a timeout strategy that is written in Python.
 
-    If a class is given, each server has a new instance in each trial, which may keep state. A
-    given instance is shared by all of them, so its results must depend on `draw` alone.
+    If you pass a class, each server gets a new instance in each trial, and the instance may keep
+    state. If you pass an instance, all servers and trials share it, so its results must depend only
+    on `draw`.
+
+    Example:
+        >>> class Backoff:
+        ...     def timeout_ms(self, draw):
+        ...         return draw.uniform_ms * (1 + draw.lost)
+        >>> run(trials=20, strategy=Backoff(), jobs=1).trials
+        20
     """
 
     def timeout_ms(self, draw: Draw) -> float:
-        """Return the timeout in ms, above 0 and at most 1e9."""
+        """Return the server's next election timeout.
+
+        Args:
+            draw: The server's state, its timeout range and a random number.
+
+        Returns:
+            The timeout in ms, which must be above 0 and at most 1e9.
+        """
 
 
 class Callback:
-    """Calls a Python strategy for one ensemble (core/protocol/custom_timeouts.py).
+    """Calls a Python strategy for one simulated cluster (see core/protocol/custom_timeouts.py).
 
-    The engine cannot pass on exceptions. A call that fails returns nan, and sets `error`.
+    The simulator cannot propagate exceptions, so a failed call returns nan and stores the exception
+    in `error`.
     """
 
     def __init__(self, strategy: Any, name: str, parameters: Mapping[str, float]) -> None:
@@ -115,8 +139,8 @@ class Callback:
         self._is_checked = not isinstance(strategy, type)
 
     def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
-        """Return the timeout in ms for the first and the later fields of a `Draw`."""
-        # A trial makes some ten calls, which take most of its time. Hence the direct construction.
+        """Return the timeout in ms. `first` and `later` together hold the fields of a `Draw`."""
+        # Bypass `Draw.__new__` for speed. The ten or so calls per trial dominate a trial's time.
         draw = _new_tuple(Draw, first)
         draw._later = later
         server = first[0]
@@ -152,7 +176,10 @@ class Callback:
         return instance.timeout_ms  # type: ignore[no-any-return]
 
     def _explained(self, error: BaseException, draw: Draw) -> BaseException:
-        """Return one line for the exception of a class. That of an instance stays as it is."""
+        """Return a one-line InputError for an exception that a strategy class raised.
+
+        If the strategy was passed as an instance, the exception is returned unchanged.
+        """
         if not isinstance(self._strategy, type):
             return error
         code = getattr(self._strategy.timeout_ms, "__code__", None)  # type: ignore[attr-defined]
@@ -161,7 +188,10 @@ class Callback:
 
 
 def failure(error: BaseException, path: str, when: str) -> InputError:
-    """Return the error for an exception of a user's code, with its last line in the file `path`."""
+    """Return an InputError for an exception in a user's code.
+
+    The error names the last line of the traceback that is in the file `path`.
+    """
     frames = traceback.extract_tb(error.__traceback__)
     lines = [frame.lineno for frame in frames if frame.filename == path]
     message = str(error)
@@ -174,29 +204,29 @@ def failure(error: BaseException, path: str, when: str) -> InputError:
 
 
 def is_python(strategy: object) -> bool:
-    """Whether a strategy is a Python class, or an instance of one."""
+    """Return whether a strategy is a Python class or an instance of such a class."""
     return callable(getattr(strategy, "timeout_ms", None))
 
 
 def name_of(strategy: object) -> str:
-    """The name of a strategy in error messages."""
+    """Return the name by which error messages refer to a strategy."""
     if isinstance(strategy, int):
         return f"the function at {strategy:#x}"
     return str(getattr(strategy, "__name__", type(strategy).__name__))
 
 
 def refusal(name: str, wait_ms: object, inputs: str = "") -> InputError:
-    """The error for a strategy that returned an invalid timeout, given some `inputs`."""
+    """Return the error for an invalid timeout from a strategy. `inputs` describes the call."""
     problem = f"{name} returned a timeout of {wait_ms} ms; must be above 0 and at most 1e9 ms"
     return InputError(f"{problem} ({inputs})" if inputs else problem, key="strategy")
 
 
 def address(strategy: object) -> int:
-    """The address of a compiled strategy.
+    """Return the memory address of a compiled strategy.
 
-    Accepts a numba cfunc, a ctypes function, the capsule of a Cython function (`__pyx_capi__`), a
-    `scipy.LowLevelCallable`, or the address itself. Raises InputError for anything else, and for a
-    capsule with another signature.
+    The strategy may be a numba cfunc, a ctypes function, the capsule of a Cython function
+    (`__pyx_capi__`), a `scipy.LowLevelCallable`, or the address itself. Raises InputError for
+    anything else, and for a capsule with the wrong signature.
     """
     # A scipy.LowLevelCallable wraps a ctypes function or a capsule.
     strategy = getattr(strategy, "function", strategy)

@@ -1,4 +1,4 @@
-"""Selects the backend: the compiled simulator if it was built, else the same code in Python."""
+"""Selects the backend: the compiled simulator if it was built, otherwise plain Python."""
 
 from __future__ import annotations
 
@@ -16,45 +16,49 @@ PYTHON = "python"
 
 PORTABLE = "portable"
 VECTOR_WIDTHS = {"avx512": 8, "avx2": 4, PORTABLE: 1}
-"""The vector paths of lanes (core/shortcuts/lanes.py), fastest first, with their numbers of
-lanes."""
+"""The number of trials that each vector instruction set computes at once, fastest set first.
+
+A *vector path* is the build of the lanes shortcut (core/shortcuts/lanes.py) for one of these
+instruction sets.
+"""
 
 
 @cache
 def name() -> str:
-    """ "compiled" or "python". The environment variable RAFTFAST_PURE=1 selects the latter.
+    """Return the name of the backend in use, "compiled" or "python".
 
-    A `Notice` says once that the latter is slow, and how to get the other.
+    The environment variable RAFTFAST_PURE=1 selects the Python backend. If the Python backend is
+    used, a `Notice` warns once that it is slow, and explains how to get the compiled backend.
     """
     if not _is_set("RAFTFAST_PURE"):
         with suppress(ImportError):
             load(COMPILED)
             return COMPILED
     slow = "this is the interpreted backend, which is far slower than the compiled one"
-    # Without the line of a module of raftfast, it is one line in Python, too.
+    # Pass line number 0, so that Python prints no source line below the warning.
     warnings.warn_explicit(f"{slow}; {_missing()}", Notice, __file__, 0)
     return PYTHON
 
 
 def reason() -> str:
-    """Why this backend was chosen, in one sentence."""
+    """Return one sentence that explains why the current backend was chosen."""
     return "the compiled extension is installed" if name() == COMPILED else _missing()
 
 
 def _missing() -> str:
     if _is_set("RAFTFAST_PURE"):
-        return "RAFTFAST_PURE is set; unset it to use that one"
+        return "RAFTFAST_PURE is set; unset it to use the compiled backend"
     folder = os.path.dirname(__file__)
     return (
-        f"there is no compiled extension in {folder}; with a C compiler, reinstall raftfast (in a "
-        "clone: pip install -e .)"
+        f"there is no compiled extension in {folder}; install a C compiler and reinstall raftfast "
+        "(in a clone: pip install -e .)"
     )
 
 
 def simulates_every_event() -> bool:
-    """Whether to take none of the shortcuts of the engine; results are the same.
+    """Return whether the simulator's shortcuts are disabled, which does not change any result.
 
-    The environment variable RAFTFAST_EVERY_EVENT=1 asks for that, to test the shortcuts.
+    The environment variable RAFTFAST_EVERY_EVENT=1 disables the shortcuts, in order to test them.
     """
     return _is_set("RAFTFAST_EVERY_EVENT")
 
@@ -64,19 +68,21 @@ def _is_set(variable: str) -> bool:
 
 
 def load(backend: str | None = None) -> Any:
-    """Import the module with the simulator's classes, such as `Ensemble`; by default of `name()`.
+    """Import and return the module with the simulator's classes, such as `Ensemble`.
 
-    Both backends can be loaded in one process. Raises ImportError if the compiled one is missing.
+    `backend` defaults to `name()`. Both backends can be loaded in one process. Raises ImportError
+    if the compiled backend is requested but missing.
     """
     package = "core" if (backend or name()) == PYTHON else "_compiled"
     return importlib.import_module(f"raftfast.{package}.simulator")
 
 
 def vector_path(backend: str | None = None) -> str:
-    """Return the name of the path in VECTOR_WIDTHS that lanes take with a backend.
+    """Return the name of the vector instruction set that a backend uses, such as "avx2".
 
-    That is the fastest of `vector_paths`. The environment variable RAFTFAST_VECTORS names the
-    fastest path that may be taken; InputError is raised if it names none.
+    The result is the fastest entry of `vector_paths`. The environment variable RAFTFAST_VECTORS
+    names the fastest instruction set that is allowed. Raises InputError if that variable is not a
+    key of VECTOR_WIDTHS.
     """
     names = [*VECTOR_WIDTHS]
     limit = os.environ.get("RAFTFAST_VECTORS") or names[0]
@@ -86,7 +92,7 @@ def vector_path(backend: str | None = None) -> str:
 
 
 def vector_paths(backend: str | None = None) -> list[str]:
-    """Return the paths that were built for a backend and that this processor can run."""
+    """Return the vector instruction sets that both the backend and this processor support."""
     return [path for path in VECTOR_WIDTHS if _has_path(backend or name(), path)]
 
 
@@ -94,18 +100,19 @@ def vector_paths(backend: str | None = None) -> list[str]:
 def _has_path(backend: str, path: str) -> bool:
     if path == PORTABLE:
         return True
-    # Importing a module for another processor would end the process.
+    # Check the processor first, because importing a module that it cannot run crashes the process.
     if backend == PYTHON or not load(COMPILED).runs_width(VECTOR_WIDTHS[path]):
         return False
     try:
         module = importlib.import_module(f"raftfast._compiled.{path}")
     except ImportError:
         return False
-    return bool(module.BUILD == load(COMPILED).BUILD)  # An older build may have left it.
+    # Ignore a module that is left over from an older build.
+    return bool(module.BUILD == load(COMPILED).BUILD)
 
 
 def load_vectorised(backend: str) -> Any:
-    """Import the module with `Lanes` and `HistogramBuilder` for the `vector_path` of a backend."""
+    """Import `Lanes` and `HistogramBuilder` for a backend's `vector_path`; return their module."""
     path = vector_path(backend)
     if path == PORTABLE:
         return load(backend)

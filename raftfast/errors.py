@@ -1,4 +1,4 @@
-"""The errors that raftfast raises on purpose, each with its exit code."""
+"""The errors that raftfast raises deliberately, each with its exit code."""
 
 from __future__ import annotations
 
@@ -6,19 +6,52 @@ _KEY_MAX = 200
 
 
 class RaftfastError(Exception):
-    """Base of all errors that raftfast raises on purpose; the command returns `exit_code`."""
+    """The base class of all errors that raftfast raises deliberately.
+
+    Attributes:
+        exit_code: The code with which the `raftfast` command exits after this error.
+
+    Example:
+        >>> try:
+        ...     run(trials=0)
+        ... except RaftfastError as error:
+        ...     print(error.exit_code)
+        2
+    """
 
     exit_code = 1
 
 
 class Notice(UserWarning):
-    """Something that a user should know of a command that goes on; a line on stderr."""
+    """A warning about something that the user should know, but that does not stop the work.
+
+    The `raftfast` command prints each notice as one line on stderr.
+
+    Example:
+        >>> import warnings
+        >>> with warnings.catch_warnings(record=True, action="always") as caught:
+        ...     _ = compare([150, 160], [170, 180], band=5)
+        >>> caught[0].category is Notice
+        True
+    """
 
 
 class InputError(RaftfastError):
-    """The user gave an invalid scenario, option or file. Exit code 2.
+    """The error for an invalid scenario, option or file. The command exits with code 2.
 
-    The message is one line, "source: key: problem"; source and key may be missing.
+    The message is one line of the form "source: key: problem". The source and the key are optional.
+
+    Attributes:
+        problem: A description of what is wrong and what would be right.
+        key: The key, option or argument that has the invalid value, or None.
+        source: The file or option that contains the invalid value, or None.
+
+    Example:
+        >>> try:
+        ...     run({"cluster": {"nodes": 0}})
+        ... except InputError as error:
+        ...     print(error.key)
+        cluster.nodes
     """
 
     exit_code = 2
@@ -27,26 +60,56 @@ class InputError(RaftfastError):
         self.problem = problem
         self.key = key
         self.source = source
-        # A key may come from a file, with any length.
+        # Shorten the key, because a key from a file can have any length.
         short = key if key is None or len(key) <= _KEY_MAX else f"{key[:_KEY_MAX]}..."
         parts = (source, short, problem)
         super().__init__(" ".join(": ".join(part for part in parts if part).split()))
 
 
 class UnknownKeyError(InputError):
-    """A key is neither a key of a scenario nor close to one, and no known setting of a system."""
+    """The error for a key that matches no scenario key and no known setting of a real system.
+
+    A key that looks like a misspelled scenario key raises a plain InputError instead.
+    """
 
 
 class BaselineError(RaftfastError):
-    """There is no baseline, or it cannot be compared with the results. Exit code 4."""
+    """The error for a baseline that is missing or cannot be compared with the new results.
+
+    The command exits with code 4.
+
+    Example:
+        >>> try:
+        ...     check(measured=[410, 380, 450], against="missing.json")
+        ... except BaselineError as error:
+        ...     print(error.exit_code)
+        4
+    """
 
     exit_code = 4
 
 
 class RunError(RaftfastError):
-    """A run failed, for example because a capacity overflowed. Exit code 1."""
+    """The error for a run that failed, for example because a queue of the simulator overflowed.
+
+    The command exits with code 1.
+
+    Example:
+        >>> try:
+        ...     result = run(trials=100)
+        ... except RunError as error:
+        ...     print(f"The run failed: {error}")
+    """
 
 
 class Interrupted(KeyboardInterrupt):
-    """Ctrl-C ended a call that has a partial result: see `RunInterrupted` and
-    `ComparisonInterrupted`."""
+    """The base class of the Ctrl-C exceptions that carry a partial result.
+
+    The subclasses are `RunInterrupted` and `ComparisonInterrupted`.
+
+    Example:
+        >>> try:
+        ...     result = run(trials=100)
+        ... except Interrupted:
+        ...     print("The run was interrupted.")
+    """

@@ -1,3 +1,3 @@
-"""The version. The build reads this module without importing the package."""
+"""The version of raftfast. The build reads this module without importing the package."""
 
 VERSION = "0.2.0"

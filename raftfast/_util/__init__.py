@@ -1,1 +1,1 @@
-"""Helpers that every layer uses: units, files, words for messages, and processor cores."""
+"""Helpers that every layer uses: units, files, the wording of messages, and processor cores."""

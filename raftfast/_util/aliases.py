@@ -8,4 +8,7 @@ from collections.abc import Callable
 FilePath = str | os.PathLike[str]
 
 Progress = Callable[[int, int], None]
-"""Is called now and then, in the caller's thread, with the amounts of finished and of all work."""
+"""A callback that receives the amount of finished work and the total amount of work.
+
+The callback is called periodically, in the caller's thread.
+"""

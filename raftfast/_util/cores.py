@@ -1,4 +1,4 @@
-"""The processor cores that raftfast may use: their number, and work that is spread over them."""
+"""Counts the processor cores that raftfast may use, and distributes work over them."""
 
 from __future__ import annotations
 
@@ -21,13 +21,14 @@ Task = TypeVar("Task")
 Returned = TypeVar("Returned")
 
 _WINDOWS_WORKERS_MAX = 61
-"""`ProcessPoolExecutor` refuses more workers on Windows."""
+"""The largest number of workers that `ProcessPoolExecutor` accepts on Windows."""
 
 
 def usable() -> int:
     """Return the number of cores that this process may run on.
 
-    `taskset`, a cpuset or a batch system such as Slurm can allow fewer than the machine has.
+    `taskset`, a cpuset or a batch system such as Slurm can restrict a process to some of the
+    machine's cores.
     """
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
@@ -47,12 +48,13 @@ def workers(jobs: int | None = None) -> int:
 
 
 def start_method() -> str:
-    """Return how to start workers: as set in `multiprocessing`, or else by "fork" if that is safe.
+    """Return the `multiprocessing` start method for worker processes.
 
-    A forked worker needs no importable main module, so any script can start it. On macOS fork is
-    not safe.
+    A method that the program has already set takes precedence. Otherwise the method is "fork" where
+    forking is available and safe, and "spawn" elsewhere. Forking is not safe on macOS. A forked
+    worker does not import the main module, so any script can start one.
     """
-    import multiprocessing  # Most commands need no other process.
+    import multiprocessing  # Imported late, because most commands start no other process.
 
     chosen = multiprocessing.get_start_method(allow_none=True)
     if chosen is not None:
@@ -64,10 +66,9 @@ def start_method() -> str:
 def map_on_cores(
     work: Callable[[Task], Returned], tasks: Sequence[Task], jobs: int | None = None
 ) -> list[Returned]:
-    """Return `work(task)` for each task, computed by as many threads as there are `workers`.
+    """Return `work(task)` for each task, computed in up to `workers(jobs)` threads.
 
-    `work` should release the interpreter's lock. After an exception or Ctrl-C, no further task
-    is started.
+    `work` should release the GIL. After an exception or Ctrl-C, no further task is started.
     """
     count = min(workers(jobs), len(tasks))
     if count <= 1:
@@ -90,10 +91,10 @@ def map_on_cores(
 def map_in_processes(
     work: Callable[[Task], Returned], tasks: Iterable[Task], jobs: int
 ) -> Generator[Returned, None, None]:
-    """Yield `work(task)` for each task in order. Several jobs run in worker processes.
+    """Yield `work(task)` for each task in order, using worker processes if `jobs` is above 1.
 
-    Tasks are taken as they are needed. The processes end when the generator is closed. Raises
-    RunError if one of them dies.
+    Tasks are read from the iterable only as they are needed. Closing the generator ends the
+    processes. Raises RunError if a worker process dies.
     """
     if jobs == 1:
         yield from map(work, tasks)
@@ -115,7 +116,7 @@ def _do_nothing() -> None:
 def process_pool(
     jobs: int, initializer: Callable[[Argument], None], argument: Argument
 ) -> Iterator[ProcessPoolExecutor]:
-    """Start worker processes that end with the context. Raises RunError if one of them dies."""
+    """Start worker processes that end with the `with` block. Raises RunError if a worker dies."""
     import multiprocessing
     from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
 
@@ -126,7 +127,7 @@ def process_pool(
     except BrokenProcessPool:
         problem = "a worker process died, perhaps for lack of memory"
         if method != "fork":
-            problem += ', or because a script does not call this under `if __name__ == "__main__":`'
+            problem += ', or because the script lacks an `if __name__ == "__main__":` guard'
         raise RunError(problem) from None
     except BaseException:
         for process in list((pool._processes or {}).values()):

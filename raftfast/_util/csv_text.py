@@ -1,4 +1,4 @@
-"""Write rows as CSV that a spreadsheet does not run."""
+"""Writes CSV whose cells a spreadsheet does not execute as formulas."""
 
 from __future__ import annotations
 
@@ -14,11 +14,12 @@ _NUMBER = re.compile(r"[+-]{0,2} ?[\d.]+(?:[eE][+-]?\d+)? ?%?")
 
 
 def csv_text(rows: Iterable[Iterable[object]]) -> str:
-    """The rows as CSV, with control characters escaped, except line ends.
+    """Return the rows as CSV, with all control characters escaped except newlines.
 
-    A text that a spreadsheet would take for a formula, as it begins with =, +, - or @, gets an
-    apostrophe before it, and so does one that already has apostrophes there: a program that removes
-    one from these has the text again. Numbers, and thresholds such as +-1%, stay as they are.
+    A spreadsheet treats a string that begins with =, +, - or @ as a formula, so such a string is
+    prefixed with an apostrophe. The prefix is also added if the string already has apostrophes
+    before that character, so a program can always restore the original by removing one apostrophe.
+    Numbers, and thresholds such as +-1%, are not changed.
     """
     file = io.StringIO()
     csv.writer(file, lineterminator="\n").writerows(map(_cell, row) for row in rows)

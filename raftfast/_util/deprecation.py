@@ -1,4 +1,4 @@
-"""Names of earlier releases, which go on working."""
+"""Warnings for names from earlier releases, which continue to work."""
 
 from __future__ import annotations
 
@@ -6,5 +6,5 @@ import warnings
 
 
 def warn_renamed(old: str, new: str) -> None:
-    """Warn the caller of a method or property that it has another name now."""
+    """Warn the caller of a method or property that it has been renamed."""
     warnings.warn(f"{old} is now {new}", DeprecationWarning, stacklevel=3)

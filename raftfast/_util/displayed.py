@@ -1,4 +1,4 @@
-"""The methods of results for notebooks."""
+"""The methods that display results in a notebook or at a Python prompt."""
 
 from __future__ import annotations
 
@@ -17,15 +17,20 @@ if TYPE_CHECKING:
 
 
 class Displayed:
-    """The base of all results."""
+    """The base class of all results, which lets users print, plot and tabulate them."""
 
     viewer: ClassVar[partial[ModuleType]]
-    """Returns `output.pages.notebook`. That imports all results, so the package's `__init__` sets
-    this, and no result imports what is above it."""
+    """A function that imports and returns the module `output.pages.notebook`.
+
+    That module imports every result class. The package's `__init__` sets this attribute, so that no
+    result class has to import from a higher layer.
+    """
 
     def __str__(self) -> str:
-        """Return the text that the command prints, or the `repr` if there is none, as for a closed
-        sweep."""
+        """Return the text that the command line prints for this result.
+
+        If there is no such text, as for a closed sweep, return the `repr`.
+        """
         text: str | None = self.viewer().text(self)
         return text or repr(self)
 
@@ -34,20 +39,30 @@ class Displayed:
         return html
 
     def plot(self) -> Axes | NDArray[np.object_]:
-        """Draw the same plot as the command's `--plot`, and return its axes, or an array of them.
+        """Draw the same plot as the `--plot` option of the command line.
 
-        Raises InputError if matplotlib is missing.
+        Returns:
+            The matplotlib axes, or an array of axes if the plot has several panels.
+
+        Raises:
+            InputError: matplotlib is not installed.
         """
         extras.load("matplotlib.pyplot")
         axes: Axes | NDArray[np.object_] = self.viewer().plot(self)
         return axes
 
     def to_pandas(self) -> pd.DataFrame:
-        """A data frame with a row for each trial of a run, point of a sweep, option of a
-        recommendation, or metric and scenario of a comparison.
+        """Return the result as a pandas data frame.
 
-        To group by them, lists are tuples there, such as (150, 300), and tables are text, as in a
-        scenario file. Raises InputError if pandas is missing.
+        So that you can group by any column, lists become tuples, such as (150, 300), and TOML
+        tables become strings, written as in a scenario file.
+
+        Returns:
+            A data frame with one row for each trial of a run, each point of a sweep, each option of
+            a recommendation, or each combination of metric and scenario in a comparison.
+
+        Raises:
+            InputError: pandas is not installed.
         """
         pandas = extras.load("pandas")
         frame: pd.DataFrame = self._frame(pandas)
@@ -58,7 +73,7 @@ class Displayed:
 
     def _frame(self, pandas: Any) -> Any:
         result: Any = self
-        # Only runs have no rows: their trials are columns.
+        # The result of a run has no `rows` method, because it stores its trials as columns.
         return pandas.DataFrame(result.rows() if hasattr(self, "rows") else result.samples)
 
 

@@ -1,4 +1,4 @@
-"""The parts of error messages about wrong values and unknown names."""
+"""Building blocks for error messages about invalid values and unknown names."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from ..errors import InputError
 
 
 class Origin(NamedTuple):
-    """Where a value was given, as errors name it: its dotted key, and the file or option."""
+    """The place where the user gave a value: its dotted key, and the file or option."""
 
     key: str | None
     source: str | None = None
 
     def part(self, name: object) -> Origin:
-        """Return the origin of a key in the table that was given here."""
+        """Return the origin of the key `name` inside the table at this origin."""
         return Origin(f"{self.key}.{name}", self.source)
 
     def item(self, index: int) -> Origin:
-        """Return the origin of an entry in the list that was given here."""
+        """Return the origin of the item with this index in the list at this origin."""
         return Origin(f"{self.key}[{index}]", self.source)
 
     def error(self, problem: str) -> InputError:
@@ -29,25 +29,31 @@ class Origin(NamedTuple):
         return InputError(problem, key=self.key, source=self.source)
 
     def wrong(self, value: object, problem: str) -> InputError:
-        """Return an error that shows the value, too."""
+        """Return an error that names the source and the key, and shows the invalid value."""
         return self.error(f"value {show(value)}: {problem}")
 
     def mismatch(self, value: object, expected: str, choices: Sequence[str] = ()) -> InputError:
-        """Return an error that says what the value must be."""
+        """Return an error that shows the invalid value and states what was expected."""
         return self.error(mismatch(value, expected, choices))
 
     @contextmanager
     def blamed(self) -> Iterator[None]:
-        """Let an InputError from within name this origin, instead of its own."""
+        """Re-raise any InputError from the `with` block with the key and source of this origin."""
         try:
             yield
         except InputError as error:
             raise type(error)(error.problem, key=self.key, source=self.source) from None
 
     def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
-        """Return a value that must be a table, with no other keys than `keys` if these are given.
+        """Return `value` after checking that it is a TOML table.
 
-        `header` is how a file begins it, such as "[base]". Raises InputError.
+        Args:
+            value: The value to check.
+            header: The table's header in a file, such as "[base]", for the error message.
+            keys: The keys that the table may contain. If empty, any key is allowed.
+
+        Raises:
+            InputError: The value is not a table, or it contains an unknown key.
         """
         if not isinstance(value, Mapping):
             raise self.mismatch(value, f"a table, {header}" if header else "a table")
@@ -58,7 +64,7 @@ class Origin(NamedTuple):
 
 
 def show(value: object, width: int = 60) -> str:
-    """Return a value as one line for an error, quoted as in JSON, cut at `width` characters."""
+    """Return a value as JSON on one line for an error message, cut to `width` characters."""
     try:
         text = json.dumps(value, ensure_ascii=False, default=str)
     except (TypeError, ValueError):  # Python refuses to print integers of over 4300 digits.
@@ -67,7 +73,7 @@ def show(value: object, width: int = 60) -> str:
 
 
 def kind_of(value: object) -> str:
-    """Return the name of a value's type in TOML: "string", "number", "list", ..."""
+    """Return the name of a value's type for error messages, such as "string" or "list"."""
     if value is None:
         return "null"
     if isinstance(value, bool):
@@ -87,18 +93,22 @@ def suggestion(word: object, known: Iterable[str]) -> str:
 
 
 def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:
-    """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no known one is close."""
+    """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no name is similar."""
     near = suggestion(word, known)
     return f"did you mean {near}?" if near else otherwise
 
 
 def unknown_key(name: object, known: Collection[str], where: str) -> str:
-    """Return the problem of an unknown key: the key probably meant, or all that `where` has."""
+    """Return the error text for an unknown key.
+
+    The text suggests a similar key if there is one, and otherwise lists the `known` keys of the
+    table `where`.
+    """
     return "unknown key; " + hint(name, known, f"{where} has {', '.join(known)}")
 
 
 def suggestions(word: str, known: Sequence[str]) -> list[str]:
-    """Return the known names that begin with a word, then those close to it, the closest first."""
+    """Return the known names that begin with `word`, then similar names, the closest first."""
     from difflib import get_close_matches
 
     starting = [name for name in known if word and name.startswith(word)]
@@ -106,7 +116,7 @@ def suggestions(word: str, known: Sequence[str]) -> list[str]:
 
 
 def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
-    """Return the problem of a wrong value; one close to a choice is probably a typing error."""
+    """Return the error text for an invalid value, suggesting a similar choice if there is one."""
     got = kind_of(value)
     article = "" if got in ("null", "true or false") else "a "
     understood = got in expected or (got == "string" and '"' in expected)

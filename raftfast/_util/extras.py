@@ -1,4 +1,4 @@
-"""The libraries that only some features need."""
+"""Imports the optional libraries that only some features need."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _EXTRAS = {
 
 
 def load(module: str, key: str | None = None) -> Any:
-    """Import a module of such a library. Raises InputError with `key` if it is missing."""
+    """Import a module of an optional library. Raises InputError with `key` if it is missing."""
     try:
         return importlib.import_module(module)
     except ImportError:
@@ -24,7 +24,10 @@ def load(module: str, key: str | None = None) -> Any:
 
 
 def check(library: str, path: str, key: str) -> None:
-    """Raise InputError before the work if the library that writes `path` after it is missing."""
+    """Raise InputError if the library that is needed to write `path` is not installed.
+
+    Call this function before a long computation, so that the user does not lose its result.
+    """
     if importlib.util.find_spec(library) is None:
         raise InputError(f"{path}: {_needs(library)}", key=key)
 

@@ -1,4 +1,4 @@
-"""Reading text files of limited size, and writing files completely or not at all."""
+"""Reads text files of limited size, and writes files atomically."""
 
 from __future__ import annotations
 
@@ -23,12 +23,21 @@ _READ_BYTES = 2**20
 def read_text(
     path: FilePath, what: str, *, most_mib: int, pipes: bool = True, any_encoding: bool = False
 ) -> str:
-    """The text of a file in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it.
+    """Return the contents of a text file.
 
-    what: what the file must be, for errors. most_mib: its largest size. pipes: whether it may be a
-    pipe or a device. any_encoding: read other files as Windows-1252, of which only names in other
-    alphabets suffer. Raises InputError, with the path as source, for a file that cannot be read or
-    is not text, and for a pipe to which nothing is written for 15 s.
+    The file must be in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes.
+
+    Args:
+        path: The file to read.
+        what: A description of the expected file for error messages, such as "a baseline".
+        most_mib: The maximum size of the file, in MiB.
+        pipes: Whether the file may be a pipe or a device.
+        any_encoding: Whether to read a file that is not valid UTF-8 as Windows-1252. A wrong guess
+            only garbles names in other alphabets.
+
+    Raises:
+        InputError: The file is unreadable, too large or not text, or it is a pipe that delivers no
+            data for 15 s. The source of the error is the path.
     """
     refused = partial(InputError, source=os.fspath(path))
     try:
@@ -40,7 +49,7 @@ def read_text(
     except IsADirectoryError:
         raise refused(f"is a directory; must be {what}") from None
     except TimeoutError:
-        raise refused(f"nothing was written to it for {_PIPE_TIMEOUT_S} s") from None
+        raise refused(f"nothing was written to this pipe for {_PIPE_TIMEOUT_S} s") from None
     except (OSError, ValueError) as error:
         raise refused(unreadable(error)) from None
     if len(content) > most_mib * 2**20:
@@ -56,30 +65,30 @@ def read_text(
 
 
 def unreadable(error: OSError | ValueError) -> str:
-    """Return the problem of a file that cannot be read. ValueError: a NUL in its name."""
+    """Return the error text for an unreadable file. A NUL in a path causes the ValueError."""
     if isinstance(error, FileNotFoundError):
         return "no such file"
     return f"cannot be read: {getattr(error, 'strerror', None) or error}"
 
 
 def _read(file: FileIO, most: int) -> bytes:
-    """Return the content of a file; if it is longer than `most` bytes, at least one byte more."""
+    """Return the contents of a file, but stop reading once more than `most` bytes have arrived."""
     content = bytearray()
     while len(content) <= most:
-        # Windows can only wait for sockets, and has no named pipes among its files.
+        # Skip the wait on Windows, where `select` accepts only sockets and files are never FIFOs.
         if _NONBLOCK and not select.select([file], [], [], _PIPE_TIMEOUT_S)[0]:
             raise TimeoutError
         part = file.read(_READ_BYTES)
         if part == b"":
             break
-        content += part or b""  # None: another reader of the pipe was faster.
+        content += part or b""  # `part` is None if another reader emptied the pipe first.
     return bytes(content)
 
 
 def is_special(path: FilePath) -> bool:
-    """Whether `path` is a device, pipe, directory or the like, which must not be replaced.
+    """Return whether `path` exists but is not a regular file, and so must not be replaced.
 
-    Raises OSError if the path cannot be examined.
+    Examples are devices, pipes and directories. Raises OSError if the path cannot be examined.
     """
     try:
         return not stat.S_ISREG(os.stat(path).st_mode)
@@ -88,8 +97,10 @@ def is_special(path: FilePath) -> bool:
 
 
 def check_name(path: str, suffixes: Sequence[str], key: str) -> None:
-    """Raise InputError with `key`, before the work begins, for a file that cannot be written after
-    it, as its name has none of these suffixes, or as its directory does not exist."""
+    """Raise InputError with `key` if an output file has the wrong suffix or no directory.
+
+    Call this function before a long computation, so that the user does not lose its result.
+    """
     if Path(path).suffix.lower() not in suffixes:
         raise InputError(f"{path}: must end in {', '.join(suffixes)}", key=key)
     if not Path(path).absolute().parent.is_dir():
@@ -98,10 +109,11 @@ def check_name(path: str, suffixes: Sequence[str], key: str) -> None:
 
 @contextmanager
 def whole_file(path: FilePath, key: str | None = None) -> Iterator[BinaryIO]:
-    """A file to write to, which replaces `path` when the block ends without an exception.
+    """Open a temporary file that replaces `path` if the `with` block ends without an exception.
 
-    If `path` is a symbolic link, its target is replaced; devices and pipes are written to directly.
-    Raises InputError with `key` if the file cannot be written; an existing file is then unchanged.
+    If `path` is a symbolic link, its target is replaced. Devices and pipes are written to directly.
+    Raises InputError with `key` if the file cannot be written, in which case an existing file is
+    left unchanged.
     """
     try:
         if is_special(path):

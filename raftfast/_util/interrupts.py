@@ -1,4 +1,4 @@
-"""Makes long calculations, here and in worker processes, end soon after Ctrl-C or SIGTERM."""
+"""Ends long computations soon after Ctrl-C or SIGTERM, in this process and in its workers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _GRACE_S = 1.0
 
 
 class Background(threading.Thread, Generic[T]):
-    """A thread that calls `work`. `error` is the exception that ended it, if any."""
+    """A thread that calls `work`. If `work` raises an exception, it is stored in `error`."""
 
     def __init__(self, work: Callable[[], T]) -> None:
         super().__init__(daemon=True)
@@ -34,18 +34,19 @@ class Background(threading.Thread, Generic[T]):
             self.error = error
 
     def result(self) -> T:
-        """Return what `work` returned, or raise what it raised. The thread must have ended."""
+        """Return the result of `work`, or raise its exception. The thread must have ended."""
         if self.error is not None:
             raise self.error
         return self._value
 
 
 def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
-    """Return `work()`, or raise what it raises, but react to Ctrl-C within a tenth of a second.
+    """Call `work` and return its result, but react to Ctrl-C within a tenth of a second.
 
-    `work` runs in another thread: Python handles signals only between bytecodes, and sorting a
-    hundred million numbers is a single one. On KeyboardInterrupt, `stop` is called to end `work`;
-    without `stop`, its thread runs on in the background until it is done or the process exits.
+    `work` runs in another thread, because Python handles signals only between bytecode
+    instructions, and a single instruction can sort a hundred million numbers. Exceptions from
+    `work` are raised in the caller. On KeyboardInterrupt, `stop` is called to end `work`. Without
+    `stop`, the thread continues in the background until it finishes or the process exits.
     """
     thread = Background(work)
     try:
@@ -64,10 +65,11 @@ def in_threads(
     stop: Callable[[], None],
     poll: Callable[[], None] = lambda: None,
 ) -> list[T]:
-    """Return the result of each function, all of which run at once, in threads of their own.
+    """Run all functions at once, each in its own thread, and return their results.
 
-    `poll` is called every POLL_S, and after each thread. After an exception in any thread or
-    Ctrl-C, `stop` is called, which must make the other functions return soon.
+    `poll` is called every POLL_S seconds, and when a thread that is being waited for ends. `stop`
+    is always called at the end, including after Ctrl-C or an exception in any thread. It must make
+    the functions that are still running return soon.
     """
     threads = [Background(work) for work in works]
     try:
@@ -86,16 +88,17 @@ def in_threads(
 
 
 def end_with_parent(stop: Callable[[], None]) -> None:
-    """Make this worker process exit soon after SIGTERM or the death of its parent.
+    """Make this worker process exit soon after SIGTERM or after its parent dies.
 
-    On SIGTERM another thread calls `stop` and ends the process a second later, so that it can
-    return partial results. Ctrl-C is ignored: the parent handles it and then sends SIGTERM.
+    On SIGTERM, a background thread calls `stop` and ends the process one second later, which gives
+    the worker time to return partial results. The worker ignores Ctrl-C, because the parent handles
+    Ctrl-C and then sends SIGTERM.
     """
     import socket
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    # Python runs signal handlers in the main thread, and only after the compiled engine returned,
-    # which may take hours. The wakeup descriptor is written to immediately.
+    # Use a wakeup descriptor, which receives a signal immediately. A Python signal handler runs in
+    # the main thread only after the compiled simulator returns, which may take hours.
     receiver, sender = socket.socketpair()
     sender.setblocking(False)
     signal.set_wakeup_fd(sender.fileno(), warn_on_full_buffer=False)
@@ -104,14 +107,17 @@ def end_with_parent(stop: Callable[[], None]) -> None:
 
 
 def _wait_for_end(stop: Callable[[], None], receiver: socket.socket, sender: socket.socket) -> None:
-    """Exit after a signal or when the parent is gone. Holding `sender` keeps the socket open."""
-    import multiprocessing  # most commands need no other process
+    """Exit the process when a signal arrives or the parent process has died.
+
+    `sender` is passed only to keep a reference to it, so that the socket stays open.
+    """
+    import multiprocessing  # Imported late, because most commands start no other process.
 
     parent = multiprocessing.parent_process()
     parent_pid = os.getppid()
     receiver.settimeout(_PARENT_POLL_S)
-    # Neither check is enough alone: with a fork server, getppid() is the server, which outlives the
-    # parent; and forked workers inherit the pipe that `is_alive` watches.
+    # Both checks are needed. With a fork server, getppid() returns that server, which outlives the
+    # parent. With plain fork, other workers inherit the pipe that `is_alive` watches.
     while parent is not None and parent.is_alive() and os.getppid() == parent_pid:
         try:
             receiver.recv(1)

@@ -4,7 +4,7 @@ NS_PER_MS = 10**6
 INT64_MAX = 2**63 - 1
 SEED_MAX = 2**64 - 1
 NODES_MAX = 1023
-"""The largest cluster: the engine packs ids into ten bits."""
+"""The maximum number of servers in a cluster. The simulator stores a server id in ten bits."""
 
 
 def ns(ms: float) -> int:

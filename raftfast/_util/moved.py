@@ -35,8 +35,10 @@ MODULES = {
     "sweeps.sweeping": "sweeps.runner",
     "tuning.tune": "tuning.api",
 }
-"""The old paths that documents, pickles and the types of the public API have used, below
-`raftfast`, each with its current path."""
+"""The current path of each module that has moved, by its old path, relative to `raftfast`.
+
+The table lists the old paths that appeared in documentation, in pickles or in public types.
+"""
 
 _NAMES = {
     ("comparisons.comparing", "Interrupted"): "ComparisonInterrupted",
@@ -47,7 +49,7 @@ _NAMES = {
 
 
 class _Importer:
-    """Finds an old module, and loads it as a view of the current one."""
+    """An import hook that makes an old module path forward to the current module."""
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         package, _dot, old = name.partition(".")
@@ -74,5 +76,5 @@ def _attribute(old: str, name: str) -> Any:
 
 
 def install() -> None:
-    """Let `import` find the old paths, after all paths that really exist."""
+    """Install the import hook for the old paths. Modules that really exist take precedence."""
     sys.meta_path.append(_Importer())

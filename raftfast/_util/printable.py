@@ -1,4 +1,4 @@
-"""Makes text from untrusted files safe to show."""
+"""Makes text from untrusted files safe to display."""
 
 from __future__ import annotations
 
@@ -16,25 +16,28 @@ _WORKFLOW_COMMAND = re.compile(r"^[^\S\n]*:(?=:)|#(?=#\[)", re.MULTILINE)
 
 
 def without_commands(text: str) -> str:
-    """The text with a backslash inside whatever a workflow of GitHub would take for a command."""
+    """Insert a backslash into anything that GitHub Actions would run as a workflow command."""
     return _WORKFLOW_COMMAND.sub(r"\g<0>\\", text) if "::" in text or "##[" in text else text
 
 
 def printable(text: str) -> str:
-    """The text with control characters escaped, except line ends."""
+    """Return the text with all control characters escaped except newlines."""
     return _CONTROL.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def in_line(text: str) -> str:
-    """As `printable`, but with line ends escaped, too."""
+    """Return the text with all control characters escaped, including newlines."""
     return printable(text).replace("\n", "\\n")
 
 
 def markdown_text(text: str) -> str:
-    """Text that Markdown does not interpret; without outer spaces, which bold text cannot have."""
+    """Return the text with Markdown syntax escaped.
+
+    Leading and trailing spaces are removed, because they would break bold text.
+    """
     return _MARKUP.sub(r"\\\1", text.strip())
 
 
 def without_login(text: str) -> str:
-    """The text without users and passwords in addresses, such as https://user:password@host."""
+    """Remove the user names and passwords from URLs such as https://user:password@host."""
     return _LOGIN.sub("://", text)

@@ -1,4 +1,4 @@
-"""Write keys and values as TOML, each in one line."""
+"""Writes keys and values as TOML, with each value on one line."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ _BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
 
 
 def file_text(sections: Iterable[list[str]]) -> str:
-    """A file with the lines of these sections, and one empty line between those that have any."""
+    """Join sections of lines into a file, with a blank line between the non-empty sections."""
     return "\n\n".join("\n".join(lines) for lines in sections if lines) + "\n"
 
 
 def pairs(table: Mapping[str, Any]) -> list[str]:
-    """`key = value` for each key of a table; keys are quoted if necessary."""
+    """Return a line `key = value` for each key of a table. Keys are quoted if necessary."""
     return [
         f"{key if _BARE_KEY.fullmatch(key) else inline(key)} = {inline(value)}"
         for key, value in table.items()
@@ -24,7 +24,7 @@ def pairs(table: Mapping[str, Any]) -> list[str]:
 
 
 def inline(value: Any) -> str:
-    """A string, number, boolean, list or table as a TOML value in one line."""
+    """Return a string, number, boolean, list or table as a TOML value on one line."""
     if isinstance(value, Mapping):
         inner = ", ".join(pairs(value))
         return f"{{ {inner} }}" if inner else "{}"

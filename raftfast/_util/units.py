@@ -1,6 +1,6 @@
-"""The parser of quantities: numbers as people write them, with units and separators.
+"""Parses quantities as people write them, with units and thousands separators.
 
-Options, scenario files, thresholds, the cells of tables and the durations in logs all use it.
+This one parser reads options, scenario files, thresholds, table cells and the durations in logs.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 from ..errors import InputError, Notice
 
 MS_MAX = 1e9
-"""The longest time in milliseconds: eleven and a half days."""
+"""The longest time that raftfast accepts, in milliseconds (about eleven and a half days)."""
 
 DAY_S = 86_400
 DAY_MS = 1e3 * DAY_S
@@ -53,15 +53,15 @@ _RATE = re.compile(r"(.+?)\s*(?:/|\bper\b|\ban?\b)\s*([^\W\d_]+)", re.IGNORECASE
 
 
 def split(text: str) -> tuple[str, str] | None:
-    """Return the number and the unit of a quantity as they are written; None for other texts."""
+    """Split a quantity into its number and its unit. Return None if the text is not a quantity."""
     match = _QUANTITY.fullmatch(text.strip())
     return None if match is None or value_of(match[1]) is None else (match[1], match[2])
 
 
 def readings(number: str) -> tuple[str, str] | None:
-    """Return what a number such as "1.000" can mean, without a separator: ("1", "1000").
+    """Return both meanings of an ambiguous number, such as ("1", "1000") for "1.000".
 
-    None for a number that can only mean one thing.
+    Return None if the number is not ambiguous.
     """
     ends_in_group = number[-4:-3] in (".", ",")
     if not (ends_in_group and _PLAIN.fullmatch(number) and _GROUPED.fullmatch(number)):
@@ -71,13 +71,13 @@ def readings(number: str) -> tuple[str, str] | None:
 
 
 def ambiguous(text: str) -> str | None:
-    """Return the problem of a number that has two meanings, with both; None if it has one."""
+    """Return the error text for an ambiguous number such as "1.000", or None if it is clear."""
     both = readings(text.strip())
     return None if both is None else f"could be {both[0]} or {both[1]}; write one of these"
 
 
 def decimal_mark(number: str) -> str | None:
-    """Return the decimal mark of the notation of a number; None if the number does not show it."""
+    """Return the decimal mark, "." or ",", that a number implies, or None if that is unclear."""
     if readings(number):
         return None
     if match := _GROUPED.fullmatch(number):
@@ -86,9 +86,10 @@ def decimal_mark(number: str) -> str | None:
 
 
 def value_of(number: str, decimal: str = ".") -> float | None:
-    """Return the value of a number; None if it is none. Thousands have exactly three digits.
+    """Return the value of a number, or None if the string is not a number.
 
-    decimal: the decimal mark, for a number that has two `readings`.
+    A thousands separator must be followed by exactly three digits. If the number is ambiguous, such
+    as "1.000", `decimal` specifies the decimal mark.
     """
     if _PLAIN.fullmatch(number) and (decimal in number or not readings(number)):
         return float(number.replace(",", "."))
@@ -98,7 +99,10 @@ def value_of(number: str, decimal: str = ".") -> float | None:
 
 
 def compound_ms(text: str) -> float | None:
-    """Return a time such as "1m1.5s" or "1 h 30 min", whose units must descend; else None."""
+    """Return the milliseconds in a time such as "1m1.5s" or "1 h 30 min".
+
+    Return None if the text is not such a time, or if its units are not in descending order.
+    """
     total_ms, longer_ms, at = 0.0, float("inf"), 0
     while match := _PART.match(text, at):
         unit_ms = TIMES_MS.get(match[2].lower(), longer_ms)
@@ -109,10 +113,20 @@ def compound_ms(text: str) -> float | None:
 
 
 def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
-    """Return a number times the factor of its unit, or None for anything else.
+    """Return the number in a quantity, multiplied by the factor of its unit.
 
-    bare: the factor of a number without a unit; None if it needs one. Raises InputError, without a
-    key, for "1,500 ms" and the like, and warns that "3M" are minutes.
+    A time such as "3M" is read as minutes, with a warning that it does not mean months.
+
+    Args:
+        text: The quantity, such as "1.5 s".
+        units: The factor of each allowed unit.
+        bare: The factor for a number without a unit, or None if a unit is required.
+
+    Returns:
+        The value, or None if the text is not a quantity with an allowed unit.
+
+    Raises:
+        InputError: The number is ambiguous, as in "1,500 ms". The error has no key.
     """
     if (parts := split(text)) is None:
         return compound_ms(text) if units is TIMES_MS else None
@@ -124,27 +138,33 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
         low, high = (f"{reading} {unit}".strip() for reading in both)
         raise InputError(f'"{text.strip()}" could be {low} or {high}; write one of these')
     if unit == "M" and units is TIMES_MS:
-        notice = f'{number}M is read as {number} minutes; months are written "{number} months"'
+        notice = f'{number}M is read as {number} minutes; for months, write "{number} months"'
         warnings.warn(notice, Notice, stacklevel=2)
     value = value_of(number) or 0.0
-    # Without the rounding error that 5 * .01 has.
+    # Divide instead of multiplying by a factor such as 0.01, which would add a rounding error.
     return value * factor if factor >= 1 else value / round(1 / factor)
 
 
 def split_rate(text: str) -> tuple[str, float] | None:
-    """Return the count of a rate such as "2/min" or "1 a day", and its period in ms; else None."""
+    """Split a rate such as "2/min" or "1 a day" into its count and its period in ms.
+
+    Return None if the text is not a rate.
+    """
     match = _RATE.fullmatch(text.strip())
     period_ms = TIMES_MS.get(match[2].lower()) if match else None
     return (match[1], period_ms) if match and period_ms else None
 
 
 def whole(value: Any) -> Any:
-    """Return 7 for 7.0, also with a rounding error as in 16.1 * 1000; other values stay."""
+    """Convert a float to an int if it is a whole number, and return other values unchanged.
+
+    Rounding errors are tolerated, so 16.1 * 1000 becomes 16100.
+    """
     if isinstance(value, float) and abs(value) < 2**63:
         return round(value) if abs(value - round(value)) <= 4e-16 * abs(value) else value
     return value
 
 
 def time_symbol(unit_ms: float) -> str:
-    """Return the usual name of a unit of TIMES_MS."""
+    """Return the usual symbol of the time unit that is `unit_ms` long, such as "min"."""
     return _TIME_NAMES[unit_ms].partition(" ")[0]

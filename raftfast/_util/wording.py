@@ -1,4 +1,4 @@
-"""Numbers, times, lists and plurals, as sentences and tables show them."""
+"""Formats numbers, times, lists and plurals for sentences and tables."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from typing import Any
 
 
 def plural(noun: str, count: float | None = None) -> str:
-    """Return a noun, such as "crash" or "run of bytes", in the form that suits a count."""
+    """Return the plural of a noun such as "crash" or "run of bytes", unless `count` is 1."""
     head, of, rest = noun.partition(" of ")
     return noun if count == 1 else f"{head}{'es' if head.endswith('sh') else 's'}{of}{rest}"
 
 
 def number(value: float, digits: int = 3) -> str:
-    """Return a number with `digits` significant digits, or with all digits before the point."""
+    """Format a number with `digits` significant digits, but keep all digits before the point."""
     return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
 
 
@@ -24,20 +24,24 @@ def counted(count: float, noun: str) -> str:
 
 
 def joined(words: Sequence[str], conjunction: str = "and") -> str:
-    """One or more words as part of a sentence: "a, b and c"."""
+    """Join one or more words as in a sentence, such as "a, b and c"."""
     *others, last = words
     return f"{', '.join(others)} {conjunction} {last}" if others else last
 
 
 Interval = Sequence[float | None] | None
-"""Both ends of an interval as in `Result.summary`; None for an unknown end or interval."""
+"""The two ends of an interval, as in `Result.summary`. An unknown end or interval is None."""
 
 
 _DECIMALS_MAX = 6
 
 
 def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> int:
-    """Return the decimals, from `least` to 6, that show `digits` of half the narrowest interval."""
+    """Return the number of decimal places that suits the precision of some intervals.
+
+    The result is enough to show half the width of the narrowest interval with `digits` significant
+    digits. It is at least `least` and at most 6. If no interval has a width, the result is 1.
+    """
     halves = [
         (high - low) / 2
         for low, high in filter(None, intervals)
@@ -49,7 +53,7 @@ def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> 
 
 
 def numbers(values: Sequence[float | None], places: int, width: int) -> list[str]:
-    """The values with `places` decimals, or fewer to fit in `width`; "-" for None."""
+    """Format values with `places` decimals, or with fewer to fit in `width`. None becomes "-"."""
     for kept in range(places, -1, -1):
         texts = ["-" if value is None else f"{value:.{kept}f}" for value in values]
         if max(map(len, texts)) <= width:
@@ -58,7 +62,10 @@ def numbers(values: Sequence[float | None], places: int, width: int) -> list[str
 
 
 def between(interval: Interval, places: int, unit: str = "") -> str:
-    """ "3.2 to 4.1" and the unit; an unknown end is "?", and a missing interval is empty."""
+    """Format an interval as "3.2 to 4.1", followed by the unit.
+
+    An unknown end is shown as "?". A missing interval gives an empty string.
+    """
     if interval is None:
         return ""
     low, high = ("?" if end is None else f"{end:.{places}f}" for end in interval)
@@ -66,7 +73,7 @@ def between(interval: Interval, places: int, unit: str = "") -> str:
 
 
 def percent(rate: dict[str, Any]) -> tuple[str, str]:
-    """A rate and its interval in per cent, with the decimals that the interval justifies."""
+    """Format a rate and its interval as percentages, as precisely as the interval justifies."""
     if rate["value"] is None:
         return "-", ""
     ends = [100 * end for end in rate["ci95"]]
@@ -75,13 +82,13 @@ def percent(rate: dict[str, Any]) -> tuple[str, str]:
 
 
 def amount(value: float) -> str:
-    """A number with three significant digits: 834,000."""
+    """Format a number with three significant digits and thousands separators, such as 834,000."""
     rounded = float(f"{value:.3g}")
     return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
 
 
 def duration(seconds: float) -> str:
-    """A duration for people: 12 ms, 1.2 s, 60 s, 2 min 5 s, 3 h 12 min, 4 days 7 h."""
+    """Format a duration, such as 12 ms, 1.2 s, 60 s, 2 min 5 s, 3 h 12 min or 4 days 7 h."""
     if round(seconds, 3) < 1:
         return f"{1000 * seconds:.3g} ms"
     whole = round(seconds)
@@ -96,26 +103,26 @@ def duration(seconds: float) -> str:
 
 
 def time(ms: float) -> str:
-    """A time in the unit that suits it, such as "1.2 s"."""
+    """Format a time in a suitable unit, such as "1.2 s"."""
     return duration(ms / 1000)
 
 
 def time_range(low_ms: float, high_ms: float) -> str:
-    """Return two times with one unit if possible, such as "2.5 to 3.1 s"."""
+    """Format a range of times, with a shared unit if possible, such as "2.5 to 3.1 s"."""
     low, high = time(low_ms), time(high_ms)
     unit = f" {high.rpartition(' ')[2]}"
     return high if low == high else f"{low.removesuffix(unit)} to {high}"
 
 
 def number_text(value: float | None) -> str:
-    """A number with five significant digits; "?" for None."""
+    """Format a number with five significant digits. None becomes "?"."""
     if value is None:
         return "?"
     return f"{value:,.0f}" if abs(value) >= 1e4 else f"{value:.5g}"
 
 
 def signed(value: float | None, places: int) -> str:
-    """A number with its sign; 0 has none."""
+    """Format a number with a plus or minus sign. Zero gets no sign, and None becomes "?"."""
     if value is None:
         return "?"
     rounded = round(value, places)

@@ -1,1 +1,1 @@
-"""Checks in CI: scenarios against thresholds and a baseline."""
+"""Regression checks for CI, which test scenarios against thresholds and a baseline."""

@@ -1,4 +1,4 @@
-"""`raftfast.check`: the check of the command line, for tests in Python."""
+"""`raftfast.check`, the Python equivalent of the `raftfast check` command, for use in tests."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from .thresholds import read_measured
 
 
 class Verdict:
-    """The outcome of a check. It is true if the check has passed, and its text says why.
+    """The outcome of `check`.
+
+    A verdict is truthy if the check passed. Printing a verdict shows why the check passed or
+    failed.
 
     Example:
         >>> bool(check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 100"}))
@@ -29,17 +32,17 @@ class Verdict:
 
     @property
     def passed(self) -> bool:
-        """Whether no threshold is breached and Raft's safety held."""
+        """Whether no threshold was breached and no trial violated Raft's safety."""
         return not self.exit_code
 
     @property
     def exit_code(self) -> int:
-        """The exit code of `raftfast check`: 0, 1 for a violation of safety, or 3 for a breach."""
+        """The exit code of `raftfast check`: 0 (passed), 1 (safety violated) or 3 (breach)."""
         return self._report.exit_code
 
     @property
     def results(self) -> list[CheckResult]:
-        """A result for each threshold, with its `scenario`, `metric`, `status` and values."""
+        """The result of each threshold, with its `scenario`, `metric`, `status` and values."""
         return [result for result in self._report.results if result.status != CHANGED]
 
     @property
@@ -48,8 +51,12 @@ class Verdict:
         return self._report.breaches
 
     def assert_passed(self) -> None:
-        """Raise AssertionError, with a line for each breach, unless the check has passed."""
-        __tracebackhide__ = True  # pytest then points at the caller.
+        """Fail the calling test unless the check passed.
+
+        Raises:
+            AssertionError: The check failed. The message has one line for each breached threshold.
+        """
+        __tracebackhide__ = True  # Make pytest report the failure at the caller's line.
         if not self.passed:
             raise AssertionError(repr(self))
 
@@ -75,41 +82,44 @@ def check(
     trials: int | None = None,
     jobs: int | None = None,
 ) -> Verdict:
-    """Check scenarios, measured elections or both, as `raftfast check` does.
+    """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
     Args:
-        checks: A file of scenarios and thresholds.
-        against: A baseline file, or one in git as "REVISION:PATH".
-        measured: A file of measured elections, their times in ms, or a dict of such times by name.
-            inf stands for an election without a leader.
-        thresholds: The thresholds for measured elections, as in [measured.thresholds].
-        save: A file to which the results are written as a new baseline.
-        allow_changed: Whether to compare scenarios that differ from the baseline's scenarios.
-        trials: The number of trials for every scenario, instead of its own.
-        jobs: The number of workers, by default one for each core.
+        checks: The path of a TOML file with scenarios and their thresholds.
+        against: The path of a baseline, or "REVISION:PATH" for a baseline in git.
+        measured: The path of a file of measured elections, a list of election times in ms, or a
+            dict of such lists by benchmark name. Use inf for an election that produced no leader.
+        thresholds: The thresholds for the measured elections, written as in the table
+            [measured.thresholds].
+        save: The path to which the results are written as a new baseline.
+        allow_changed: Whether to compare a scenario even if it has changed since the baseline was
+            saved.
+        trials: The number of trials for every scenario. This overrides the numbers in the file.
+        jobs: The number of workers. The default is one for each core.
 
     Returns:
-        A verdict, which is true if the check has passed.
+        A verdict, which is truthy if the check passed.
 
     Raises:
         InputError: An argument or a file is invalid, or the check could never fail.
-        BaselineError: The baseline is missing or cannot be compared.
+        BaselineError: The baseline is missing or cannot be compared with the results.
+        RunError: The simulation of a scenario failed.
 
     Example:
         >>> check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 800"}).passed
         True
     """
     if checks is None and measured is None:
-        raise InputError("needs a file of scenarios, measured times, or both", key="check")
+        raise InputError("pass a file of scenarios, measured times, or both", key="check")
     checklist = Checklist("", ())
     if checks is not None:
         checklist = Checklist.load(checks, trials=trials, is_measured=measured is not None)
     if thresholds is not None:
         if measured is None:
-            raise InputError("needs measured times", key="thresholds")
+            raise InputError("apply only to measured times; pass `measured`, too", key="thresholds")
         checklist = Checklist(checklist.source, checklist.entries, read_measured(thresholds, None))
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
-        problem = "all thresholds are relative to a baseline; give one, or save one"
+        problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"
         raise InputError(problem, key="against")
     report = runner.check(
         checklist,

@@ -1,9 +1,9 @@
-"""A baseline: the results of scenarios, saved in a file that later runs are compared with.
+"""Reads and writes baselines, the saved results that later runs are compared with.
 
-The file is JSON with sorted keys and one value per line, so that a diff shows what changed. For
-each scenario it holds the keys with their effective values (a file by a hash of its contents), the
-seed, trials, digest and summary, and the distribution of every column in a few kilobytes. It does
-not depend on the time, on paths or on host names.
+A baseline is a JSON file with sorted keys and one value per line, so that a diff shows what
+changed. For each scenario, the file stores the effective value of every key, the seed, the number
+of trials, the digest, the summary, and a few kilobytes of histograms. If a key refers to a file, a
+hash of that file's contents is stored. A baseline contains no timestamps, paths or host names.
 """
 
 from __future__ import annotations
@@ -46,16 +46,22 @@ if TYPE_CHECKING:
     from ..runs.result import Result
 
 FORMAT = 2
-"""The version of the file format."""
+"""The version of the baseline file format."""
 
 _MIB_MAX = 16
 _TRIALS_MAX = 4_000_000
-"""The most trials of a record, unless the scenario has as many: a comparison takes some 200 bytes
-of memory per trial, but a small file can claim any number."""
+"""The maximum number of trials in a baseline's record, unless the new run has just as many.
+
+The limit protects memory. A comparison needs about 200 bytes per trial, and even a small file can
+claim any number of trials.
+"""
 
 
 class StaleError(BaselineError):
-    """The baseline has another scenario than the checklist; `key` is what differs."""
+    """The error for a scenario that differs from its version in the baseline.
+
+    `key` is the first scenario key that differs.
+    """
 
     def __init__(self, problem: str, scenario: Scenario, key: str) -> None:
         super().__init__(problem)
@@ -64,7 +70,7 @@ class StaleError(BaselineError):
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
-    """The results of a scenario: its `identity`, the summary and, in base64, its histograms."""
+    """The stored results of one scenario: its `identity`, its summary and base64 histograms."""
 
     fingerprint: str
     scenario: dict[str, Any]
@@ -80,7 +86,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, result: Result, throughput: Throughput) -> Record:
-        """The record of a run and of the engine's throughput."""
+        """Return the record for a run and the simulator's measured throughput."""
         summary = result.summary()
         names = ("seed", "trials", "digest", "censored", "violations", "metrics", "rates")
         scenario = identity(result.scenario)
@@ -93,17 +99,24 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     def histograms(self) -> Histograms:
-        """The distribution of every column. Raises ValueError if it is damaged."""
+        """Return the histograms of all measurements. Raises ValueError if they are damaged."""
         return Histograms.from_bytes(base64.b64decode(self.distribution, validate=True))
 
     def side(self) -> Trials:
-        """The trials for a comparison. They have no seed, as their order is not known."""
+        """Return the trials, reconstructed from the histograms, for use in a comparison.
+
+        The histograms do not preserve the order of the trials, so the result has no seed and cannot
+        be paired with other trials.
+        """
         stop_values = {key: self.scenario.get(f"stop.{key}") for key in Stop.__struct_fields__}
         stop = Stop(**{key: value for key, value in stop_values.items() if value is not None})
         return Trials(self.histograms().samples(), stop)
 
     def repeats(self, before: Record) -> bool:
-        """Whether the results are those of `before`: the digest, and leases, which it omits."""
+        """Return whether these results equal the results in `before`.
+
+        The lease metrics are compared separately, because the digest does not cover them.
+        """
         return self.digest == before.digest and all(
             self.metrics[name].get(key) == before.metrics[name].get(key)
             for name in before.metrics.keys() & OF_LEASES
@@ -112,9 +125,12 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Reference(NamedTuple):
-    """The baseline's record of a scenario, if there is a baseline, and what has changed since.
+    """The baseline's record of a scenario, and what has changed since the record was saved.
 
-    own: what the user has changed, one line each. others: what else may be why a digest differs.
+    Attributes:
+        record: The record, or None if there is no baseline.
+        own: One line for each change that the user made to the scenario.
+        others: Other possible reasons for a different digest, such as a new raftfast version.
     """
 
     record: Record | None = None
@@ -133,7 +149,7 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def here(cls) -> Machine:
-        """This machine."""
+        """Return a description of the current machine."""
         return cls(
             cores=os.cpu_count(),
             processor=platform.machine(),
@@ -153,11 +169,15 @@ class _Format(msgspec.Struct):
 
 
 _Times = list[Annotated[float, msgspec.Meta(ge=0, le=MS_MAX)] | None]
-"""The times of measured elections; None stands for one that elected nobody."""
+"""The times of measured elections in ms. None stands for an election that produced no leader."""
 
 
 class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
-    """times_ms: they are left out if they are those of `measured_ms`."""
+    """The measured elections of one benchmark.
+
+    `times_ms` is empty for the main benchmark, whose times are stored in the baseline's
+    `measured_ms`.
+    """
 
     times_ms: _Times = []
     are_means: bool = False
@@ -168,7 +188,7 @@ class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
     raftfast: _Origin
     machine: Machine
     scenarios: dict[str, Record]
-    # Earlier releases ignore what they do not know of these, so the format is the same.
+    # Earlier releases ignore unknown fields, so these two fields did not need a new format number.
     measured_ms: _Times = []
     benchmarks: dict[str, _Benchmark] = {}
 
@@ -176,7 +196,7 @@ class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
 def save(
     path: FilePath, records: dict[str, Record], backend: str, measured: Mapping[str, Elections]
 ) -> None:
-    """Write a baseline, completely or not at all. Raises InputError if that is impossible."""
+    """Write a baseline atomically. Raises InputError if the file cannot be written."""
     times = {
         name: [ms if math.isfinite(ms) else None for ms in times.sample.by_trial.tolist()]
         for name, times in measured.items()
@@ -192,25 +212,31 @@ def save(
     file = _BaselineFile(FORMAT, origin, Machine.here(), records, measured_ms, benchmarks)
     text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
     if len(text) >= _MIB_MAX * 2**20:
-        raise InputError(f"would be over {_MIB_MAX} MiB; check fewer elections", key="--save")
+        raise InputError(
+            f"the baseline would exceed {_MIB_MAX} MiB; check fewer elections", key="--save"
+        )
     with whole_file(path, "--save") as out:
         out.write(f"{text}\n".encode())
 
 
 class Baseline(_BaselineFile, frozen=True, kw_only=True):
-    """Records by the names of the scenarios, measured elections, and what has made them.
+    """A loaded baseline, with a record for each scenario and any measured elections.
 
-    source: the path, or REVISION:PATH, as the user wrote it.
+    The baseline also names the raftfast version and the machine that produced it.
+
+    Attributes:
+        source: The path, or REVISION:PATH, as the user wrote it.
     """
 
     source: str
 
     @classmethod
     def load(cls, path: FilePath) -> Baseline:
-        """Read a baseline from a file, or from git if the path is REVISION:PATH.
+        """Read a baseline from a file, or from git if the path has the form REVISION:PATH.
 
-        Raises BaselineError if there is no such file, and InputError if it is damaged, no baseline,
-        or of a later format.
+        Raises:
+            BaselineError: The file does not exist.
+            InputError: The file is damaged, is not a baseline, or has a newer format.
         """
         source = os.fspath(path)
         if git.is_revision(source):
@@ -226,9 +252,10 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     @classmethod
     def parse(cls, data: str | bytes, source: str, *, whole: bool = True) -> Baseline:
-        """Return the baseline with some content. Raises InputError as `load` does.
+        """Parse the contents of a baseline file. Raises InputError for the same reasons as `load`.
 
-        whole: whether the distributions are needed. If not, they are neither converted nor checked.
+        If `whole` is False, the records are neither converted from an older format nor verified,
+        which is enough for a caller that needs no histograms.
         """
         if isinstance(data, bytes):
             is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
@@ -237,14 +264,16 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     @property
     def path(self) -> str:
-        """The name of its file, without any revision."""
+        """The path of the baseline file, without any git revision."""
         return self.source.partition(":")[2] if git.is_revision(self.source) else self.source
 
     def reference(self, scenario: Scenario, *, changed: bool) -> Reference:
-        """The record that a scenario is compared with, and how they differ.
+        """Return the record that a scenario is compared with, and how the two differ.
 
-        Raises BaselineError if there is none, or if its keys, seed or trials differ from those of
-        the scenario and `changed` is False.
+        Raises:
+            BaselineError: The baseline has no record of the scenario, or the record has too many
+                trials. Also raised if `changed` is False and the keys, seed or number of trials
+                differ.
         """
         record = self.scenarios.get(scenario.name)
         where = f"{self.source}: scenario {show(scenario.name)}"
@@ -260,8 +289,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
             )
             raise StaleError(problem, scenario, own[0].partition(": ")[0])
         if record.trials > max(scenario.trials, _TRIALS_MAX):
-            problem = f"has {record.trials:,} trials in the baseline; to compare them, run as many"
-            raise BaselineError(f"{where} {problem}: -n {record.trials}")
+            problem = f"has {record.trials:,} trials in the baseline; run at least as many"
+            raise BaselineError(f"{where} {problem} with -n {record.trials}")
         others = [f"{line} (raftfast corrected the preset)" for line in corrected]
         code = scenario.timeouts.code
         if code is not None and not own and code.reference != record.scenario.get(STRATEGY):
@@ -271,7 +300,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         return Reference(record, own, others)
 
     def elections(self) -> dict[str, Elections]:
-        """The measured elections by the name of their benchmark, which may be empty."""
+        """Return the measured elections by benchmark name. The name may be an empty string."""
         by_name = {}
         for name, benchmark in (self.benchmarks or {"": _Benchmark()}).items():
             times_ms = np.array(benchmark.times_ms or self.measured_ms, dtype=np.float64)
@@ -280,10 +309,10 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         return by_name
 
     def measured(self, names: Sequence[str], *, changed: bool) -> dict[str, Elections]:
-        """The elections that those with some names are compared with, by the same names.
+        """Return the baseline's elections for the benchmarks in `names`, keyed by those names.
 
-        changed: compare a single benchmark with a single one of another name. Raises BaselineError
-        if there is nothing to compare with.
+        If `changed` is True, the baseline's main benchmark is used even if it has a different name.
+        Raises BaselineError if the baseline has no matching elections.
         """
         known = self.elections()
         if not known:
@@ -301,14 +330,15 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     @property
     def renew(self) -> str:
-        """Return the advice for a baseline that no longer matches the scenarios."""
+        """The advice to show if the baseline no longer matches the scenarios."""
         return f"save a new baseline with --save {shlex.quote(self.path)}"
 
 
 def identity(scenario: Scenario) -> Identity:
-    """Every key of a scenario with its effective value, except name, seed and trials.
+    """Return the effective value of every scenario key except name, seed and trials.
 
-    A file is replaced by a hash of its contents. Raises InputError if it cannot be read.
+    The path of a file is replaced by a hash of the file's contents. Raises InputError if such a
+    file cannot be read.
     """
     values = flatten(scenario.to_dict(), None)
     return {
@@ -319,8 +349,11 @@ def identity(scenario: Scenario) -> Identity:
 
 
 def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
-    """The differences between a scenario and that of a record, one line each: first those that the
-    user made, then those of a preset that raftfast has corrected since."""
+    """Return the differences between a scenario and its record, as two lists of lines.
+
+    The first list has the changes that the user made. The second list has the changes that result
+    from raftfast correcting a preset after the record was saved.
+    """
     differing = _differences(scenario, record)
     own = differing
     for earlier in scenario.with_earlier_presets() if differing else ():
@@ -329,16 +362,16 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
 
 
 def _differences(scenario: Scenario, record: Record) -> list[str]:
-    """A key that only one of them has is at its default in the other."""
+    """Return one line for each difference. A key that is missing counts as its default value."""
     default = identity(Scenario.from_dict({}))
     sides = record.scenario, identity(scenario)
     keys = {*sides[0], *sides[1]}
     then, now = ({key: side.get(key, default.get(key)) for key in keys} for side in sides)
     for side in (then, now) if STRATEGY in keys else ():
-        # A change of the code is what such a check is for, like a change of raftfast.
+        # Ignore the hash of the strategy's code, because the check exists to test changes to it.
         side[STRATEGY] = side[STRATEGY] and str(side[STRATEGY]).partition("@")[0]
     if then["stop.on"] == now["stop.on"] == "duration":
-        # It has no effect, and earlier releases had another default.
+        # Ignore stop.limit_ms, which has no effect here and had another default in old releases.
         then["stop.limit_ms"] = now["stop.limit_ms"]
     before = {"seed": record.seed, "trials": record.trials}
     after = {"seed": scenario.seed, "trials": scenario.trials}
@@ -369,15 +402,18 @@ def _read(data: str, source: str, whole: bool) -> _BaselineFile:
 
 
 def _from_format_1(record: Record) -> Record:
-    """Convert the histograms, the only difference. Raises ValueError if any is damaged."""
+    """Convert a record from format 1, which differs only in the encoding of the histograms.
+
+    Raises ValueError if a histogram is damaged.
+    """
     converted = to_format_3(base64.b64decode(record.distribution, validate=True))
     return msgspec.structs.replace(record, distribution=base64.b64encode(converted).decode())
 
 
 def _check(name: str, record: Record) -> None:
-    """Raise ValueError if the record contradicts itself or lacks something."""
+    """Raise ValueError if the record is inconsistent or incomplete."""
     if record.histograms().trials != record.trials:
-        raise ValueError(f"scenario {show(name)}: the distribution has another number of trials")
+        raise ValueError(f"scenario {show(name)}: the histograms have the wrong trial count")
     if fingerprint(record.scenario) != record.fingerprint:
         raise ValueError(f"scenario {show(name)}: its keys do not match the fingerprint")
     if "stop.limit_ms" not in record.scenario or "stop.on" not in record.scenario:

@@ -1,4 +1,4 @@
-"""Reads `raftfast.toml`: the scenarios of a check and their thresholds."""
+"""Reads a checklist (`raftfast.toml`), which lists the scenarios to check and their thresholds."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _NUMBERS = ("trials", "seed")
 
 @dataclass(frozen=True, slots=True)
 class ChecklistEntry:
-    """A scenario of the file and its thresholds; `off` are the metrics that are to have none."""
+    """One scenario and its thresholds. `off` lists the metrics whose threshold is "off"."""
 
     name: str
     scenario: Scenario
@@ -39,9 +39,12 @@ class ChecklistEntry:
 
 @dataclass(frozen=True, slots=True)
 class Checklist:
-    """The scenarios of a file, in order; `source` is the path as the user wrote it.
+    """The scenarios and thresholds of a check.
 
-    measured: the thresholds of measured elections.
+    Attributes:
+        source: The path of the file, as the user wrote it.
+        entries: The scenarios, in the order of the file.
+        measured: The thresholds for measured elections.
     """
 
     source: str
@@ -57,12 +60,21 @@ class Checklist:
         seed: int | None = None,
         is_measured: bool = False,
     ) -> Checklist:
-        """Read a checklist from a TOML file. It needs no scenario if `is_measured`: then there are
-        measured elections to check.
+        """Read a checklist from a TOML file. Paths in the file are relative to its folder.
 
-        trials, seed: override those of every scenario. Otherwise a scenario's own numbers precede
-        those at the top of the file, and these precede those of its file or preset. Paths in the
-        file are relative to its folder. Raises InputError if the file is invalid.
+        The number of trials and the seed come from the first of these places that sets them: the
+        arguments, the [[scenario]] table, the top of the checklist, and the scenario's file or
+        preset.
+
+        Args:
+            path: The file to read.
+            trials: The number of trials for every scenario.
+            seed: The seed for every scenario.
+            is_measured: Whether there are measured elections to check. If so, the file does not
+                need to contain a scenario.
+
+        Raises:
+            InputError: The file is invalid.
         """
         tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
@@ -73,13 +85,16 @@ class Checklist:
         return cls(source, entries, reader.measured())
 
     def needs_baseline(self, *, is_measured: bool) -> bool:
-        """Return whether all thresholds are relative, so that no check fails without a baseline."""
+        """Return whether all thresholds are relative, so that they all need a baseline."""
         every = [threshold for entry in self.entries for threshold in entry.thresholds]
         every += self.measured if is_measured else ()
         return all(threshold.is_relative for threshold in every)
 
     def with_strategy(self, strategy: object) -> Checklist:
-        """Return the checklist with one strategy in all scenarios. Raises InputError."""
+        """Return a copy in which every scenario uses `strategy`.
+
+        Raises InputError if the strategy is invalid or there are no scenarios.
+        """
         if not self.entries:
             raise InputError("needs a scenario to simulate", key="strategy")
         entries = (replace(x, scenario=x.scenario.with_strategy(strategy)) for x in self.entries)
@@ -87,7 +102,7 @@ class Checklist:
 
 
 class _ChecklistReader:
-    """Reads the tables of a checklist. Its methods raise InputError."""
+    """Reads the TOML tables of a checklist. All methods raise InputError for invalid input."""
 
     def __init__(self, tables: Mapping[str, Any], source: str, fixed: Mapping[str, int]) -> None:
         for key in tables:
@@ -101,7 +116,7 @@ class _ChecklistReader:
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
     def measured(self) -> tuple[Threshold, ...]:
-        """The thresholds of measured elections."""
+        """Return the thresholds for measured elections."""
         table, at = self.tables.get("measured", {}), Origin("measured", self.source)
         if not isinstance(table, Mapping):
             raise at.mismatch(table, "a table with thresholds")
@@ -111,7 +126,7 @@ class _ChecklistReader:
         return thresholds.read_measured(table.get("thresholds", {}), f"{self.source}: measured")
 
     def entries(self) -> tuple[ChecklistEntry, ...]:
-        """All scenarios."""
+        """Return all scenarios with their thresholds."""
         tables, at = self.tables.get("scenario", []), Origin("scenario", self.source)
         if not isinstance(tables, list):
             raise at.mismatch(tables, "a list of tables, each starting with [[scenario]]")
@@ -140,7 +155,7 @@ class _ChecklistReader:
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:
-        """The scenario of a table: its keys on top of its file and preset."""
+        """Build the scenario for a table. The table's keys override its file and its preset."""
         keys = {key: value for key, value in table.items() if key not in (*_OWN, *BASE_KEYS)}
         with of_preset(table.get("preset")):
             layer = from_keys(keys, source=at, folder=self.folder)
@@ -151,7 +166,7 @@ class _ChecklistReader:
 
 
 def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry]) -> str:
-    """The name of a scenario, which no earlier one may have."""
+    """Return the name of a scenario, after checking that no earlier scenario has the same name."""
     if not table.get("name"):
         raise at.error("missing; the baseline identifies scenarios by name")
     with at.blamed():
@@ -164,12 +179,12 @@ def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry
 
 
 def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
-    """The trials and the seed that a table gives."""
+    """Return the values of `trials` and `seed`, as far as the table sets them."""
     return {key: checked(key, table[key], source) for key in _NUMBERS if key in table}
 
 
 def _has(scenario: Scenario, metric: str) -> bool:
-    """Whether a scenario has a metric under its stop rule."""
+    """Return whether the scenario's stop rule allows the metric to be measured."""
     return stop_rule_of(metric) in (None, scenario.stop.on)
 
 
@@ -178,7 +193,7 @@ def _missing(metric: str) -> str:
 
 
 def _unknown(key: str) -> str:
-    """The problem of a key that does not belong at the top of the file."""
+    """Return the error text for a key that does not belong at the top level of the file."""
     if key in KEYS or key in TABLES or key in BASE_KEYS or key == "name":
         return "unknown key; keys of a scenario go into [[scenario]]"
     if key in thresholds.metrics() or key in ("election_ms", "rate"):
@@ -187,10 +202,10 @@ def _unknown(key: str) -> str:
 
 
 def template() -> str:
-    """The text of a valid file to start from; its comments describe the other options."""
+    """Return a valid starter checklist, whose comments describe the other options."""
     return (resources.files(__package__) / "checklist.toml").read_text(encoding="utf-8")
 
 
 def workflow() -> str:
-    """The text of a GitHub workflow that checks the file."""
+    """Return a GitHub Actions workflow that runs the check."""
     return (resources.files(__package__) / "workflow.yml").read_text(encoding="utf-8")

@@ -1,9 +1,10 @@
-"""Evaluates a run of a scenario against its thresholds and against the baseline's record of it.
+"""Evaluates a run of a scenario against its thresholds and against the baseline.
 
-If the digests are equal, nothing changed and no statistics are needed. Otherwise the distributions
-of both runs are compared. With the same seed both runs had the same random numbers, but the
-baseline does not know which trial had which; so they are compared as independent samples, which
-makes the intervals wider than necessary, never too narrow.
+If the digests of the run and the baseline are equal, nothing changed and no statistics are needed.
+Otherwise the two distributions are compared. Runs with the same seed use the same random numbers,
+but a baseline stores only histograms, so its trials cannot be paired with the new trials. The runs
+are therefore compared as independent samples, which makes the intervals wider than necessary, but
+never too narrow.
 """
 
 from __future__ import annotations
@@ -52,10 +53,10 @@ if TYPE_CHECKING:
 _Change = Difference | Comparison
 
 CHANGED = "changed"
-"""The status of a metric that differs from the baseline's and has no threshold."""
+"""The status of a metric that has no threshold, but differs from its value in the baseline."""
 
 ADVICE = "advice"
-"""The status of a throughput without a threshold."""
+"""The status of a throughput that has no threshold and is reported only for information."""
 
 NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
 
@@ -63,21 +64,35 @@ _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
 
 _TRIALS_MAX = 10**10
-"""Numbers of trials above this are not suggested."""
+"""The largest number of additional trials that a result may suggest."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """A metric of a scenario and the status of its threshold.
+    """The result of checking one metric of one scenario against a threshold.
 
-    status: OK, BREACHED, UNDECIDED, UNCHECKED, or without a threshold CHANGED or ADVICE. reference,
-    value: the baseline's and this run's. ends: the 95 % interval of the change (value - reference),
-    or of the value if there is no reference. words: a reason, such as why it is undecided.
+    Attributes:
+        scenario: The name of the scenario or of the measured elections.
+        metric: The name of the metric, such as "election_ms.p99".
+        threshold: The threshold, or None if the metric has no threshold.
+        status: "ok", "breached", "undecided" or "unchecked". A metric without a threshold has the
+            status "changed" or "advice". A status that depends on the number of intervals in the
+            whole check is empty until `settled` is called.
+        reference: The value in the baseline, or None.
+        value: The value in this run, or None.
+        ends: The 95 % interval of the change (value - reference). If there is no reference, the
+            interval of the value itself.
+        words: An explanation, such as why the result is undecided. Before `settled` is called, this
+            is the reason to show if the result turns out to be undecided.
+        more_trials: The number of additional trials that would settle an undecided result, or None.
+        evidence: The estimate, interval and bounds from which `settled` derives the status.
+        trials: The number of trials on which the evidence is based.
+        counted: The word for the trials in messages, "trials" or "elections".
 
-    A status that depends on how many intervals the whole check has is empty until the result is
-    `settled` by its `evidence`. Till then, its words are the reason to give if it stays undecided,
-    instead of how many more trials it takes. trials: the number behind the evidence. counted: what
-    the trials are called.
+    Example:
+        >>> verdict = check(measured=[410, 380, 450], thresholds={"election_ms.mean": "<= 100"})
+        >>> [(result.metric, result.status) for result in verdict.breaches]
+        [('election_ms.mean', 'breached')]
     """
 
     scenario: str
@@ -94,7 +109,15 @@ class CheckResult:
     counted: str = "trials"
 
     def settled(self, factor: float) -> CheckResult:
-        """The result with its status; `factor` is that of `interval_factor`."""
+        """Decide the status from the evidence. The results that `check` returns are settled.
+
+        Args:
+            factor: The factor by which the interval is widened to allow for the other intervals of
+                the check, from `interval_factor`.
+
+        Returns:
+            A copy with its status, or this result itself if it already has a status.
+        """
         if self.status:
             return self
         status = status_of(self.evidence, factor)
@@ -105,27 +128,30 @@ class CheckResult:
         if more is None or more > _TRIALS_MAX:
             return replace(self, status=status)
         also = ", in the baseline too," if self.reference is not None else ""
-        # Rounded up to two digits: with fewer trials it might still be undecided.
+        # Round up to two significant digits, because fewer trials might not be enough.
         step = 10 ** max(0, len(str(more)) - 2)
         words = f"about {-(-more // step) * step:,} more {self.counted}{also} would settle it"
         return replace(self, status=status, words=words, more_trials=more)
 
     @property
     def has_own_threshold(self) -> bool:
-        """Whether the metric has a threshold of its own, not only that of "*"."""
+        """Whether the threshold names this metric, rather than covering it through "*"."""
         return self.threshold is not None and self.threshold.metric == self.metric
 
     @property
     def change(self) -> str:
-        """The change with its interval, in per cent if possible: "+5.2 % (+4 to +6 %)"."""
+        """The change and its interval, in per cent if possible, such as "+5.2 % (+4 to +6 %)"."""
         if self.reference is None:
             return ""
         return change_text(self.metric, self.reference, self.value, self.ends)
 
     @property
     def values(self) -> str:
-        """Both values, "246.9 -> 301.2 ms", or without a baseline the value and its interval; empty
-        if there is none."""
+        """The baseline's value and the new value, such as "246.9 -> 301.2 ms".
+
+        Without a baseline, the string has the new value and its interval. Without any value, the
+        string is empty.
+        """
         if self.value is self.reference is None:
             return ""
         unit = unit_of(self.metric)
@@ -136,7 +162,7 @@ class CheckResult:
         return f"{number_text(self.value)}{unit}{interval}"
 
     def __str__(self) -> str:
-        """One line: the metric, its values and the status of its threshold."""
+        """Return one line with the metric, its values and the status of its threshold."""
         if self.metric == DIGEST:
             return f"{self.metric}: {self.words}"
         verbs = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}
@@ -147,7 +173,7 @@ class CheckResult:
 
 
 def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
-    """The change of a metric with the interval of the difference, in per cent if possible."""
+    """Format the change in a metric and the interval of that change, in per cent if possible."""
     scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
     ends = [None if end is None else scale * end for end in interval]
     middle = None if value is None else scale * (value - reference)
@@ -160,7 +186,7 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
 
 
 def unit_of(metric: str) -> str:
-    """The unit of a metric after a space; empty for counts and shares."""
+    """Return a metric's unit with a leading space, or an empty string for counts and rates."""
     column, _, statistic = metric.partition(".")
     if column in TIMES and statistic != "count" and metric not in AGAINST:
         return " ms"
@@ -168,7 +194,7 @@ def unit_of(metric: str) -> str:
 
 
 def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
-    """How many decimals, from 1 to 6, show the width of an interval with one significant digit."""
+    """Return the number of decimals, 1 to 6, that shows the first digit of an interval's width."""
     low, high = ends
     width = abs(high - low) if low is not None and high is not None else 0.0
     width = width or max((abs(x) for x in numbers), default=0.0)
@@ -179,16 +205,21 @@ def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
 
 
 def comparisons(pending: Sequence[CheckResult]) -> int:
-    """How many of the results depend on a confidence interval."""
+    """Return the number of results whose status depends on a confidence interval."""
     return sum(not comparison.evidence.exact for comparison in pending)
 
 
 @dataclass
 class _Evaluation(ABC):
-    """The results of thresholds.
+    """The base class that evaluates a set of trials against thresholds.
 
-    trials: how many there were, called `counted`. is_compared: whether there is a baseline. same:
-    whether nothing differs from it.
+    Attributes:
+        name: The name of the scenario or of the measured elections.
+        thresholds: The thresholds to evaluate.
+        trials: The number of trials.
+        is_compared: Whether there is a baseline.
+        same: Whether the results equal the results in the baseline.
+        counted: The word for the trials in messages.
     """
 
     name: str
@@ -200,26 +231,28 @@ class _Evaluation(ABC):
 
     @abstractmethod
     def _find(self, metric: str) -> Difference | None:
-        """The difference from the baseline; None if neither has a value."""
+        """Return a metric's difference from the baseline, or None if neither run has a value."""
 
     @abstractmethod
     def _estimate(self, metric: str) -> MetricEstimate:
-        """The value and its interval."""
+        """Return a metric's value in this run, with its interval."""
 
     def _digest(self, threshold: Threshold) -> CheckResult:
         raise NotImplementedError
 
     def _others(self) -> Iterator[CheckResult]:
-        """The metrics without a threshold of their own."""
+        """Yield the results for the metrics that no threshold names."""
         yield from ()
 
     def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
-        """Both values, as exactly as they are known."""
+        """Return the baseline's value and the new value, as precisely as they are known."""
         return difference.reference, difference.value
 
     def results(self) -> Iterator[CheckResult]:
-        """One result for every threshold except those of throughput, in their order, and then the
-        metrics that changed without a threshold."""
+        """Yield a result for each threshold in order, then for changed metrics that have none.
+
+        Throughput thresholds are skipped, because the runner evaluates them separately.
+        """
         for threshold in self.thresholds:
             if threshold.metric == THROUGHPUT:
                 continue
@@ -243,20 +276,23 @@ class _Evaluation(ABC):
     def _pending(
         self, threshold: Threshold | None, evidence: ThresholdEvidence = NO_EVIDENCE, **known: Any
     ) -> CheckResult:
-        """A result with the fields that are known; without a status, the evidence decides."""
+        """Return a result with the given fields. If no status is given, `settled` sets it later."""
         known = {"metric": "" if threshold is None else threshold.metric, **known}
         known |= {"trials": self.trials, "counted": self.counted}
         return CheckResult(self.name, threshold=threshold, evidence=evidence, **known)
 
     def _value(self, threshold: Threshold) -> CheckResult:
-        """A threshold of a value, which needs no baseline."""
+        """Evaluate an absolute threshold, which needs no baseline."""
         value, ends, exact = self._estimate(threshold.metric)
         evidence = ThresholdEvidence(value, ends, threshold.low, threshold.high, exact)
         reason = _why_undecided(threshold, evidence, self.trials, self.counted)
         return self._pending(threshold, evidence, value=value, ends=ends, words=reason)
 
     def _unchanged(self, threshold: Threshold) -> CheckResult:
-        """A relative threshold where nothing changed: it holds unless it demands a change."""
+        """Evaluate a relative threshold for results that equal the baseline.
+
+        The threshold holds unless it demands a change.
+        """
         metric = threshold.metric
         value = AGAINST.get(metric, self._estimate(metric).value)
         at = value if threshold.of == "value" else 0.0
@@ -264,9 +300,10 @@ class _Evaluation(ABC):
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
 
     def _change(self, threshold: Threshold, metric: str, difference: _Change) -> CheckResult:
-        """A relative threshold, given the difference from the baseline."""
+        """Evaluate a relative threshold, given the metric's difference from the baseline."""
         low, high = threshold.bounds(difference.reference)
-        if threshold.of == "value":  # The difference of a metric in AGAINST is from its reference.
+        if threshold.of == "value":
+            # Shift the bounds, because a metric in AGAINST is measured from its neutral value.
             offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = difference.p == 1 and difference.difference == 0
@@ -282,7 +319,7 @@ class _Evaluation(ABC):
 
 
 class Evaluation(_Evaluation):
-    """The results of one scenario; `record` is of this run, `reference` the baseline's."""
+    """Evaluates one scenario by comparing the new `record` with the baseline's `reference`."""
 
     def __init__(
         self, entry: ChecklistEntry, result: Result, record: Record, reference: Record | None
@@ -328,7 +365,7 @@ class Evaluation(_Evaluation):
                 )  # fmt: skip
 
     def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
-        # The summaries are more exact than a histogram.
+        # Prefer the values in the summaries, which are more precise than the histograms.
         assert self.reference is not None
         return (
             _exact(self.reference, metric, difference.reference),
@@ -348,7 +385,7 @@ class Evaluation(_Evaluation):
 
 
 class MeasuredEvaluation(_Evaluation):
-    """The results of measured elections, against those of the baseline if it has any."""
+    """Evaluates measured elections, and compares them with the baseline's elections, if any."""
 
     counted = "elections"
 
@@ -367,7 +404,7 @@ class MeasuredEvaluation(_Evaluation):
     def results(self) -> Iterator[CheckResult]:
         yield from super().results()
         for threshold in self._unknown:
-            words = "the times are means of several iterations, which tell no quantile"
+            words = "the times are means of several iterations, so quantiles are unknown"
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
     def _find(self, metric: str) -> Difference | None:
@@ -380,7 +417,10 @@ class MeasuredEvaluation(_Evaluation):
 def _why_undecided(
     threshold: Threshold, evidence: ThresholdEvidence, trials: int, counted: str
 ) -> str:
-    """Why a threshold of a value may stay undecided, if not for want of precision; else ""."""
+    """Return why an absolute threshold may be undecided, apart from a wide interval.
+
+    Return an empty string if there is no such reason.
+    """
     column, _, statistic = threshold.metric.partition(".")
     if evidence.estimate is None and evidence.ends == UNKNOWN:
         return "there is no value"
@@ -393,7 +433,11 @@ def _why_undecided(
 
 
 def _exact(record: Record, metric: str, value: float | None) -> float | None:
-    """The summary's value, unless it is another number than that of the histogram."""
+    """Return the more precise value from the record's summary if it agrees with `value`.
+
+    `value` was read from a histogram. It is returned unchanged if the two numbers differ by more
+    than the histogram's error.
+    """
     column, _, statistic = metric.partition(".")
     exact = record.metrics.get(column, {}).get(statistic)
     if value is None or exact is None or abs(exact - value) > _BIN * abs(exact):
@@ -402,9 +446,10 @@ def _exact(record: Record, metric: str, value: float | None) -> float | None:
 
 
 class MetricEstimate(NamedTuple):
-    """A value and its 95 % interval; None for what is not known.
+    """A metric's value and its 95 % interval. Unknown numbers are None.
 
-    exact: the value describes these trials only and has no interval.
+    `exact` is True for a statistic that describes only these trials and has no interval, such as
+    the maximum.
     """
 
     value: float | None
@@ -416,10 +461,10 @@ NOTHING = MetricEstimate(None, UNKNOWN)
 
 
 def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricEstimate:
-    """Estimate a metric from a set of trials, given their `Result.summary`.
+    """Estimate a metric from a set of trials and their `Result.summary`.
 
-    Censored trials count as in `comparison.find`: if a time is missing, it is beyond the limit, so
-    a mean is the restricted one, and of a quantile only a lower bound may be known.
+    Censored trials are treated as in `metric_rows.find`: a missing time counts as longer than the
+    limit. In that case the mean is the restricted mean, and a quantile may have only a lower bound.
     """
     column, _, statistic = metric.partition(".")
     if column == "rate":
@@ -446,7 +491,7 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
         return MetricEstimate(entry["mean"], (low, high))
     if not time.watched or time.values.size < 2:
         return NOTHING
-    # The interval is that of the difference from a sample in which every value is 0.
+    # Get the interval of the mean by comparing the values with a sample of zeros.
     zeros = np.zeros(time.values.size)
     difference = restricted_mean_difference(zeros, time.values, horizon_ms, paired=False)
     return MetricEstimate(difference.value, difference.ci95)
@@ -455,9 +500,9 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
 def throughput_result(
     scenario: str, threshold: Threshold | None, now: Throughput, before: Throughput | None
 ) -> CheckResult:
-    """The result of a threshold of throughput, or without one a result for information.
+    """Evaluate a throughput threshold. Without a threshold, return a result for information.
 
-    before: the baseline's throughput, if any.
+    `before` is the throughput in the baseline, or None if there is no baseline.
     """
     is_relative = before is not None if threshold is None else threshold.is_relative
     if not is_relative:
@@ -475,10 +520,11 @@ def throughput_result(
 
 
 def _throughput_change(before: Throughput, now: Throughput) -> tuple[float, float]:
-    """The interval of the difference of two throughputs.
+    """Return the 95 % interval of the difference between two throughputs.
 
-    A slower machine multiplies a throughput, so the intervals of the logarithms are joined by MOVER
-    (Zou and Donner, Statist. Med. 27 (2008) 1693-1702).
+    A slower machine scales throughput by a factor, so the calculation uses logarithms. The two
+    intervals are combined with the MOVER method (Zou and Donner, Statist. Med. 27 (2008)
+    1693-1702).
     """
     middle = math.log(now.value / before.value)
     low = math.hypot(math.log(now.value / now.low), math.log(before.high / before.value))

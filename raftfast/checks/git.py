@@ -13,7 +13,10 @@ _NO_BLOB = "0" * 40
 
 
 class Commit(NamedTuple):
-    """A commit that changed a file. path: its name in that commit. blob: the id of its content."""
+    """A commit that changed a file.
+
+    `path` is the name of the file in that commit, and `blob` is the git id of its contents.
+    """
 
     id: str
     date: str
@@ -23,7 +26,7 @@ class Commit(NamedTuple):
 
 
 def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
-    """Return the output of git. Raises InputError with the first line of its error."""
+    """Run git and return its output. If git fails, raise InputError with its first error line."""
     try:
         done = subprocess.run(
             ["git", "--literal-pathspecs", "-C", folder or ".", *words],
@@ -38,7 +41,7 @@ def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
 
 
 def is_revision(name: str) -> bool:
-    """Return whether a name is REVISION:PATH, and not that of a file."""
+    """Return whether a name has the form REVISION:PATH and is not the path of a file."""
     is_drive = bool(os.path.splitdrive(name)[0])
     return ":" in name and not (is_drive or name.startswith("-") or os.path.exists(name))
 
@@ -58,14 +61,14 @@ def content(name: str, most_mib: int) -> bytes:
 
 
 def is_shallow(folder: str) -> bool:
-    """Return whether the clone that has a folder lacks its earlier commits."""
+    """Return whether the git clone that contains `folder` is shallow (lacks earlier commits)."""
     return _git(folder, "rev-parse", "--is-shallow-repository", source=folder).startswith(b"true")
 
 
 def commits(path: str) -> list[Commit]:
-    """Return the commits on the first-parent line that wrote a file, the oldest first.
+    """Return the commits in the first-parent history that wrote a file, oldest first.
 
-    They follow the file through renames. Raises InputError if git does not track it.
+    The history follows the file through renames. Raises InputError if git does not track the file.
     """
     folder, name = os.path.split(os.path.realpath(path))
     words = ["log", "--follow", "--first-parent", "-m", "--raw", "--no-abbrev", "-z"]
@@ -82,13 +85,13 @@ def commits(path: str) -> list[Commit]:
         if len(fields) > 4 and not (blob := fields[3].split()[3]).startswith(_NO_BLOB):
             listed.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
     if not listed:
-        remedy = "commit it, or give several files in their order"
+        remedy = "commit it, or list several files from oldest to newest"
         raise InputError(f"git does not track this file; {remedy}", source=path)
     return listed[::-1]
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
-    """Yield the content of a file in each of its commits."""
+    """Yield the contents of a file at each of the given commits."""
     folder = os.path.dirname(os.path.realpath(path))
     for start in range(0, len(versions), 100):
         blobs = [commit.blob for commit in versions[start : start + 100]]

@@ -1,4 +1,4 @@
-"""Values of a check for github-action-benchmark."""
+"""Exports the values of a check for github-action-benchmark."""
 
 from __future__ import annotations
 
@@ -15,14 +15,17 @@ from .runner import CheckedElections, CheckedScenario, CheckRun
 _STATISTICS = ("mean", "p50", "p99", "p99.9")
 
 _Values = Iterator[tuple[str, str, float | None, Any]]
-"""Metrics, each with its unit, value and interval."""
+"""A series of metrics, each as a tuple of name, unit, value and interval."""
 
 
 def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
-    """Values for github-action-benchmark, in its format customSmallerIsBetter: {name, unit, value,
-    range, extra}. They are election_ms, messages, the rates, every metric with a threshold of its
-    own and the time of a trial in yardsticks, as far as they have a value; then those of measured
-    elections."""
+    """Return the values of a check in github-action-benchmark's customSmallerIsBetter format.
+
+    Each row has the keys name, unit, value, range and extra. A scenario has rows for election_ms,
+    messages, the rates, every metric that a threshold names, and the time per trial in yardsticks
+    (see throughput.py). The rows for measured elections come last. Metrics without a value are
+    omitted.
+    """
     rows = []
     for part in report.parts:
         if isinstance(part, CheckedElections):

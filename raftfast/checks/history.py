@@ -1,4 +1,4 @@
-"""How the results in the versions of a baseline, or in a series of files, changed over time."""
+"""Finds how results changed over time, across the versions of a baseline or a series of files."""
 
 from __future__ import annotations
 
@@ -29,9 +29,13 @@ from .thresholds import ALL, DIGEST, MEASURED_METRICS, THROUGHPUT, part_name
 
 _ALPHA = 0.05
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
-"""The shares of false alarms for the bulk of measured times, and for their mean and failures."""
+"""The false-alarm probabilities allowed when searching measured elections for steps.
+
+The first probability applies to the test of the fastest elections (see _BODY). The second applies
+to the tests of the mean and of the failure rate.
+"""
 _BODY = 0.7
-"""The share of the shortest elections that show a change of the timeout best."""
+"""The fraction of elections, counted from the fastest, that best reveals a changed timeout."""
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
@@ -39,10 +43,16 @@ _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
 
 @dataclass(frozen=True)
 class Version:
-    """A version of a baseline, or a file of measured times.
+    """One version of a baseline, or one file of measured times.
 
-    name: the short id of its commit, or the name of its file. records: they are not verified, and
-    have no distributions; `whole` returns the baseline with them.
+    Attributes:
+        name: The short id of the commit, or the name of the file.
+        subject: The subject line of the commit.
+        date: The date of the commit.
+        records: The record of each scenario. The records may be unverified, and their histograms
+            must not be used.
+        measured: The measured elections of each benchmark.
+        whole: A function that loads the complete baseline, with usable histograms.
     """
 
     name: str
@@ -54,7 +64,7 @@ class Version:
 
 
 class HistoryPoint(NamedTuple):
-    """The value of a metric in the version with an index, and its 95 % interval."""
+    """A metric's value and 95 % interval in one version. `version` is that version's index."""
 
     version: int
     value: float
@@ -62,10 +72,11 @@ class HistoryPoint(NamedTuple):
 
 
 class HistoryStep(NamedTuple):
-    """A change at the version with an index.
+    """A sudden change in a metric. `version` is the index of the first version after the change.
 
-    before, after: for a scenario, the values of the previous version and of this one. For measured
-    elections, which are noisy, the means up to the steps on both sides.
+    For a scenario, `before` and `after` are the values in the previous version and in this version.
+    Measured elections are noisy, so their `before` and `after` are averaged over all versions up to
+    the neighbouring step on each side.
     """
 
     version: int
@@ -75,10 +86,15 @@ class HistoryStep(NamedTuple):
 
 @dataclass(frozen=True)
 class Trend:
-    """A metric of a scenario or of measured elections over time.
+    """The history of one metric of a scenario or of measured elections.
 
-    total: the difference of the last value from the first one; None if it is not known.
-    is_drift: whether the value moved gradually, so that no single version explains a step.
+    Attributes:
+        name: The name of the scenario or of the measured elections.
+        metric: The name of the metric.
+        points: The metric's value in each version that has one.
+        total: The last value minus the first value, or None if the difference is unknown.
+        steps: The changes that were found.
+        is_drift: Whether the value moved gradually, so that no single version explains the change.
     """
 
     name: str
@@ -90,13 +106,13 @@ class Trend:
 
     @property
     def has_changed(self) -> bool:
-        """Whether the interval of the total change leaves out 0."""
+        """Whether the confidence interval of the total change excludes 0."""
         return self.total is not None and excludes_zero(self.total.ci95)
 
 
 @dataclass(frozen=True)
 class History:
-    """The trends in some versions, and notes about where these are from."""
+    """The trends across a series of versions, with notes on where the versions came from."""
 
     source: str
     versions: Sequence[Version]
@@ -105,9 +121,10 @@ class History:
 
 
 def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
-    """Return every version of a baseline, the oldest first, and notes about them.
+    """Return every version of a baseline file, oldest first, and notes for the report.
 
-    Raises InputError if git does not track the file, or none of its versions is a baseline.
+    Raises InputError if git does not track the file, or if no version of the file is a valid
+    baseline.
     """
     commits = git.commits(path)
     versions, notes, problems = [], [], []
@@ -149,7 +166,7 @@ def _text(path: str) -> bytes:
 
 
 def of_file(path: str, name: str, subject: str = "") -> Version:
-    """Return the baseline in a file as a version. Raises InputError if it is none."""
+    """Load a baseline file as a `Version`. Raises InputError if the file is not a baseline."""
     baseline = Baseline.load(path)
     return Version(name, subject, "", baseline.scenarios, baseline.elections(), lambda: baseline)
 
@@ -157,9 +174,10 @@ def of_file(path: str, name: str, subject: str = "") -> Version:
 def trends(
     versions: Sequence[Version], checklist: Checklist | None, metrics: Sequence[str] = ()
 ) -> list[Trend]:
-    """Return the trend of each scenario and benchmark in some `metrics`.
+    """Return the trend of each metric in `metrics`, for each scenario and benchmark.
 
-    By default, these are the metrics that the checklist gates, or else the main ones.
+    `metrics` defaults to the metrics that have thresholds in the checklist. If there are no such
+    thresholds, the main metrics are used.
     """
     gated = {entry.name: entry.thresholds for entry in checklist.entries} if checklist else {}
     all_trends: list[Trend] = []
@@ -197,13 +215,13 @@ def _of_scenario(
             wholes = (versions[i].whole for i in (first, last))
             sides = [whole().scenarios[name].side() for whole in wholes if whole is not None]
             total = TwoSides(sides[0], sides[1], paired=False).find(metric)
-        # The same trials again are no new evidence.
+        # Skip versions that repeat the previous result, because they add no evidence.
         new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
         values = np.array([point.value for point in new])
         places = find_steps(values, _variances(new), _ALPHA / len(metrics))
         jumps = [HistoryStep(b.version, a.value, b.value) for a, b in pairwise(new)]
         own = [jumps[i - 1] for i in places]
-        # In a drift, the versions that differ little from the one before add up, too.
+        # The trend is a drift if the small changes between the steps add up to a significant one.
         rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
         is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * _variances(new).mean())
         yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
@@ -227,7 +245,10 @@ def _point(version: int, record: Record, metric: str) -> HistoryPoint | None:
 
 
 def _variances(points: Sequence[HistoryPoint]) -> Floats:
-    """Return the variances that the intervals imply. Without an interval, no step is found."""
+    """Return the variance that each point's interval implies.
+
+    A point without an interval gets a huge variance, so that it cannot cause a step.
+    """
     reaches = [
         max((abs(end - point.value) for end in point.ends if end is not None), default=math.nan)
         for point in points
@@ -255,7 +276,8 @@ def _of_measured(
     are_means = any(run.are_means for run in runs.values())
     has_failures = any(run.sample.seen < run.sample.size for run in runs.values())
 
-    # All times step together. The shortest ones show best when, and the mean adds what is left.
+    # All time metrics share the same steps. The fastest elections locate a step best, so search
+    # them first. A second search, in the mean, finds any remaining steps.
     places: list[int] = []
     for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
         values, variances = np.array([_log_mean(runs[i], share) for i in versions]).T
@@ -272,7 +294,7 @@ def _of_measured(
             continue
         own = places
         if is_rate:
-            # The arcsine gives a share the same variance at any level.
+            # The arcsine transform makes the variance of a rate independent of the rate.
             sizes = np.array([runs[i].sample.size for i in versions])
             shares = np.array([estimates[i][0] for i in versions], dtype=np.float64)
             values = np.arcsin(np.sqrt((shares * sizes + 3 / 8) / (sizes + 3 / 4)))
@@ -297,7 +319,10 @@ def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bo
 
 
 def _log_mean(run: Elections, share: float) -> tuple[float, float]:
-    """Return the mean logarithm of the times, capped at a quantile, and its variance."""
+    """Return the mean of the logarithms of the times, and the variance of that mean.
+
+    The times are first capped at the quantile `share`.
+    """
     times_ms = run.sample.ascending[: run.sample.seen]
     cap_ms = times_ms[math.ceil(share * times_ms.size) - 1]
     logarithms = np.log(np.clip(times_ms, 1e-3 * cap_ms + 1e-9, cap_ms + 1e-9))

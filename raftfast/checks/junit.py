@@ -1,4 +1,4 @@
-"""A check as JUnit XML, which most CI systems display: a test case for every threshold."""
+"""Writes a check as JUnit XML, which most CI systems display. Each threshold is a test case."""
 
 from __future__ import annotations
 
@@ -14,11 +14,15 @@ _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 
 
 def document(report: CheckRun) -> bytes:
-    """The XML: one suite per scenario with a case for safety, one for the digest if there is a
-    baseline, and one for each threshold; measured elections have a suite with thresholds only.
+    """Return the JUnit XML document for a check.
 
-    Breaches are failures, and violations of safety are errors. Thresholds that lack a baseline are
-    skipped. Undecided thresholds and changed metrics pass, with a message.
+    Each scenario is a test suite with one case for safety, one case for the digest if there is a
+    baseline, and one case for each threshold. The suite for measured elections has only the
+    threshold cases.
+
+    A breached threshold is a failure, and a safety violation is an error. A threshold that could
+    not be checked, for example without a baseline, is skipped. Undecided thresholds and changed
+    metrics pass, with a message.
     """
     root = ElementTree.Element("testsuites", name="raftfast check")
     for part in report.parts:
@@ -59,7 +63,7 @@ def _add_result(suite: Element, result: CheckResult) -> None:
 
 
 def _add_outcome(case: Element, kind: str, message: str) -> Element:
-    """Jenkins shows the attribute, GitLab only the text."""
+    """Add the message as an attribute, which Jenkins shows, and as text, which GitLab shows."""
     outcome = ElementTree.SubElement(case, kind, message=message)
     outcome.text = message
     return outcome
@@ -73,7 +77,7 @@ def _case(suite: Element, scenario: str, name: str) -> Element:
 
 
 def _count(element: Element) -> None:
-    """Set the attributes of an element that count its cases by their outcome."""
+    """Set the attributes that count an element's tests, failures, errors and skipped tests."""
     cases = list(element.iter("testcase"))
     element.set("tests", str(len(cases)))
     for name, child in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
@@ -81,5 +85,5 @@ def _count(element: Element) -> None:
 
 
 def _text(text: str) -> str:
-    """The text without characters that XML forbids."""
+    """Return the text with every character that XML forbids replaced by U+FFFD."""
     return _FORBIDDEN.sub("\ufffd", text)

@@ -1,4 +1,4 @@
-"""Finds the line of a TOML file that gives a key, which the parser does not tell."""
+"""Finds the line of a TOML file that sets a key, because the TOML parser reports no positions."""
 
 from __future__ import annotations
 
@@ -24,21 +24,29 @@ _MIB_MAX = 2
 _PART = re.compile(
     r'"""[\s\S]*?"""|\'\'\'[\s\S]*?\'\'\'|"(?:\\.|[^"\\\n])*"|\'[^\'\n]*\'|#[^\n]*|[\[\]{}\n]'
 )
-"""Brackets and line ends, and what can contain some that do not count."""
+"""A pattern for brackets and newlines, and for the strings and comments that may hide them.
+
+Matching whole strings and comments ensures that the brackets and newlines inside them are ignored.
+"""
 _LINE = re.compile(r"line (\d+), column \d+: ")
 _NUMBERED = re.compile(r"scenario\[(\d+)\]\.?")
 
 
 class Place(NamedTuple):
-    """A file, and a line from 1; None stands for the whole file."""
+    """A file and a line number, starting at 1. A line of None stands for the whole file."""
 
     file: str
     line: int | None = None
 
 
 class _Statement(NamedTuple):
-    """A header, or a key with its value: the keys that it gives, and the [[scenario]] that it is
-    in, from 0; None for the top of the file."""
+    """A TOML table header, or a key with its value.
+
+    Attributes:
+        line: The line on which the statement begins.
+        keys: The dotted keys that the statement sets.
+        scenario: The index of the enclosing [[scenario]] table, or None outside of any scenario.
+    """
 
     line: int
     keys: frozenset[str]
@@ -46,10 +54,11 @@ class _Statement(NamedTuple):
 
 
 def of_key(source: str, scenario: Scenario, key: str) -> Place:
-    """The place in the checklist `source` that determines a key of one of its scenarios.
+    """Return the place that determines a key of a scenario in the checklist `source`.
 
-    The scenario itself precedes its file, and this the top of the checklist. If none of them gives
-    the key, or a setting behind it, this is the line that names the preset or the scenario.
+    The search covers the [[scenario]] table, then the scenario's file, then the top of the
+    checklist. A setting that determines the key counts as a match, too. If nothing matches, the
+    result is the line that names the preset or the scenario.
     """
     tables, own = _read(source)
     number = _number(tables, show(scenario.name))
@@ -69,7 +78,7 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
 
 
 def of_error(error: InputError) -> Place | None:
-    """The place of invalid input; None if it is in no file."""
+    """Return the place of the input that caused an error, or None if it is not in a file."""
     path, _, name = (error.source or "").partition(f": {_SCENARIO} ")
     path, measured, _ = path.partition(f": {_MEASURED}")
     if not os.path.isfile(path):
@@ -81,7 +90,8 @@ def of_error(error: InputError) -> Place | None:
     key = f"{_MEASURED}.{error.key}" if measured else error.key or ""
     if match := _NUMBERED.match(key):
         number, key = int(match[1]), key[match.end() :]
-    while key:  # The value of network.latency_ms can have network.latency_ms.uniform[0].
+    # Try ever shorter keys, because the line for a.b may contain the value of a.b.uniform[0].
+    while key:
         if line := _line(statements, number, (whole_key(key),)):
             return Place(path, line)
         key = key.rpartition("[" if key.endswith("]") else ".")[0]
@@ -89,7 +99,7 @@ def of_error(error: InputError) -> Place | None:
 
 
 def _number(tables: Mapping[str, Any], shown: str) -> int | None:
-    """The number of the scenario whose name is shown like this."""
+    """Return the index of the scenario whose name, formatted by `show`, equals `shown`."""
     scenarios = tables.get(_SCENARIO)
     for i, table in enumerate(scenarios if isinstance(scenarios, list) else ()):
         if isinstance(table, Mapping) and show(table.get("name")) == shown:
@@ -98,7 +108,7 @@ def _number(tables: Mapping[str, Any], shown: str) -> int | None:
 
 
 def _line(statements: list[_Statement], scenario: int | None, keys: Collection[str]) -> int | None:
-    """The first line in a scenario, or at the top, that gives one of the keys."""
+    """Return the first line that sets one of the keys in a scenario (None means the top level)."""
     for statement in statements:
         if statement.scenario == scenario and not statement.keys.isdisjoint(keys):
             return statement.line
@@ -106,8 +116,11 @@ def _line(statements: list[_Statement], scenario: int | None, keys: Collection[s
 
 
 def _read(path: str) -> tuple[dict[str, Any], list[_Statement]]:
-    """The tables of a file and its statements. A file that is not TOML has none, nor has a pipe,
-    which has been read already."""
+    """Return the tables and the statements of a TOML file.
+
+    Both are empty if the file is not valid TOML, or if it is a pipe, which cannot be read a second
+    time.
+    """
     try:
         text = read_text(path, "a TOML file", most_mib=_MIB_MAX, pipes=False)
         text = text.replace("\r\n", "\n").replace("\r", "\n")
@@ -140,7 +153,7 @@ def _statements(text: str) -> Iterator[_Statement]:
 
 
 def _path(tables: Any) -> list[str]:
-    """The names in a header."""
+    """Return the parts of the dotted name in a parsed table header."""
     names = []
     while tables:
         ((name, tables),) = tables.items()
@@ -150,7 +163,7 @@ def _path(tables: Any) -> list[str]:
 
 
 def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[str, Any]]:
-    """The dotted keys of nested tables, also those of the tables, with their values."""
+    """Yield the dotted key and the value of every entry in nested tables, including subtables."""
     for name, value in tables.items():
         key = dotted(start, name)
         yield key, value

@@ -24,12 +24,15 @@ from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_n
 from .throughput import Meter
 
 SPEED_ATTEMPTS = 3
-"""Throughput breaches its threshold only if it does so in this many measurements in a row."""
+"""The number of consecutive measurements that must breach a throughput threshold to fail it."""
 
 
 @dataclass
 class CheckedPart:
-    """A part of a check. results: of every threshold, and of metrics that CHANGED without one."""
+    """The results of a check for one scenario or one set of measured elections.
+
+    `results` has an entry for every threshold, and for every changed metric that has no threshold.
+    """
 
     name: str
     results: list[CheckResult]
@@ -42,10 +45,16 @@ class CheckedPart:
 
 @dataclass
 class CheckedScenario(CheckedPart):
-    """A scenario after its run.
+    """A scenario that has been run and evaluated.
 
-    reference: the baseline's record, if any. changes: how the scenario differs from the baseline's,
-    and if its digest does, what else may be why. broken: the violated invariants of Raft, in words.
+    Attributes:
+        entry: The scenario and its thresholds.
+        record: The results of this run.
+        reference: The baseline's record of the scenario, if any.
+        changes: The differences from the baseline's version of the scenario. If the digest changed,
+            the list also has other possible reasons for that change.
+        broken: The names of the Raft invariants that were violated, for messages.
+        meter: The meter that measures the scenario's throughput.
     """
 
     entry: ChecklistEntry
@@ -57,17 +66,17 @@ class CheckedScenario(CheckedPart):
 
     @property
     def same(self) -> bool:
-        """Whether the results equal the baseline's: nothing changed."""
+        """Whether the results equal the results in the baseline."""
         return self.reference is not None and self.record.repeats(self.reference)
 
     @property
     def limits(self) -> list[Threshold]:
-        """The thresholds of throughput."""
+        """The scenario's throughput thresholds."""
         return [threshold for threshold in self.entry.thresholds if threshold.metric == THROUGHPUT]
 
     @property
     def advice(self) -> list[CheckResult]:
-        """The throughput if it has no threshold."""
+        """The throughput as a result for information. Empty if throughput has a threshold."""
         return [] if self.limits else [self._throughput(None)]
 
     def measure(self, *, afresh: bool = False) -> None:
@@ -76,7 +85,7 @@ class CheckedScenario(CheckedPart):
         self.record = msgspec.structs.replace(self.record, throughput=speed)
 
     def check_throughput(self, factor: float) -> None:
-        """Add the results of `limits`; `factor` is that of `interval_factor`."""
+        """Add the results of the throughput thresholds. `factor` comes from `interval_factor`."""
         for attempt in range(SPEED_ATTEMPTS):
             if attempt:
                 self.measure(afresh=True)
@@ -86,14 +95,14 @@ class CheckedScenario(CheckedPart):
         self.results += speeds
 
     def _throughput(self, threshold: Threshold | None) -> CheckResult:
-        """The last measured throughput against a threshold."""
+        """Evaluate the most recent throughput against a threshold."""
         before = None if self.reference is None else self.reference.throughput
         return evaluate.throughput_result(self.name, threshold, self.record.throughput, before)
 
 
 @dataclass
 class CheckedElections(CheckedPart):
-    """Measured elections, those of the baseline if it was compared, and their results."""
+    """Measured elections with their results. `reference` has the baseline's elections, if any."""
 
     benchmark: str
     elections: Elections
@@ -107,7 +116,7 @@ class CheckedElections(CheckedPart):
 
 @dataclass(frozen=True, slots=True)
 class CheckRun:
-    """The results of a check; `engine` is the name of the backend that ran it."""
+    """The results of a check. `engine` is the name of the backend that ran the scenarios."""
 
     checklist: Checklist
     baseline: Baseline | None
@@ -127,14 +136,18 @@ class CheckRun:
 
     @property
     def missing(self) -> list[str]:
-        """The benchmarks that only the baseline has, if any measured elections were checked."""
+        """The benchmarks in the baseline that are missing from the new measurements.
+
+        The list is empty if no measured elections were checked, or if the baseline has only one
+        benchmark.
+        """
         known = self.baseline.elections() if self.baseline and self.measured else {}
         names = {part.benchmark for part in self.measured}
         return [name for name in known if name not in names] if len(known) > 1 else []
 
     @property
     def violations(self) -> int:
-        """How often Raft's safety was violated."""
+        """The number of violations of Raft's safety, over all scenarios."""
         return sum(checked.record.violations for checked in self.checked)
 
     @property
@@ -144,11 +157,11 @@ class CheckRun:
 
     @property
     def exit_code(self) -> int:
-        """0 if all is well, 1 for a violation of safety, 3 for a breached threshold."""
+        """The exit code: 0 if the check passed, 1 for a safety violation, or 3 for a breach."""
         return 1 if self.violations else 3 if self.breaches else 0
 
     def save(self, path: str) -> None:
-        """Write a baseline of these results. Raises InputError if that is impossible."""
+        """Save these results as a baseline. Raises InputError if the file cannot be written."""
         records = {checked.name: checked.record for checked in self.checked}
         save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
 
@@ -162,13 +175,22 @@ def check(
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> CheckRun:
-    """Run every scenario and evaluate it, and the measured elections of each benchmark.
+    """Run and evaluate every scenario, and evaluate the measured elections of each benchmark.
 
-    allow_changed: compare a scenario even if its keys, trials or seed differ from the baseline's.
-    jobs, progress: as in `raftfast.run`; the progress is that of all scenarios together.
+    Args:
+        checklist: The scenarios and thresholds.
+        baseline: The baseline to compare with, if any.
+        elections: The measured elections by benchmark name.
+        allow_changed: Whether to compare a scenario even if its keys, seed or number of trials
+            differ from the baseline.
+        jobs: The number of workers, as in `raftfast.run`.
+        progress: A callback as in `raftfast.run`, which counts the trials of all scenarios
+            together.
 
-    Raises BaselineError, before anything runs, if a scenario cannot be compared, and RunError if
-    one fails while it runs.
+    Raises:
+        BaselineError: A scenario cannot be compared with the baseline. This is detected before any
+            scenario runs.
+        RunError: The simulation of a scenario failed.
     """
     references = [
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
@@ -180,7 +202,7 @@ def check(
     main = default_name([*elections])
     measured = []
     for benchmark, now in elections.items():
-        # The main benchmark keeps its name in reports, whatever others a file has.
+        # Report the main benchmark under a fixed name, whichever other benchmarks the file has.
         name, other = part_name("" if benchmark == main else benchmark), before.get(benchmark)
         results = [*MeasuredEvaluation(name, checklist.measured, now, other).results()]
         measured.append(CheckedElections(name, results, benchmark, now, other and other.sample))
@@ -193,8 +215,8 @@ def check(
 
     for entry, reference in zip(checklist.entries, references, strict=True):
         runs.append(_run(entry, reference, jobs, of_all))
-    # Half of the turns were taken after each run. A moment in which the machine is slow affects
-    # only one half.
+    # Measure each throughput a second time, after all runs. A brief slowdown of the machine then
+    # affects only half of a scenario's measurements.
     for checked in runs:
         checked.measure()
     report = CheckRun(checklist, baseline, engines.name(), runs, measured)

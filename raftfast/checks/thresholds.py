@@ -1,8 +1,9 @@
-"""Thresholds as `raftfast.toml` writes them ("<= +5%", "<= 800"), and whether one is breached.
+"""Parses thresholds such as "<= +5%" or "<= 800", and decides whether they are breached.
 
-A threshold is breached if a 95 % interval lies entirely beyond it. For this the intervals are
-widened, so that all intervals of a check hold at once with 95 % (Bonferroni). A threshold holds if
-the interval, not widened, lies entirely within it. Otherwise it is undecided, which is no breach.
+A threshold is *breached* if the metric's confidence interval lies entirely beyond it. For this
+decision the intervals are widened (Bonferroni), so that all intervals of a check together have 95 %
+confidence. A threshold *holds* if the original 95 % interval lies entirely within it. Otherwise the
+threshold is *undecided*, which does not fail the check.
 """
 
 from __future__ import annotations
@@ -33,35 +34,44 @@ OFF, EQUAL = "off", "equal"
 OK, BREACHED, UNDECIDED, UNCHECKED = "ok", "breached", "undecided", "unchecked"
 
 ALONE = ("count", "sd", "min", "max")
-"""Statistics without an interval. Their thresholds are values, never relative to a baseline."""
+"""The statistics that have no confidence interval, and so allow only absolute thresholds."""
 
 MEASURED = "measured elections"
-"""The name of measured elections in reports, beside those of scenarios."""
+"""The name that reports show for measured elections, in place of a scenario name."""
 
 MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED)
-"""The metrics that a threshold of measured elections can name: their times, and the share without a
-leader."""
+"""The metrics that can have a threshold for measured elections.
+
+These metrics are the statistics of the election time, and the fraction of elections that produced
+no leader.
+"""
 
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
 _FORM = re.compile(r"(?P<way><=|>=|\+-)\s*(?P<sign>[+-]?)\s*(?P<quantity>[0-9.].*?(?P<percent>%?))")
 _FORMS = (
-    '"<= +5%" (relative to the baseline), "<= +20" (more than it), "<= 800" (a value) or "+-1%"'
+    '"<= +5%" (relative to the baseline), "<= +20" (above the baseline), "<= 800" (a value) '
+    'or "+-1%"'
 )
 
 
 def metrics() -> list[str]:
-    """Every metric that can have a threshold."""
+    """Return the name of every metric that can have a threshold."""
     columns = [f"{name}.{statistic}" for name in (*TIMES, *COUNTS) for statistic in _STATISTICS]
     return [*columns, *AGAINST, *(f"rate.{name}" for name in RATES), THROUGHPUT, DIGEST, ALL]
 
 
 @dataclass(frozen=True, slots=True)
 class Threshold:
-    """The bounds of a metric, either of which may be None.
+    """The bounds within which a metric must stay.
 
-    of: what is bounded: "ratio", the change as a share of the baseline's value; "change", the
-    change itself; "value", the metric's value; "digest", whether the digests are equal. text: the
-    threshold as written in the file.
+    Attributes:
+        metric: The name of the metric.
+        text: The threshold as it is written in the file.
+        of: The quantity that is bounded. "ratio" is the change as a fraction of the baseline's
+            value, "change" is the change in the metric's unit, and "value" is the metric itself.
+            "digest" requires the digests to be equal.
+        low: The lower bound, or None.
+        high: The upper bound, or None.
     """
 
     metric: str
@@ -79,9 +89,9 @@ class Threshold:
         return f"{self.metric} {self.text}"
 
     def bounds(self, reference: float | None) -> tuple[float | None, float | None]:
-        """The bounds in the unit of the metric, given the baseline's value.
+        """Return the lower and upper bound in the metric's unit, given the baseline's value.
 
-        Both are None if they are relative to a value that is not known.
+        Both bounds are None if they are percentages of a baseline value that is unknown.
         """
         if self.of != "ratio":
             return self.low, self.high
@@ -92,7 +102,7 @@ class Threshold:
 
 
 DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
-"""The threshold of every metric in a scenario for which none is written."""
+"""The threshold that applies to every metric of a scenario that has no relative threshold."""
 
 
 _NO_MORE_FAILURES = Threshold(CENSORED, "<= +0", "change", None, 0.0)
@@ -100,13 +110,19 @@ DEFAULTS_MEASURED = (
     _NO_MORE_FAILURES,
     *(Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")),
 )
-"""The default thresholds, which fail on any slowdown: a margin would also hide most slowdowns that
-are slightly larger than it. The mean detects more slowdowns than the median, unless votes split."""
+"""The default thresholds for measured elections, which fail on any slowdown.
+
+The defaults allow no margin, because a margin would also hide most slowdowns that only slightly
+exceed it. The mean detects more slowdowns than the median, unless there are split votes.
+"""
 
 
 def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
-    """The thresholds of measured elections, by default DEFAULTS_MEASURED. The default for
-    rate.censored holds unless the table names that metric. Raises InputError as `read` does."""
+    """Parse the thresholds for measured elections. An empty table gives DEFAULTS_MEASURED.
+
+    The default threshold for rate.censored applies unless the table names that metric. Raises
+    InputError for an invalid threshold.
+    """
     by_metric = read(table, source)
     for metric in by_metric:
         if metric not in MEASURED_METRICS:
@@ -117,14 +133,15 @@ def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
 
 
 def part_name(benchmark: str) -> str:
-    """The name of the measured elections of a benchmark in reports."""
+    """Return the name that reports show for the measured elections of a benchmark."""
     return f"{MEASURED}: {benchmark}" if benchmark else MEASURED
 
 
 def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
-    """The thresholds of a table by metric, in order; an empty tuple for a metric that is "off".
+    """Parse a table of thresholds, and return them by metric in the order of the table.
 
-    Raises InputError, which names the metric, for an invalid threshold.
+    A metric that is set to "off" maps to an empty tuple. Raises InputError, which names the metric,
+    for an invalid threshold.
     """
     if not isinstance(table, Mapping):
         raise Origin("thresholds", source).mismatch(table, "a table of thresholds")
@@ -139,7 +156,10 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
 
 
 def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Threshold | None:
-    """One threshold, None for "off", which must stand `alone`. Raises InputError."""
+    """Parse one threshold. Raises InputError if the threshold is invalid.
+
+    Return None for "off", which is allowed only as the metric's sole threshold (`alone`).
+    """
     at = Origin("thresholds", source).part(metric)
     if metric not in metrics():
         raise at.error(unknown(metric))
@@ -167,17 +187,20 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
 
 
 def _never_breached(threshold: Threshold, start: str, number: float) -> str:
-    """Why no result can breach a threshold, and what was probably meant; else ""."""
+    """Explain why a threshold can never be breached, and what the user probably meant.
+
+    Return an empty string if the threshold can be breached.
+    """
     low, high, metric = threshold.low, threshold.high, threshold.metric
     is_share = is_rate(metric) or metric in AGAINST
     if is_share and threshold.of != "ratio" and high is not None and high >= 1:
         meant = f'write "{start}{number:g}%" or "{start}{number / 100:g}"'
-        if threshold.of == "change":  # With a sign, per cent are relative to the baseline's value.
+        if threshold.of == "change":  # A signed percentage would be relative to the baseline.
             meant = f'for {number:g} percentage points, write "{start}{number / 100:g}"'
-        return f"a rate is at most 1; {meant if number < 100 else 'use a lower bound'}"
+        return f"a rate is at most 1; {meant if number < 100 else 'use a smaller limit'}"
     floor = {"value": 0.0, "ratio": -1.0, "change": -1.0 if is_share else -math.inf}[threshold.of]
     if high is None and low is not None and low <= floor:
-        return f"{metric} is never below 0; use a higher bound"
+        return f"{metric} is never below 0; use a larger limit"
     return ""
 
 
@@ -188,12 +211,12 @@ def _units_of(metric: str, match: re.Match[str]) -> Mapping[str, float]:
 
 
 def _problem(metric: str, match: re.Match[str]) -> str:
-    """Why a metric cannot have a well-formed threshold, or ""."""
+    """Return why a well-formed threshold does not suit this metric, or "" if it does."""
     way, sign, percent = match["way"], match["sign"], match["percent"]
     if way == "+-" and sign:
         return "+- takes no sign"
     if metric == ALL and (way != "+-" or not percent):
-        return 'must be like "+-1%" or "off", as some metrics are better high and others low'
+        return 'must be like "+-1%" or "off", because higher is better for some metrics only'
     if percent and way != "+-" and not sign and not is_rate(metric):
         return f'must have a sign to be relative to the baseline, like "{way} +5%"'
     if metric.rpartition(".")[2] in ALONE and (sign or way == "+-"):
@@ -202,7 +225,7 @@ def _problem(metric: str, match: re.Match[str]) -> str:
 
 
 def unknown(metric: str) -> str:
-    """The problem of an unknown metric."""
+    """Return the error text for an unknown metric."""
     if metric.startswith("violations"):
         return "needs no threshold: any violation of safety fails the check"
     column = metric.partition(".")[0]
@@ -210,7 +233,7 @@ def unknown(metric: str) -> str:
         return f"unknown metric; {column} has {', '.join(_STATISTICS)}"
     if column == "rate":
         return f"unknown metric; the rates are {', '.join(RATES)}"
-    examples = "use one like election_ms.p99 or rate.multi_term"
+    examples = "use a name such as election_ms.p99 or rate.multi_term"
     of_column = hint(column, [*TIMES, *COUNTS, "rate"], examples)
     return f"unknown metric; {hint(metric, metrics(), of_column)}"
 
@@ -218,10 +241,10 @@ def unknown(metric: str) -> str:
 def chosen(
     common: Mapping[str, tuple[Threshold, ...]], own: Mapping[str, tuple[Threshold, ...]]
 ) -> tuple[Threshold, ...]:
-    """The thresholds of a scenario: its own ones replace the common ones metric by metric.
+    """Return a scenario's thresholds. Its own thresholds replace the common ones per metric.
 
-    `DEFAULTS` apply, too, if none of them is relative to the baseline and "*" is not given: a limit
-    such as "<= 800" alone would let everything below it become worse.
+    `DEFAULTS` is added if no threshold is relative to the baseline and "*" is not set. Otherwise a
+    limit such as "<= 800" would let through any regression that stays below that limit.
     """
     both = {**common, **own}
     thresholds = tuple(chain.from_iterable(both.values()))
@@ -231,10 +254,11 @@ def chosen(
 
 @dataclass(frozen=True, slots=True)
 class ThresholdEvidence:
-    """An estimate with its 95 % interval and the bounds of its threshold, in the same unit.
+    """An estimate, its 95 % interval and the bounds of its threshold, all in the same unit.
 
-    The estimate is that of a change or of a value. What is not known is None. exact: the number is
-    certain, and both ends equal the estimate.
+    The estimate is either a metric's value or its change from the baseline. Unknown numbers are
+    None. If `exact` is True, the estimate has no uncertainty, and both ends of the interval equal
+    it.
     """
 
     estimate: float | None
@@ -245,12 +269,12 @@ class ThresholdEvidence:
 
 
 def interval_factor(comparisons: int) -> float:
-    """The factor by which intervals are widened so that this many hold at once with 95 %."""
+    """Return the factor that widens this many intervals to a joint confidence of 95 %."""
     return NormalDist().inv_cdf(1 - 0.025 / max(1, comparisons)) / Z
 
 
 def status_of(evidence: ThresholdEvidence, factor: float) -> str:
-    """OK, BREACHED or UNDECIDED; `factor` is that of `interval_factor`."""
+    """Return OK, BREACHED or UNDECIDED for a threshold. `factor` comes from `interval_factor`."""
     (low, high), (least, most) = evidence.ends, (evidence.low, evidence.high)
     if least is most is None:
         return UNDECIDED
@@ -269,11 +293,14 @@ def status_of(evidence: ThresholdEvidence, factor: float) -> str:
 
 
 def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int | None:
-    """How many more trials would settle an undecided threshold with a chance of 80 %, if the
-    estimate is the true value; None if no number would, or if it is not known.
+    """Return the number of additional trials that would settle an undecided threshold.
 
-    An interval narrows with the square root of the number of trials. If it begins or ends at the
-    estimate, because something never or always occurred, it narrows in proportion to the trials.
+    The number gives an 80 % chance of a decision, assuming that the estimate is the true value. The
+    result is None if no number of trials would be enough, or if the number is unknown.
+
+    An interval normally narrows with the square root of the number of trials. If an event never or
+    always occurred, the estimate is at one end of the interval, and the interval narrows in
+    proportion to the number of trials.
     """
     estimate, (low, high) = evidence.estimate, evidence.ends
     if estimate is None or low is None or high is None:

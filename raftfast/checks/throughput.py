@@ -1,8 +1,9 @@
-"""Measures how fast the engine is, independently of how fast the machine is just now.
+"""Measures the speed of the simulator, independently of the current speed of the machine.
 
-Trials per second depend more on the machine than on the engine. So the engine and a yardstick, zlib
-compressing the same bytes, are measured in turns, as a throttled processor slows both. Times are
-CPU times, which leave out other processes, unless the system measures these too coarsely.
+The number of trials per second depends more on the machine than on the simulator. The simulator is
+therefore timed against a *yardstick*, which is zlib compressing a fixed input. The two workloads
+take turns, so that a throttled processor slows both equally. The times are CPU times, which exclude
+other processes, unless the system's CPU clock is too coarse.
 """
 
 from __future__ import annotations
@@ -26,11 +27,13 @@ from ..scenarios.scenario import Scenario
 from ..statistics.intervals import quantile_ranks
 
 ROUNDS = 11
-"""The turns of one measurement; 6 if a single trial takes over TURN_MAX_S."""
+"""The number of turns in one measurement, unless a single trial takes longer than TURN_MAX_S."""
 
 TURN_S = 0.01
+"""The target duration of one timed turn, in seconds of CPU time."""
+
 TURN_MAX_S = 0.1
-"""The intended and the longest duration of a turn, in seconds of CPU time."""
+"""The longest allowed duration of one timed turn, in seconds of CPU time."""
 
 _ROUNDS_SLOW = 6
 _TRIALS_MAX = 1 << 20
@@ -41,9 +44,13 @@ Positive = Annotated[float, Meta(gt=0)]
 
 @dataclass(frozen=True, slots=True)
 class Throughput:
-    """Trials that one worker runs in the time of one yardstick: the median and its 95 % interval.
+    """The number of trials that one worker simulates in the time that the zlib yardstick takes.
 
-    trials: how many trials a turn ran, the first ones of the scenario.
+    Attributes:
+        value: The median over all timed turns.
+        low: The lower end of the median's 95 % interval.
+        high: The upper end of that interval.
+        trials: The number of trials in each turn. Every turn runs the scenario's first trials.
     """
 
     value: Positive
@@ -53,17 +60,18 @@ class Throughput:
 
 
 class Meter:
-    """Measures the throughput of a scenario on this process's engine.
+    """Measures the throughput of a scenario with the backend of this process.
 
-    trials: those of a turn, by default as many as take TURN_S. Measurements that are compared
-    should have the same number; it is ignored if a turn would take over TURN_MAX_S.
+    `trials` is the number of trials in each timed turn, and should be equal for measurements that
+    will be compared. If `trials` is None, or if a turn would take longer than TURN_MAX_S, the meter
+    chooses a number that takes about TURN_S.
     """
 
     def __init__(self, scenario: Scenario, trials: int | None = None) -> None:
         self._worker = Worker(engine_config(scenario), engines.name())
         self._seed = scenario.seed
         trials_tried, taken_s = 1, self._run(1)
-        # Powers of two, so that similar machines use the same number.
+        # Try only powers of two, so that similar machines choose the same number of trials.
         while taken_s < TURN_S / 2 and trials_tried < _TRIALS_MAX:
             trials_tried *= 2
             taken_s = self._run(trials_tried)
@@ -75,7 +83,10 @@ class Meter:
         self._shares: list[float] = []
 
     def measure(self, *, afresh: bool = False) -> Throughput:
-        """Measure, and return the result over all measurements; `afresh`: over this one only."""
+        """Measure again, and return the throughput over all measurements so far.
+
+        If `afresh` is True, the earlier measurements are discarded first.
+        """
         if afresh:
             self._shares.clear()
         for _ in range(self._rounds):
@@ -93,7 +104,7 @@ class Meter:
 
 
 def _timed(work: Callable[[], object]) -> float:
-    """The CPU seconds that the work takes, above 0."""
+    """Return the CPU time that `work` takes, in seconds. The result is always above 0."""
     clock = time.perf_counter_ns if _is_coarse() else time.thread_time_ns
     began = clock()
     work()
@@ -102,7 +113,7 @@ def _timed(work: Callable[[], object]) -> float:
 
 @cache
 def _is_coarse() -> bool:
-    """Whether CPU time advances in steps that are too long for a turn, as on Windows (15.6 ms)."""
+    """Return whether the CPU clock is too coarse to time a turn, as on Windows (15.6 ms steps)."""
     began = time.thread_time_ns()
     while (now := time.thread_time_ns()) == began:
         pass
@@ -110,6 +121,6 @@ def _is_coarse() -> bool:
 
 
 def _reference_work() -> Callable[[], object]:
-    """One yardstick: compresses 64 KiB of hexadecimal digits."""
+    """Return the yardstick, a function that compresses 64 KiB of hexadecimal digits."""
     text = b"".join(hashlib.sha256(b"%d" % i).hexdigest().encode() for i in range(1024))
     return lambda: zlib.compress(text, 6)

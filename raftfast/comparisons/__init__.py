@@ -1,1 +1,1 @@
-"""Comparisons of scenarios: how they differ, and whether the difference is significant."""
+"""Compares scenarios to find how they differ, and whether the differences are significant."""

@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
 MAX_TRIALS = 1_000_000
-"""The most trials per side of a comparison that runs until it is decided, by default."""
+"""The default limit on the trials per scenario when a comparison runs until it is decided."""
 _TRIAL_BYTES = 190
-"""Measured for each of two scenarios, which are compared trial by trial."""
+"""The memory per trial and scenario in bytes, as measured in a paired comparison."""
 
 
 def compare(
@@ -53,37 +53,47 @@ def compare(
 ) -> Compared:
     """Compare scenarios, results or measured times with a reference, metric by metric.
 
-    With equal seeds, trial k uses the same random numbers on all sides, and trials are compared in
-    pairs. A result with too few trials is extended.
+    Each thing that is compared is called a *side*. If the seeds are equal, trial k uses the same
+    random numbers on all sides, and the trials are compared in pairs. If a result has too few
+    trials, more trials are simulated.
 
     Args:
-        *sides: Scenarios as for `run`, or results of `run`. They can also be arrays of measured
-            times in ms, with inf for an election without a leader; only `names`, `reference` and
-            `band` apply to those. Or give one `SweepResult`, together with `by`.
-        names: The names of the sides. By default, their presets, files or strategies name them.
-        reference: The name of the side with which the others are compared; by default the first.
-        trials: The number of trials for each side; by default the reference's own.
-        seed: The random seed for scenarios; by default the reference's own.
-        jobs: The number of workers, by default one for each core.
-        band: A difference within this share of the reference counts as none; 0.01 is 1 %.
-        correction: How p is corrected over all metrics of all sides: "holm", "bh" or "none".
-        metrics: The metrics to compare, such as "election_ms.p99", "messages" or "rate"; by default
-            all of them.
-        until: "decided" doubles the trials until no shown verdict is undecided. The 5 % of false
-            alarms are divided among the planned rounds, so the result holds wherever it ends.
-        max_trials: The most trials that `until` may run for each side; by default a million.
-        by: A key of the sweep. The points that differ only in this key are compared.
-        stalls: The number of leader stalls a day and their range of lengths in ms, such as
-            (1, (200, 2000)), or "own" for each scenario's stalls. The result then has `prices`.
-        progress: Is called now and then with the numbers of finished and of all trials.
+        *sides: Scenarios in any form that `run` accepts, or results of `run`. Alternatively, pass
+            arrays of measured times in ms, with inf for an election that produced no leader. Only
+            `names`, `reference` and `band` apply to measured times. To compare the points of a
+            sweep, pass one `SweepResult` together with `by`.
+        names: The names of the sides. By default, each side is named after its preset, file or
+            strategy.
+        reference: The name of the side that the others are compared with. The default is the first
+            side.
+        trials: The number of trials for each side. The default is the reference's number.
+        seed: The random seed for the scenarios. The default is the reference's seed.
+        jobs: The number of workers. The default is one for each core.
+        band: The largest difference that counts as no difference, as a fraction of the reference's
+            value. For example, 0.01 means 1 %.
+        correction: The method that corrects the p-values for multiple comparisons, over all metrics
+            and sides: "holm", "bh" (Benjamini-Hochberg) or "none".
+        metrics: The metrics to compare, such as "election_ms.p99", "messages" or "rate". The
+            default is all standard metrics.
+        until: If "decided", the number of trials is doubled until no displayed verdict is
+            undecided. The 5 % chance of a false alarm is divided among the planned rounds, so the
+            result is valid whichever round is the last.
+        max_trials: The maximum number of trials per side for `until`. The default is a million.
+        by: A key of the sweep. Points that differ only in this key are compared with each other.
+        stalls: The number of leader stalls per day and the range of their lengths in ms, such as
+            (1, (200, 2000)), or "own" to use each scenario's own stalls. If `stalls` is given, the
+            result includes `prices`.
+        progress: A function that is called periodically with the number of finished trials and the
+            total number of trials.
 
     Returns:
-        The difference in each metric, with its interval, its p-value and a verdict.
+        The difference in each metric, with its confidence interval, its p-value and a verdict.
 
     Raises:
-        InputError: There are fewer than two sides, two have the same name, their stop rules cannot
-            be compared, or an argument is invalid.
-        ComparisonInterrupted: Ctrl-C was pressed. The exception has the last finished round.
+        InputError: There are fewer than two sides, two sides have the same name, the sides have
+            incompatible stop rules, or an argument is invalid.
+        ComparisonInterrupted: Ctrl-C was pressed. The exception holds the result of the last
+            finished round.
 
     Example:
         >>> compare("etcd-3.4", "etcd-3.5", metrics=["election_ms.p99"]).rows()[0]["verdict"]
@@ -111,7 +121,9 @@ def compare(
         from .sweep_points import compare_points
 
         if len(loaded) != 1 or by is None or isinstance(loaded[0], Scenario | Result):
-            raise InputError("needs the results of exactly one sweep", key="by")
+            raise InputError(
+                "pass exactly one sweep result, together with the key to compare by", key="by"
+            )
         if names or (trials, seed, jobs, until, max_trials, stalls) != (None,) * 6:
             options = "trials, seed, jobs, until, max_trials, stalls or names"
             raise InputError(f"cannot be combined with {options}", key="by")
@@ -146,12 +158,12 @@ def with_prices(
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> Compared:
-    """Return a comparison of scenarios with its `prices`; `compare` describes `stalls`.
+    """Return a copy of a comparison of scenarios with `prices` added. See `compare` for `stalls`.
 
-    progress(done, sides) is called now and then. Raises InputError for a scenario without "own"
-    stalls.
+    `progress(done, sides)` is called periodically. Raises InputError if `stalls` is "own" and a
+    scenario has no leader stalls.
     """
-    from .prices import prices_of  # imports all that `tune` simulates with
+    from .prices import prices_of  # Imported late, because it loads much of the tuning code.
 
     scenarios = {x.name: x.result.scenario for x in compared.sides if x.result is not None}
     prices = prices_of(scenarios, None if stalls == "own" else stalls, jobs, progress)
@@ -159,7 +171,19 @@ def with_prices(
 
 
 class ComparisonInterrupted(Interrupted):
-    """Ctrl-C after at least one look; `compared` is the result of the last one."""
+    """The exception that `compare` raises on Ctrl-C, if at least one round of trials finished.
+
+    Attributes:
+        compared: The result of the last finished round.
+
+    Example:
+        >>> try:
+        ...     compared = compare("etcd-3.4", "etcd-3.5", trials=100)
+        ... except ComparisonInterrupted as interrupt:
+        ...     compared = interrupt.compared
+        >>> compared.trials
+        100
+    """
 
     def __init__(self, compared: Compared) -> None:
         super().__init__()
@@ -169,9 +193,11 @@ class ComparisonInterrupted(Interrupted):
 def _run_looks(
     runs: _Runs, sizes: Sequence[int], band: float, correction: str, metrics: Sequence[str]
 ) -> Compared:
-    """The comparison at the first of these numbers of trials that settles it, or at the last one.
+    """Compare the sides at each number of trials in `sizes`, and stop once the result is settled.
 
-    Raises InputError if none of the metrics is measured, and Interrupted on Ctrl-C after a look.
+    Raises:
+        InputError: None of the requested metrics is measured.
+        ComparisonInterrupted: Ctrl-C was pressed after at least one round had finished.
     """
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
@@ -210,12 +236,13 @@ def _with_sides(compared: Compared, names: Sequence[str], results: Sequence[Resu
 
 
 def looks(trials: int, most: int) -> list[int]:
-    """The numbers of trials of each look: doubled each time, up to `most`.
+    """Return the number of trials for each round, doubling from `trials` up to `most`.
 
-    They must be fixed in advance, as the correction of p depends on how many there are.
+    The rounds must be planned in advance, because the correction of the p-values depends on the
+    number of rounds.
     """
     if most < trials:
-        problem = f"{most}: must be at least {trials:,}, the trials of the first look"
+        problem = f"{most}: must be at least {trials:,}, the number of trials in the first round"
         raise InputError(problem, key="max_trials")
     sizes = [trials]
     while 2 * sizes[-1] < most:
@@ -234,7 +261,7 @@ class _Runs:
     report: Progress
 
     def extend_to(self, size: int) -> list[Result]:
-        """The results with at least this many trials each."""
+        """Run trials until every side has at least `size` of them, and return the results."""
         done = sum(side.trials for side in self.sides if isinstance(side, Result))
         total = sum(max(size, _scenario(side).trials) if isinstance(side, Result) else size
                     for side in self.sides)  # fmt: skip
@@ -269,7 +296,9 @@ def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
     if not names and (len({*labels}) < len(labels) or not all(labels)):
         labels = [f"side {i}" for i in range(1, len(own) + 1)]
     if len(labels) != len(own):
-        raise InputError(f"{len(labels)} names for {len(own)} sides", key="names")
+        raise InputError(
+            f"needs {len(own)} names, one for each side, not {len(labels)}", key="names"
+        )
     for name in labels:
         if labels.count(name) > 1:
             raise InputError(f"{name} is given twice", key="compare")

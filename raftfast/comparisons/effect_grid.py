@@ -1,4 +1,4 @@
-"""The effects of a sweep's keys, and their interactions, in a grid of numbers."""
+"""Estimates the effects of a sweep's keys, and their interactions, from a grid of results."""
 
 from __future__ import annotations
 
@@ -26,13 +26,14 @@ from ..statistics.effects import (
 from ..sweeps.specs.axes import Axis
 
 _INTERACTING_MAX = 12
-"""The largest number of axes that are searched for interactions. The most important ones are
-taken."""
+"""The maximum number of axes to search for interactions. The largest effects are preferred."""
 
 _GOOD_SHARE = 0.1
-"""The good points are this share of all points, the best ones."""
+"""The fraction of a sweep's points, counted from the best, that are called the good points."""
 
-_POINTS_FOR_KEY = 20  # of a random sample, at least, to find effects among its good points
+_POINTS_FOR_KEY = 20
+"""The minimum number of points per key for estimating effects among a sample's best points."""
+
 ONE_VALUE = "has one value only"
 
 Values = Mapping[str, Any]
@@ -40,10 +41,15 @@ Values = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Ratio:
-    """How many times as large a time is with the worst value of a key as with the best value.
+    """The factor by which a time grows when a key changes from its best value to its worst.
 
-    ratio: the geometric mean over all points that differ in this key alone, with its interval.
-    most: the largest ratio of two such points that is surely above the mean ratio, if there is one.
+    Attributes:
+        best: The best value of the key.
+        worst: The worst value of the key.
+        ratio: The geometric mean of the factor over all pairs of points that differ only in this
+            key.
+        ci95: The 95 % interval of `ratio`.
+        most: The largest factor of any one pair that is significantly above `ratio`, or None.
     """
 
     best: Values
@@ -55,12 +61,17 @@ class Ratio:
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """How much a column differs between the worst and the best value of a key.
+    """The change in a result column when a key changes from its best value to its worst.
 
-    best, worst: these values by key; there are several keys if they only vary together. difference:
-    from best to worst, at or above 0, with its interval; None if it cannot be told from the effect
-    of other keys, and then `problem` says why. relative: the effect as a ratio, if the column is a
-    time. negligible: whether the effect is surely small, also among the best points.
+    Attributes:
+        best: The best value, by key. There are several keys if they only ever vary together.
+        worst: The worst value, by key.
+        difference: The change from best to worst, which is never negative. None if the effect
+            cannot be separated from the effects of other keys.
+        ci95: The 95 % interval of `difference`.
+        problem: The reason why `difference` is None.
+        relative: The effect as a ratio, if the column is a time.
+        negligible: Whether the effect is clearly small, both overall and among the best points.
     """
 
     best: Values
@@ -73,17 +84,23 @@ class Effect:
 
     @property
     def keys(self) -> list[str]:
-        """The keys whose effect this is."""
+        """The keys that cause this effect."""
         return [*self.best]
 
 
 @dataclass(frozen=True, slots=True)
 class Interaction:
-    """How much the effect of some keys depends on the value of others.
+    """The degree to which the effect of some keys depends on the values of other keys.
 
-    The effect is that from `best` to `worst`. It is `least` with the values `at_least` of the other
-    keys, and `most` with `at_most`; below 0, the worst value is the better one there. ci95: the
-    interval of the difference of these two effects.
+    Attributes:
+        best: The values from which the effect is measured.
+        worst: The values to which the effect is measured.
+        at_least: The values of the other keys at which the effect is smallest.
+        least: The smallest effect. A negative effect means that `worst` is better than `best` at
+            those values.
+        at_most: The values of the other keys at which the effect is largest.
+        most: The largest effect.
+        ci95: The 95 % interval of the difference between `most` and `least`.
     """
 
     best: Values
@@ -96,7 +113,7 @@ class Interaction:
 
 
 class EffectGrid:
-    """The values of a column by position on each axis, small ones being better."""
+    """A result column as an array with one dimension per sweep axis. Smaller values are better."""
 
     def __init__(self, axes: Sequence[Axis], values: Floats, errors: Floats) -> None:
         self.axes = axes
@@ -111,7 +128,7 @@ class EffectGrid:
         self.scattered = {sample.axis: sample for sample in scattered if any(sample.levels)}
 
     def effects(self) -> Iterator[Effect]:
-        """The effect of each key, or of keys together if they cannot be told apart."""
+        """Yield the effect of each key. Keys that cannot be separated share one effect."""
         for i, (axis, levels) in enumerate(zip(self.axes, self.levels, strict=True)):
             if levels is None:
                 yield unknown_effect(axis.keys, self._reason(i))
@@ -124,7 +141,7 @@ class EffectGrid:
 
     @cached_property
     def is_good(self) -> NDArray[np.bool_]:
-        """Where the best points are."""
+        """A mask that marks the best points of the grid."""
         known = np.sort(self.values[np.isfinite(self.values)])
         return np.asarray(self.values <= known[int(_GOOD_SHARE * (known.size - 1))])
 
@@ -132,7 +149,10 @@ class EffectGrid:
         return next(i for i, axis in enumerate(self.axes) if effect.keys[0] in axis.keys)
 
     def among_good(self, effect: Effect) -> float:
-        """The effect of the same keys if only they change from a good point; inf if not known."""
+        """Return the effect of the same keys, measured only on grid lines through the best points.
+
+        Return inf if that effect is unknown.
+        """
         i = self._axis_of(effect)
         lines = self.is_good.any(axis=i, keepdims=True)
         levels = levels_in_grid(np.where(lines, self.values, np.nan), self.errors, i)
@@ -143,7 +163,11 @@ class EffectGrid:
         return levels.spread()[2]
 
     def largest_effect(self, effect: Effect) -> float | None:
-        """The largest effect in any two points that surely exceeds the mean effect, or None."""
+        """Return the largest effect within any one pair of points.
+
+        Only effects that are significantly above the mean effect count. Return None if there is no
+        such effect.
+        """
         i = self._axis_of(effect)
         axis = self.axes[i]
         if axis.keys in self.scattered or (levels := self.levels[i]) is None:
@@ -155,7 +179,7 @@ class EffectGrid:
         return float(changes[is_above].max()) if is_above.any() else None
 
     def _reason(self, i: int) -> str:
-        """Why the effect of an axis is not known: the gaps in the grid."""
+        """Explain how gaps in the grid prevent estimating the effect of axis `i`."""
         if len(self.axes[i]) > VALUES_MAX:
             return f"has more than {VALUES_MAX:,} values, too many for a grid with gaps"
         there = np.isfinite(self.values)
@@ -199,9 +223,11 @@ class EffectGrid:
 
 
 class _Scattered:
-    """The keys of an axis that has several, as a random sample: each has some effect of its own.
+    """Separates the effects of keys that share one axis, such as the keys of a random sample.
 
-    levels: for each key, the mean at some of its values; None if it cannot be told from the others.
+    The model assumes that the effects of the keys add up. For each key, `levels` holds the mean
+    result at selected values of that key, or None if the key's effect cannot be separated from the
+    other effects.
     """
 
     def __init__(self, axis: Axis, levels: Levels) -> None:
@@ -224,15 +250,18 @@ class _Scattered:
         self.levels = levels_of_scattered(self.means, self.noise, self.settings)
 
     def effects(self) -> Iterator[Effect]:
-        """The effect of each key."""
+        """Yield the effect of each key."""
         for key, levels, values in zip(self.axis, self.levels, self.values, strict=True):
             if levels is None:
-                yield unknown_effect([key], "cannot be told from keys that vary with it")
+                yield unknown_effect([key], "cannot be separated from keys that vary with it")
             else:
                 yield _effect(levels, values)
 
     def among_good(self, key: str) -> float:
-        """The effect of a key in the points to which the other keys add least; inf if not known."""
+        """Return a key's effect among the points where the other keys have their best values.
+
+        Return inf if that effect is unknown.
+        """
         own = self.axis.index(key)
         others = np.zeros(self.means.size)
         for i, levels in enumerate(self.levels):
@@ -245,8 +274,10 @@ class _Scattered:
         return math.inf if levels is None else levels.spread()[2]
 
     def interactions(self) -> Iterator[Interaction]:
-        """Return the interaction of each pair of keys, assuming that one key's effect changes
-        linearly with the other key."""
+        """Yield the interaction of each pair of keys.
+
+        The model assumes that the effect of one key changes linearly with the other key.
+        """
         known = {i: levels for i, levels in enumerate(self.levels) if levels is not None}
         spreads = {i: levels.spread() for i, levels in known.items()}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
@@ -259,7 +290,7 @@ class _Scattered:
             factor, error = product_of_scattered(self.means, self.settings, (parts[i], parts[k]))
             (best, worst, effect, _), (low, high, other, _) = spreads[i], spreads[k]
             change = abs(factor) * effect * other
-            # Four values make the difference of two effects.
+            # A difference of two effects involves four values, which doubles the noise.
             margin = z * float(np.hypot(error * effect * other, 2 * self.noise.mean()))
             ends = (max(0.0, change - margin), change + margin)
             least, most = (low, high) if factor > 0 else (high, low)
@@ -276,7 +307,7 @@ def _varies(levels: Levels) -> bool:
 
 
 def unknown_effect(keys: Sequence[str], problem: str) -> Effect:
-    """Return the effect of keys that cannot be found, with the reason."""
+    """Return a placeholder for an effect that cannot be estimated. `problem` is the reason."""
     nothing = dict.fromkeys(keys)
     return Effect(nothing, nothing, None, problem=problem)
 

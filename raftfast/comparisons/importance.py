@@ -1,4 +1,4 @@
-"""Which keys of a sweep matter: how much each changes a column of the results."""
+"""Finds which keys of a sweep matter, by estimating how much each key changes a result column."""
 
 from __future__ import annotations
 
@@ -16,20 +16,28 @@ from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unkn
 from .selection import GridColumn
 
 _LITTLE = 0.1
-"""A negligible effect is below this share of good points' values and of the largest effect."""
+"""The fraction below which an effect counts as negligible.
 
-_EXPONENT_MAX = 700.0  # of a double
+The fraction refers both to the values of the best points and to the largest effect.
+"""
+
+_EXPONENT_MAX = 700.0  # A slightly larger argument would overflow math.exp.
 
 
 @dataclass(frozen=True, slots=True)
 class Importance:
-    """The effect of each swept key on the column `by`, the largest first, and the interactions that
-    are no chance, the strongest first.
+    """The effects of all swept keys on one result column.
 
-    limited: how many points have no value, as too many of their trials reached the limit. There, a
-    quantile counts as the limit, and a mean as the restricted mean: effects may be larger. single:
-    how many points were left out as they are not in the grid. relative_interactions: for a time,
-    the interactions of its ratios; `least`, `most` and `ci95` are ratios there.
+    Attributes:
+        by: The name of the column.
+        effects: The effect of each key, largest first.
+        interactions: The significant interactions, strongest first.
+        limited: The number of points that have no value because too many of their trials reached
+            the time limit. For those points, a quantile is replaced by the limit and a mean by the
+            restricted mean, so the true effects may be larger.
+        single: The number of points that were omitted because they are not part of the grid.
+        relative_interactions: If the column is a time, the interactions in terms of ratios. Their
+            `least`, `most` and `ci95` are ratios instead of differences.
     """
 
     by: str
@@ -43,15 +51,16 @@ class Importance:
 def importance(
     result: SweepResult, by: str, *, largest: bool = False, where: Sequence[str] = ()
 ) -> Importance:
-    """Find out how much each swept key matters for a column.
+    """Estimate how much each swept key affects a result column.
 
-    A difference is the mean over all points that differ in this key alone. Keys that vary at once,
-    as in [sample], are told apart by a model in which each adds its part. Intervals are known if
-    the column has intervals; as points may share their random numbers, they are rather too wide.
-    Times are also compared by their ratios, so that hopeless points do not dominate the effects.
+    A key's effect is averaged over all pairs of points that differ only in that key. Keys that vary
+    together, as in [sample], are separated by an additive model. The effects have intervals if the
+    column has intervals. Because points may share their random numbers, these intervals are
+    conservative. Times are also compared by their ratios, so that extremely slow points do not
+    dominate the effects.
 
-    The arguments are those of `selection.ranked`. Raises InputError as that does, and for a
-    column without numbers.
+    The arguments are the same as for `selection.ranked`. Raises InputError for an unknown or
+    non-numeric column, or for an invalid condition.
     """
     column = GridColumn.read(result, by, largest=largest, where=where)
     axes = result.spec.parts.axes
@@ -61,7 +70,7 @@ def importance(
     single = int(np.sum(column.point[total:] >= 0))
     if not np.isfinite(value[:total]).any():
         return Importance(by, [], [], limited, single)
-    # An array has no place for dozens of axes with one value.
+    # Drop the axes with a single value, because numpy limits an array's number of dimensions.
     varying = [axis for axis in axes if len(axis) > 1]
     value, low, high = (x[:total].reshape([*map(len, varying)]) for x in (value, low, high))
     sign = -1.0 if largest else 1.0
@@ -78,7 +87,7 @@ def importance(
         effects = [_with_ratio(effect, ratios.get((*effect.keys,)), logs) for effect in effects]
         ratio_interactions = [*map(_as_ratios, logs.interactions)]
     else:
-        # What matters of an availability is how far it is from 1.
+        # Judge an effect on availability relative to the unavailability, 1 - value.
         scale = np.abs(1 - value if by == "rate.availability" else value)[grid.is_good].mean()
         effects = _judged(grid, _LITTLE * float(scale), _LITTLE)
     effects.sort(
@@ -94,10 +103,11 @@ def _is_time(column: str) -> bool:
 
 
 def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[Effect]:
-    """Return the effects of a grid, with those marked that are negligible.
+    """Return the effects of a grid, and mark the negligible ones.
 
-    Such an effect takes part in no interaction, and is within `limit` among the good points. Its
-    interval ends within this `share` of the largest effect, or without a share within `limit`.
+    A negligible effect is not part of any interaction, and is at most `limit` among the best
+    points. In addition, the upper end of its interval is at most `share` times the largest effect,
+    or at most `limit` if `share` is None.
     """
     effects = [*grid.effects()]
     largest = max((effect.difference or 0.0 for effect in effects), default=0.0)
@@ -112,7 +122,7 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
 
 
 def _with_ratio(effect: Effect, of_logs: Effect | None, logs: EffectGrid) -> Effect:
-    """Add to an effect the effect of the same keys on the logarithms."""
+    """Return `effect` with its ratio added. The ratio comes from the effect on the logarithms."""
     if of_logs is None or of_logs.difference is None:
         return effect
     ratio, most = math.exp(of_logs.difference), _exp(logs.largest_effect(of_logs))
@@ -131,8 +141,11 @@ def _exp(number: float | None) -> float | None:
 
 
 def _up_to_limit(result: SweepResult, by: str, column: GridColumn) -> tuple[Floats, Floats, Floats]:
-    """The values of a column and the ends of their intervals. What is not known of a time, as
-    trials reached their limit, is that of the times cut at the limit."""
+    """Return the values of a column, and the lower and upper ends of their intervals.
+
+    If a time statistic is unknown because trials reached the time limit, it is replaced by the same
+    statistic of the times capped at that limit.
+    """
     value, low, high = column.value, column.low, column.high
     name, _, statistic = by.partition(".")
     if name in TIMES and statistic == "mean" and np.isnan(value[column.point >= 0]).any():

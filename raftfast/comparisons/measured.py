@@ -1,5 +1,7 @@
-"""Compares measured failovers with each other, or with a simulation to suggest what to change in
-the scenario."""
+"""Compares measured failover times with each other or with a simulation.
+
+A comparison with a simulation also suggests what to change in the scenario.
+"""
 
 from __future__ import annotations
 
@@ -30,19 +32,20 @@ QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""
 
 CENSORED = "rate.censored"
-"""The share of elections that elected nobody."""
+"""The name of the metric for the fraction of elections that produced no leader."""
 
 _ASKED = ("election_ms",)
 _DRAWS = 4000
 _SEED = 0
-"""The intervals of spreads are simulated, with a fixed seed."""
+"""The fixed seed for the random draws that estimate the confidence intervals of spreads."""
 
 
 @dataclass(frozen=True, slots=True)
 class MeasuredQuantile:
-    """A quantile of both, in milliseconds; difference is measured - simulated.
+    """One quantile of the measured and of the simulated times, in milliseconds.
 
-    A value beyond the limit is None, as censored trials count as slower than all others.
+    `difference` is measured minus simulated. Censored trials count as slower than all other trials,
+    so a quantile beyond the time limit is None.
     """
 
     name: str
@@ -56,10 +59,15 @@ class MeasuredQuantile:
 
 @dataclass(frozen=True, slots=True)
 class MeasuredComparison:
-    """How measured and simulated times differ.
+    """The differences between measured and simulated times.
 
-    measured, simulated: the numbers of values. statistic, p: those of the two-sample
-    Kolmogorov-Smirnov test. words: the conclusions, one sentence each.
+    Attributes:
+        measured: The number of measured times.
+        simulated: The number of simulated times.
+        statistic: The statistic of the two-sample Kolmogorov-Smirnov test.
+        p: The p-value of that test.
+        quantiles: The comparison of each quantile in QUANTILES.
+        words: The conclusions, with one sentence for each.
     """
 
     measured: int
@@ -71,7 +79,7 @@ class MeasuredComparison:
 
 
 class Elections(NamedTuple):
-    """Measured elections. are_means: whether each time is the mean of several of them."""
+    """Measured election times. If `are_means` is True, each time averages several elections."""
 
     sample: Sample
     are_means: bool = False
@@ -84,10 +92,10 @@ def read_files(
     unit_ms: float | None = None,
     per: str | None = None,
 ) -> dict[str, dict[str, ElectionTimes]]:
-    """Return the elections in each file, by the name of their benchmark or group.
+    """Return the elections in each file, keyed by path and then by benchmark or group name.
 
-    The options are those of `Wanted` and `read_elections`. Raises InputError, with the `key`, for a
-    file that cannot be read or is given twice.
+    `Wanted` and `read_elections` describe the options. Raises InputError with `key` if a file
+    cannot be read or is given twice.
     """
     for path in paths:
         if paths.count(path) > 1:
@@ -97,9 +105,11 @@ def read_files(
 
 
 def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Floats:
-    """Return the single elections of the only benchmark of a file, or of the one about elections.
+    """Return the individual election times of a file's main benchmark.
 
-    Raises InputError if there are several, or if the file has means.
+    The main benchmark is the only benchmark in the file, or the one whose name refers to elections.
+    Raises InputError if there is no main benchmark, if all its runs failed, or if it has only
+    means.
     """
     name = default_name([*series])
     if name is None:
@@ -108,20 +118,21 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     if not series[name].has_times:
         raise InputError(f"{path}: every run of {name} failed", key=key)
     if series[name].are_means:
-        problem = "has means of several iterations, whose spread is not that of elections"
+        problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)
     return np.array(series[name].times_ms)
 
 
 def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) -> Floats:
-    """Return the `single_times` of a file; the options are those of `read_files`."""
+    """Read a file and return its `single_times`. The options are passed to `read_files`."""
     return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
 
 
 def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
-    """Return the elections of some files together, by name. Files with one series each form one.
+    """Merge the elections of several files by benchmark name.
 
-    Raises InputError for a name without any time.
+    If every file has exactly one benchmark, the benchmarks are merged whatever their names are.
+    Raises InputError if a benchmark has no times at all.
     """
     files = [*files]
     if all(len(series) == 1 for series in files):
@@ -139,15 +150,18 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
 
 
 def elections(times_ms: Sequence[float] | Floats) -> Sample:
-    """The sample of measured elections, of which some have a time: the others took at least as long
-    as the longest of these."""
+    """Return the `Sample` for measured election times, of which at least one must be finite.
+
+    An election without a finite time is assumed to have taken at least as long as the longest
+    measured election.
+    """
     times = np.asarray(times_ms, dtype=np.float64)
     seen = np.isfinite(times)
     return Sample.of(np.where(seen, times, np.nan), float(times[seen].max()))
 
 
 def sample_of(raw: object, name: str, key: str) -> Sample:
-    """Return the sample of times from a program. Raises InputError if they are invalid."""
+    """Return the `Sample` for times passed from Python. Raises InputError if they are invalid."""
     try:
         times_ms = np.asarray(raw, dtype=np.float64)
     except (TypeError, ValueError):
@@ -160,10 +174,11 @@ def sample_of(raw: object, name: str, key: str) -> Sample:
 def compare_benchmarks(
     benchmarks: Sequence[Mapping[str, Elections]], references: Sequence[str], band: float
 ) -> list[Compared]:
-    """Compare the sides of each benchmark with its reference.
+    """Compare the sides of each benchmark with that benchmark's reference.
 
-    The p of each metric is corrected for the number of benchmarks (Holm). The first row of a pair
-    decides: a clear change in the share without a leader, else the median.
+    The p-value of each metric is corrected for the number of benchmarks (Holm). The first row of
+    each pair gives the overall verdict. That row is the rate of failed elections if the rate
+    changed significantly, and otherwise the median.
     """
     pairs = [
         (i, name, sides[reference], elections)
@@ -202,7 +217,7 @@ def _compare_pairs(
             samples = before.sample, after.sample
             if metric == CENSORED and all(sample.seen == sample.size for sample in samples):
                 continue
-            # The median of the runs is shown beside their mean, if both sides have such runs.
+            # If both sides consist of means, still show the median of those means.
             is_shown = metric == "election_ms.p50" and before.are_means and after.are_means
             is_shown = is_shown or is_known(metric, before, after)
             if is_shown and (difference := election_difference(metric, *samples)):
@@ -215,14 +230,17 @@ def _compare_pairs(
 
 
 def is_known(metric: str, *sides: Elections) -> bool:
-    """Return whether some elections tell a metric: means of several tell no quantile."""
+    """Return whether a metric can be computed for all sides. Means do not reveal quantiles."""
     return metric.partition(".")[2] not in PERCENTILES or not any(x.are_means for x in sides)
 
 
 def election_difference(metric: str, before: Sample, after: Sample) -> Difference | None:
-    """The difference of a metric of measured elections: a quantile or the mean of election_ms, or
-    rate.censored, the share that elected nobody. In a mean, these count as the longest of both
-    sides. Returns None if neither side has a value."""
+    """Return the difference in a metric between two samples of measured elections.
+
+    The metric is a quantile or the mean of election_ms, or rate.censored, the fraction of elections
+    that produced no leader. In a mean, such a failed election counts as the longest time in either
+    sample. Return None if neither sample has a value.
+    """
     statistic = metric.partition(".")[2]
     if statistic in PERCENTILES:
         return quantile_difference(before, after, PERCENTILES[statistic], paired=False)
@@ -234,9 +252,10 @@ def election_difference(metric: str, before: Sample, after: Sample) -> Differenc
 
 
 def _failures_difference(before: Sample, after: Sample) -> Difference:
-    """The difference of the shares without a leader, which is clear only if Fisher's test agrees.
+    """Return the difference between the rates of failed elections in two samples.
 
-    Newcombe's interval alone is too sure of a single failure in the smaller sample.
+    The difference is significant only if Fisher's exact test agrees, because Newcombe's interval
+    alone gives too much weight to a single failure in the smaller sample.
     """
     difference = rate_difference(np.isinf(before.by_trial), np.isinf(after.by_trial), paired=False)
     if difference.p >= SIGNIFICANT:
@@ -252,7 +271,7 @@ def _failures_difference(before: Sample, after: Sample) -> Difference:
 
 
 def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
-    """The value of such a metric, and its 95 % interval."""
+    """Return the value and the 95 % interval of a metric of measured elections."""
     statistic = metric.partition(".")[2]
     if statistic in PERCENTILES:
         return sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
@@ -267,11 +286,18 @@ def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
 def compare_measured(
     samples_ms: Sequence[float] | Floats, simulated_ms: Floats, *, limit_ms: float = math.inf
 ) -> MeasuredComparison:
-    """Compare measured times with simulated ones.
+    """Compare measured times with simulated times, using 95 % intervals.
 
-    simulated_ms: by trial, nan for a trial that was censored at `limit_ms`. Intervals have a level
-    of 95 %. Coarsely rounded measurements differ from a simulation by the rounding alone, which the
-    test finds if there are enough of them. Raises ValueError if either side has no values.
+    Coarsely rounded measurements differ from any simulation because of the rounding alone, and with
+    enough measurements the test detects that difference.
+
+    Args:
+        samples_ms: The measured times.
+        simulated_ms: The time of each trial, or nan if the trial was censored.
+        limit_ms: The time limit at which trials were censored.
+
+    Raises:
+        ValueError: There are no measured times or no simulated times.
     """
     from scipy import stats
 
@@ -287,7 +313,7 @@ def compare_measured(
 
 
 def _upto(values_ms: Floats, limit_ms: float) -> Floats:
-    """The values with nan for those beyond the limit."""
+    """Return the values, with every value above the limit replaced by nan."""
     return np.where(values_ms <= limit_ms, values_ms, np.nan)
 
 
@@ -307,7 +333,7 @@ def _side_by_side(name: str, measured: Sample, simulated: Sample) -> MeasuredQua
 
 @dataclass(frozen=True, slots=True)
 class _Ratio:
-    """An estimate with its interval, against 1."""
+    """An estimated ratio with its 95 % interval, which is tested for a difference from 1."""
 
     value: float
     low: float
@@ -348,7 +374,7 @@ def _words(
 
 
 def _hidden(measured: Sample, simulated: Sample, rows: Sequence[MeasuredQuantile]) -> str | None:
-    """Return advice if one of these quantiles is beyond the limit."""
+    """Return advice to raise the time limit if one of these quantiles lies beyond it."""
     if any(row.simulated is None for row in rows):
         cut = 1 - simulated.seen / simulated.size
         return f"{100 * cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"
@@ -364,8 +390,11 @@ def _hidden(measured: Sample, simulated: Sample, rows: Sequence[MeasuredQuantile
 def _shape(
     measured: Sample, simulated: Sample, body: Floats, median: MeasuredQuantile
 ) -> list[str]:
-    """Whether the times are shifted or stretched; body[i] is (measured, simulated) of p10, p50,
-    p90."""
+    """Return sentences on whether the measured times are shifted or stretched.
+
+    `body` has one row each for p10, p50 and p90. Each row holds the measured and the simulated
+    value.
+    """
     rng = np.random.default_rng(_SEED)
     here, there = (_drawn(sample, rng) for sample in (measured, simulated))
     wide, narrow = body[2] - body[0]
@@ -394,10 +423,10 @@ def _shape(
 
 
 def _drawn(sample: Sample, rng: np.random.Generator) -> Floats:
-    """Draws from the joint confidence distribution of p10, p50 and p90, one row each.
+    """Draw p10, p50 and p90 from their joint confidence distribution, one row per quantile.
 
-    The counts of values below the quantiles are multinomial. A quantile is uniform between the two
-    order statistics around its count.
+    The numbers of values below the three quantiles follow a multinomial distribution. Given its
+    number, a quantile is uniformly distributed between the two neighbouring order statistics.
     """
     counts = rng.multinomial(sample.size, (0.1, 0.4, 0.4, 0.1), _DRAWS)[:, :3].cumsum(axis=1).T
     ranks = counts + rng.random(counts.shape)
@@ -414,13 +443,13 @@ def _moved(row: MeasuredQuantile) -> str:
 
 
 def _tail(rows: Sequence[MeasuredQuantile]) -> list[str]:
-    """How the slowest 1 % are, if they differ by more than the others."""
+    """Describe the slowest 1 % of the times, if they differ more than the other times do."""
     body, top = rows[2], rows[3]
     (low, high), (floor, roof) = body.difference_ci95, top.difference_ci95
     if floor is not None and high is not None and floor > max(0.0, high):
-        return ["later than that: rare failures are missing, such as lost messages"]
+        return ["later still: the scenario lacks rare failures, such as lost messages"]
     if roof is not None and low is not None and roof < min(0.0, low):
-        return ["earlier than that: the scenario fails more often than the cluster"]
+        return ["earlier still: failures are more frequent in the scenario than in the cluster"]
     return []
 
 

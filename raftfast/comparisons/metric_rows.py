@@ -1,4 +1,4 @@
-"""Compares two sets of trials metric by metric, with interval, p-value and verdict."""
+"""Compares two sets of trials, giving each metric an interval, a p-value and a verdict."""
 
 from __future__ import annotations
 
@@ -15,16 +15,35 @@ from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
 
 BAND = 0.01
-"""A difference within this share of the reference does not matter, by default."""
+"""The default for the largest difference that does not matter, as a fraction of the reference."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """One metric on both sides: a row of `compare --format json`.
+    """The comparison of one metric between the reference and another side.
 
-    ci95 is the interval of the difference, ratio_ci95 that of the ratio; an end that the samples do
-    not determine is None. more_trials: how many more trials per side would settle an undecided row,
-    if any number would. words: the verdict as a phrase.
+    Each `Comparison` is one row in the output of `raftfast compare --format json`. A number that
+    the samples do not determine is None.
+
+    Attributes:
+        metric: The name of the metric, such as "election_ms.p99".
+        reference: The metric's value for the reference.
+        value: The metric's value for the other side.
+        difference: The value minus the reference.
+        ci95: The 95 % interval of the difference.
+        ratio: The value divided by the reference.
+        ratio_ci95: The 95 % interval of the ratio.
+        p: The two-sided p-value.
+        p_corrected: The p-value after the correction for multiple comparisons.
+        verdict: "same", "lower", "higher" or "undecided".
+        more_trials: The number of additional trials per side that would settle an undecided
+            verdict, or None.
+        words: The verdict as a phrase, such as "7.3 % faster".
+
+    Example:
+        >>> compared = compare("etcd-3.4", "etcd-3.5", trials=100, metrics=["election_ms.mean"])
+        >>> compared.pairs[0].rows[0].metric
+        'election_ms.mean'
     """
 
     metric: str
@@ -41,12 +60,21 @@ class Comparison:
     words: str
 
     def to_dict(self) -> dict[str, Any]:
-        """As a dict that strict JSON can hold."""
+        """Convert the comparison to plain data.
+
+        Returns:
+            A dict with one entry per attribute, which can be serialised as strict JSON.
+        """
         ends = {"ci95": list(self.ci95), "ratio_ci95": list(self.ratio_ci95)}
         return {**asdict(self), **ends}
 
     def cells(self) -> dict[str, Any]:
-        """As the cells of a table: the ends of an interval have one each, such as ci95_low."""
+        """Convert the comparison to one row of a table.
+
+        Returns:
+            A flat dict in which each interval is split into two entries, such as ci95_low and
+            ci95_high.
+        """
         cells: dict[str, Any] = {}
         for name, value in asdict(self).items():
             if isinstance(value, tuple):
@@ -58,10 +86,13 @@ class Comparison:
 
 @dataclass(frozen=True, slots=True)
 class Differences:
-    """The differences of two sides by metric, before p is corrected and verdicts are given.
+    """The differences between two sides, before p-values are corrected and verdicts are given.
 
-    trials: those of the smaller side. paired: whether trial k used the same random numbers on both.
-    have_leaders: whether each side has a trial that was not censored.
+    Attributes:
+        trials: The number of trials on the smaller side.
+        paired: Whether trial k used the same random numbers on both sides.
+        metrics: The name and the difference of each metric.
+        have_leaders: For each side, whether at least one trial was not censored.
     """
 
     trials: int
@@ -71,7 +102,7 @@ class Differences:
 
     @property
     def tests(self) -> int:
-        """The number of metrics over which `judge` corrects p."""
+        """The number of metrics that count towards the correction for multiple comparisons."""
         return sum(difference.testable for _, difference in self.metrics)
 
 
@@ -83,10 +114,10 @@ def compare(
     band: float = BAND,
     correction: str = "holm",
 ) -> list[Comparison]:
-    """Compare every metric of two sets of trials; a difference is other - reference.
+    """Compare every metric of two sets of trials. Each difference is other minus reference.
 
-    `find` describes `paired` and the metrics, `judge` describes `band` and `correction`. Raises
-    ValueError as they do.
+    See `find` for `paired` and the list of metrics, and `judge` for `band` and `correction`. Raises
+    ValueError if a side has no trials or an option is invalid.
     """
     (rows,) = judge([find(reference, other, paired=paired)], band=band, correction=correction)
     return rows
@@ -100,24 +131,32 @@ def find(
     chosen: Chosen | None = None,
     alpha: float = ALPHA,
 ) -> Differences:
-    """The differences of two sets of trials, metric by metric.
+    """Return the differences between two sets of trials, metric by metric.
 
-    paired: whether trial k used the same random numbers on both sides, by default whether the seeds
-    are equal. Of paired sides of different size, the trials that both have are compared. chosen:
-    the metrics, by default all. alpha: how often an interval may miss the true difference.
+    The metrics are the mean, p50, p99 and p99.9 of every time, the means of the counts, and the
+    rates. Availability is included if both sides stop after a fixed duration. The metric
+    election_ms.faster is the probability that the other side elects a leader faster, with a tie
+    counted as one half.
 
-    The metrics are mean, p50, p99 and p99.9 of every time; election_ms.faster, the chance that the
-    other side elects faster, where a tie counts half; the means of the counts; the rates; and the
-    availability if both sides stop after a fixed duration.
+    Censored trials are never dropped. If either side has a censored trial, the quantiles of a time
+    are Kaplan-Meier estimates. The metric "mean" is then replaced by "restricted_mean", which
+    counts a missing time as the time limit, and "hazard_ratio" (the log-rank test) is added.
+    Counting stops at the limit, so the means of counts are also called restricted.
 
-    Censored trials are never dropped. If a side has one, the quantiles of a time are Kaplan-Meier
-    estimates, "mean" is replaced by "restricted_mean", which counts a missing time as the limit,
-    and "hazard_ratio", the log-rank test, is added. The means of counts, which stop at the limit,
-    are called restricted, too. If the limits differ, the smaller one applies to both sides. Counts
-    cannot be cut to it: if a trial went on beyond it, there are no counts, no unavailable_ms, and
-    the only rate is that of censored trials.
+    If the sides have different time limits, the smaller limit applies to both. Counts cannot be cut
+    back to that limit. Therefore, if any trial ran past the smaller limit, the result omits the
+    counts, unavailable_ms, and every rate except rate.censored.
 
-    Raises ValueError if a side has no trials.
+    Args:
+        reference: The trials of the reference.
+        other: The trials of the other side.
+        paired: Whether trial k used the same random numbers on both sides. By default, sides with
+            equal seeds are paired. If paired sides differ in size, the extra trials are ignored.
+        chosen: A function that selects the metrics. The default is all standard metrics.
+        alpha: The probability that an interval misses the true difference.
+
+    Raises:
+        ValueError: A side has no trials.
     """
     if paired is None:
         paired = reference.seed is not None and reference.seed == other.seed
@@ -128,15 +167,20 @@ def find(
 def judge(
     unjudged: Sequence[Differences], *, band: float = BAND, correction: str = "holm", looks: int = 1
 ) -> list[list[Comparison]]:
-    """The verdicts on the differences of one or more comparisons that are read together.
+    """Return the verdicts for one or more comparisons, with their p-values corrected together.
 
-    band: a difference within this share of the reference does not matter. correction: a name of
-    CORRECTIONS, applied over the metrics of all comparisons in which some trial differs (in the
-    others no test could find anything: Tarone, Biometrics 46 (1990) 515-522). looks: how often the
-    trials may be looked at before the comparison ends. Each look has its share of the 5 %, so
-    p_corrected is as many times larger (Bonferroni), and `find` needs alpha = ALPHA / looks.
+    Args:
+        unjudged: The differences of each comparison.
+        band: The largest difference that does not matter, as a fraction of the reference.
+        correction: A key of CORRECTIONS. The correction counts only the metrics in which some trial
+            differs, because no test could find a difference in the other metrics (Tarone,
+            Biometrics 46 (1990) 515-522).
+        looks: The maximum number of times that the growing set of trials is tested. Each test gets
+            an equal part of the 5 % significance level (Bonferroni), so p_corrected is multiplied
+            by `looks`, and `find` must be called with alpha = ALPHA / looks.
 
-    Raises ValueError for an unknown correction or a band below 0.
+    Raises:
+        ValueError: The correction is unknown, or the band is negative.
     """
     if correction not in CORRECTIONS or not band >= 0:
         raise ValueError(f"correction {correction!r} with band {band}")

@@ -11,25 +11,31 @@ from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
 from ..statistics.summary import FLAGS, RATES
 
 Chosen = Callable[[str], bool]
-"""A function that returns whether a metric was asked for."""
+"""A function that takes the name of a metric and returns whether the user requested it."""
 
 QUANTILES = ("p50", "p99", "p99.9")
 """The quantiles of the times that are compared."""
 
 COUNTS = tuple(x for x in COLUMNS if x not in (*TIMES, *FLAGS, "leader", "violations"))
-"""Columns whose means are compared."""
+"""The measurements that are counts. Comparisons use their means."""
 
 OF_LEASES = ("lost_leases", "leaseless_ms")
 ON_REQUEST = UNDIGESTED
-"""Columns that are compared only if they are asked for: the more metrics there are, the larger is
-the corrected p of each, and older results lack them. Lost leases are compared if there are any."""
+"""The measurements that are compared only if the user requests them.
+
+Every additional metric raises the corrected p-values of all metrics, and older results lack these
+measurements. As an exception, lost leases are compared whenever a trial lost a lease.
+"""
 
 AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
-"""Metrics that compare both sides, so that neither has a value of its own, with their values if
-nothing differs."""
+"""The metrics that relate two sides to each other, such as the hazard ratio.
+
+Neither side has its own value for such a metric. Each name maps to the value that the metric has if
+the sides do not differ.
+"""
 
 ALL = "all"
-"""Selects every metric."""
+"""The name that selects every metric."""
 
 _MEANS = ("mean", "restricted_mean")
 _HEADLINE = {
@@ -42,7 +48,7 @@ _HEADLINE = {
 
 @cache
 def names() -> Sequence[str]:
-    """Every metric that two sides may have, in the order of a comparison."""
+    """Return the name of every metric that can be compared, in the order of the output."""
     listed: list[str] = []
     for name in TIMES:
         listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
@@ -52,26 +58,26 @@ def names() -> Sequence[str]:
 
 
 def is_rate(metric: str) -> bool:
-    """Whether a metric is a rate, which is shown in per cent."""
+    """Return whether a metric is a rate. Rates are displayed as percentages."""
     return metric.startswith("rate.")
 
 
 def plain(metric: str) -> str:
-    """The metric's name; that of a mean if it is a restricted one."""
+    """Return the name of a metric, with "restricted_mean" replaced by "mean"."""
     return metric.replace(".restricted_mean", ".mean")
 
 
 def is_headline(metric: str) -> bool:
-    """Whether a metric is shown if the user does not ask for any."""
+    """Return whether a metric is displayed by default, when the user requests no metrics."""
     return plain(metric) in _HEADLINE
 
 
 def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
-    """A function that selects the metrics asked for.
+    """Return a function that selects the requested metrics.
 
-    asked: metrics ("election_ms.p99"), groups ("election_ms", "rate") or "all". A mean selects also
-    the restricted mean, which replaces it if trials were censored. Raises InputError, which names
-    `key`, for an unknown metric.
+    `asked` may contain metrics such as "election_ms.p99", groups such as "election_ms" or "rate",
+    and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
+    were censored. Raises InputError with `key` for an unknown metric.
     """
     known = names()
     chosen: set[str] = set()
@@ -79,7 +85,7 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
         matching = [metric for metric in known if _is_asked(metric, name)]
         if not matching:
             groups = (metric.partition(".")[0] for metric in known)
-            meant = hint(name, [*known, *groups], "use one like election_ms.p99, rate or all")
+            meant = hint(name, [*known, *groups], "use a name such as election_ms.p99, rate or all")
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(matching)
     return chosen.__contains__
@@ -90,10 +96,10 @@ def _is_asked(metric: str, name: str) -> bool:
 
 
 def split(text: str) -> list[str]:
-    """The names in a comma-separated list."""
+    """Return the names in a comma-separated list."""
     return [name.strip() for name in text.split(",") if name.strip()]
 
 
 def no_metrics_error(asked: Iterable[str]) -> InputError:
-    """The error if none of the metrics asked for is measured."""
+    """Return the error for a comparison in which none of the requested metrics is measured."""
     return Origin("metrics").wrong(", ".join(asked), "not measured under these stop rules")

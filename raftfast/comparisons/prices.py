@@ -1,5 +1,8 @@
-"""Estimates the needless elections of each compared scenario while its leaders stall. A short
-timeout replaces a crashed leader fast, but mistakes many stalls for crashes."""
+"""Estimates how many needless elections each compared scenario has while its leaders stall.
+
+A short election timeout replaces a crashed leader quickly, but it also mistakes many stalls for
+crashes.
+"""
 
 from __future__ import annotations
 
@@ -19,21 +22,39 @@ if TYPE_CHECKING:
 
 CRASHES_PER_MONTH = 1.0
 _SAME = 0.03, 0.1
-"""Smaller shares of failover and needless elections may be chance: so well `expect` knows them."""
+"""The relative differences in failover time and in needless elections that count as noise.
+
+The two fractions reflect the precision of the estimates from `expect`.
+"""
 
 
 @dataclass(frozen=True)
 class Price:
-    """The failover time and the needless elections of one scenario. `beaten_by` names another
-    scenario that is better in one of the two and not worse in the other; it is None if there is
-    none."""
+    """The trade-off between failover time and needless elections for one compared scenario.
+
+    Attributes:
+        name: The name of the scenario.
+        expectation: The expected failover time and the expected rate of needless elections.
+        beaten_by: The name of another scenario that is better in one of these two measures and not
+            worse in the other, or None.
+
+    Example:
+        >>> compared = compare("etcd-3.5", "raft-rs", trials=50, stalls=(1, (200, 2000)))
+        >>> [price.name for price in compared.prices]
+        ['etcd-3.5', 'raft-rs']
+    """
 
     name: str
     expectation: Expectation
     beaten_by: str | None
 
     def to_dict(self) -> dict[str, Any]:
-        """As a dict that strict JSON can hold."""
+        """Convert the price to plain data.
+
+        Returns:
+            A flat dict with the name, the fields of `expectation` and `beaten_by`, which can be
+            serialised as strict JSON.
+        """
         return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
 
 
@@ -43,10 +64,11 @@ def prices_of(
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> tuple[Price, ...]:
-    """Simulate each side for months in which its leader stalls, and crashes once a month.
+    """Simulate each scenario with a leader that stalls repeatedly and crashes once a month.
 
-    stalls: by default, the repeated stalls of the leader in each scenario. Raises InputError if
-    there are none. progress(done, sides) also gets the estimated share of the current side.
+    If `stalls` is None, each scenario's own recurring leader stalls are used, and InputError is
+    raised if a scenario has none. In `progress(done, sides)`, `done.exact` includes the estimated
+    progress of the current scenario.
     """
     expected: dict[str, Expectation] = {}
 
@@ -67,9 +89,10 @@ def prices_of(
 
 
 def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
-    """The side that beats this one, the fastest if they are several.
+    """Return the scenario that beats the named one. If several do, choose the fastest.
 
-    A side that never replaces a crashed leader has no needless elections, but beats nothing.
+    A scenario that never replaces a crashed leader has no needless elections, but it cannot beat
+    any other scenario.
     """
     costs = {
         side: (math.inf, math.inf) if x.leaderless == 1 else (x.failover_ms, x.needless_per_month)
@@ -80,7 +103,10 @@ def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
 
 
 def beats(first: Sequence[float], other: Sequence[float]) -> bool:
-    """Whether one is clearly better in failover or needless elections, and not worse in both."""
+    """Return whether `first` is clearly better than `other` in one cost, and worse in neither.
+
+    The two costs are the failover time and the rate of needless elections.
+    """
     pairs = [*zip(first, other, _SAME, strict=True)]
     is_no_worse = all(a <= b * (1 + same) for a, b, same in pairs)
     return is_no_worse and any(a < b * (1 - same) for a, b, same in pairs)

@@ -1,4 +1,4 @@
-"""The best points of a sweep: overall, for each environment, or those that no other point beats."""
+"""Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ..sweeps.storage.point_table import DERIVED
 from .selection import numbers_of, ranked
 
 NAME = "name"
-"""The column with the name of a [[point]]."""
+"""The name of the column that holds the name of a [[point]] table."""
 
 _MORE = (
     "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
@@ -28,8 +28,10 @@ _MORE_LASTING = (
     "leader_changes.mean", "needless_campaigns.mean", "rate.availability", "unavailable_ms.p99",
     "messages.mean",
 )  # fmt: skip
-"""The columns shown next to the ranked one if the user names none, as many as fit;
-`_MORE_LASTING` is for trials with a fixed duration."""
+"""The default extra columns for trials with a fixed duration. Other trials use `_MORE`.
+
+A table shows as many extra columns as fit beside the ranked column.
+"""
 
 _COUNT = 10
 _ROWS_MAX = 10_000
@@ -39,10 +41,13 @@ PointRow = Mapping[str, Any]
 
 @dataclass
 class Group:
-    """The points with the same values of the keys in `Ranking.per`.
+    """The points that have the same values for the keys in `Ranking.per`.
 
-    points: those that meet the conditions, the best one first. rows: those of the chosen points.
-    rivals: the number of other points whose interval overlaps the interval of the best point.
+    Attributes:
+        values: The shared value of each key.
+        points: The points that meet the conditions, best first.
+        rows: The result rows of the points that were chosen for display.
+        rivals: The number of other points whose interval overlaps the interval of the best point.
     """
 
     values: Mapping[str, Any]
@@ -53,14 +58,24 @@ class Group:
 
 @dataclass(frozen=True)
 class Ranking:
-    """Points sorted by the column `by`, best first, in one group or one for each value of `per`.
+    """The points of a sweep, sorted by one column with the best point first.
 
-    where: the conditions that they meet. frontier: a second column, if only points are chosen that
-    no other point of their group beats in both. without_election: the number of points that were
-    left out for that reason. keys: the other swept keys, and `ranges` those whose parts are swept.
-    ends: the columns with the interval of `by`. more: more columns, the most important ones first;
-    all are `needed` if the user has named them. edges: the timeouts of which a best point has the
-    "smallest" or the "largest" value of the sweep.
+    Attributes:
+        by: The column that the points are sorted by.
+        largest: Whether large values are best.
+        where: The conditions that the points meet.
+        per: The keys by which the points are grouped.
+        frontier: An optional second column. If it is set, a point is chosen only if no other point
+            in its group beats it in the two columns.
+        groups: One group for each combination of values of `per`, or a single group.
+        without_election: The number of points that were omitted because they had no election.
+        keys: The swept keys to display.
+        ranges: The keys of ranges whose parts, such as the lower end, are swept.
+        ends: The columns that hold the confidence interval of `by`.
+        more: Additional columns, most important first.
+        needed: Whether the user named the additional columns, so that all of them must be shown.
+        edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
+            to "smallest" or "largest".
     """
 
     by: str
@@ -89,21 +104,24 @@ class Ranking:
 
     @property
     def settings(self) -> list[str]:
-        """The keys that tell a reader what to configure: not `per`, and ranges for their parts."""
+        """The keys that a reader must configure to reproduce a point.
+
+        The keys in `per` are omitted, and a part of a range is replaced by the whole range.
+        """
         swept = (key for key in self.keys if key not in self.per)
         keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in swept)
         return [key for key in dict.fromkeys(keys) if key not in (self.by, *self.per)]
 
     @property
     def shown(self) -> list[str]:
-        """All columns in order."""
+        """The names of all displayed columns, in order."""
         second = [] if self.frontier is None else [self.frontier]
         names = ["point", *self.keys, *self.ranges, self.by, *self.ends, *second, *self.more]
         return list(dict.fromkeys(names))
 
 
 def is_better_if_larger(column: str) -> bool:
-    """Return whether large values of a column are best, unless the user says otherwise."""
+    """Return whether large values of a column are best by default."""
     return column == "rate.availability"
 
 
@@ -118,13 +136,22 @@ def rank(
     per: Sequence[str] = (),
     frontier: str | None = None,
 ) -> Ranking:
-    """The best points by a column.
+    """Rank the points of a sweep by a column.
 
-    by: unavailable_ms.mean by default if trials have a fixed duration, else election_ms.p99.
-    count: how many points of each group; by default ten, one with `per`, and the whole frontier.
-    largest: whether large values are best; by default only for availability.
-    where: conditions on the points, as for `selection.ranked`.
-    Raises InputError for an unknown column or key, or an invalid condition.
+    Args:
+        result: The results of the sweep.
+        by: The column to sort by. The default is unavailable_ms.mean if trials have a fixed
+            duration, and otherwise election_ms.p99.
+        count: The number of points to choose from each group. The default is ten, or one with
+            `per`, or the whole frontier with `frontier`.
+        largest: Whether large values are best. By default, they are best only for availability.
+        more: Additional columns to display.
+        where: Conditions that the points must meet, as for `selection.ranked`.
+        per: The keys by which the points are grouped.
+        frontier: A second column, to choose only the points that no other point beats.
+
+    Raises:
+        InputError: A column or key is unknown, or a condition is invalid.
     """
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
@@ -191,15 +218,15 @@ def _swept(result: SweepResult, key: str) -> str:
 def _second_column(result: SweepResult, name: str, by: str) -> str:
     column = result.column(name)
     if column == by:
-        raise Origin("frontier").wrong(name, "must be another column than that of --by")
+        raise Origin("frontier").wrong(name, "must differ from the column given to --by")
     return column
 
 
 def _groups(result: SweepResult, points: list[int], per: Sequence[str]) -> list[Group]:
-    """Divide ranked points into groups, in the order of their values.
+    """Divide ranked points into groups, sorted by the groups' values.
 
-    Values whose finished points are not among them have an empty group. Raises InputError for more
-    groups than a table can show.
+    A group is empty if it has finished points but none of them is in `points`. Raises InputError if
+    there are more groups than a table can show.
     """
     if not per:
         return [Group({}, points)]
@@ -233,10 +260,10 @@ def _count_rivals(result: SweepResult, groups: Sequence[Group], by: str) -> None
 def _frontiers(
     result: SweepResult, groups: Sequence[list[int]], first: tuple[str, bool], second: str
 ) -> list[list[int]]:
-    """Return the points of each group that no other point of it beats, in the order of `first`.
+    """Return the unbeaten points of each group, sorted by the column in `first`.
 
-    A point beats another if it is better in one column and at least as good in the other. Points
-    that lack a value are left out.
+    A point beats another point if it is better in one column and at least as good in the other
+    column. Points with a missing value are omitted.
     """
     by, largest = first
     numbers = result["point"]

@@ -27,8 +27,24 @@ DECIDED = "decided"
 
 @dataclass(frozen=True)
 class Side:
-    """One of the compared sides. Instead of a `result`, a point of a sweep has its number, and
-    measured elections have their times."""
+    """One of the scenarios, sweep points or sets of measured elections in a comparison.
+
+    Attributes:
+        name: The name of the side.
+        trials: The number of trials or measured elections.
+        seed: The random seed, or None for measured elections.
+        censored: The number of trials that ended without a leader.
+        violations: The number of violations of Raft's safety.
+        digest: The hash of the measurements of all trials. Empty for measured elections.
+        result: The result of the run, if the side is a scenario.
+        point: The number of the point, if the side is a point of a sweep.
+        times: The election times, if the side consists of measured elections.
+
+    Example:
+        >>> side = compare("etcd-3.4", "etcd-3.5", trials=100).sides[0]
+        >>> side.name, side.trials
+        ('etcd-3.4', 100)
+    """
 
     name: str
     trials: int
@@ -41,7 +57,11 @@ class Side:
     times: Sample | None = field(default=None, repr=False, compare=False)
 
     def to_dict(self) -> dict[str, Any]:
-        """As a dict that strict JSON can hold, without the result."""
+        """Convert the side to plain data.
+
+        Returns:
+            A dict without `result` and `times`, which can be serialised as strict JSON.
+        """
         names = ("name", "trials", "seed", "censored", "violations", "digest")
         head: dict[str, Any] = {} if self.point is None else {"point": self.point}
         strategy = None if self.result is None else self.result.strategy
@@ -51,12 +71,21 @@ class Side:
 
 @dataclass(frozen=True)
 class PairwiseResult:
-    """One side compared with the reference: one row per metric.
+    """The comparison of one side with the reference.
 
-    group: the other keys of the points of a sweep, which are equal on both sides; empty for
-    scenarios. trials: those of the smaller side. paired: whether trial k used the same random
-    numbers on both sides. have_leaders: whether the reference, and this side, had a leader in any
-    trial.
+    Attributes:
+        name: The name of the side.
+        group: For points of a sweep, the values of the keys that both points share. Empty for
+            scenarios.
+        trials: The number of trials on the smaller side.
+        paired: Whether trial k used the same random numbers on both sides.
+        rows: One `Comparison` for each metric.
+        have_leaders: Whether any trial elected a leader, for the reference and for this side.
+
+    Example:
+        >>> pair = compare("etcd-3.4", "etcd-3.5", trials=100).pairs[0]
+        >>> pair.name, pair.paired
+        ('etcd-3.5', True)
     """
 
     name: str
@@ -67,21 +96,37 @@ class PairwiseResult:
     have_leaders: tuple[bool, bool] = (True, True)
 
     def to_dicts(self) -> list[dict[str, Any]]:
-        """One dict per metric, which strict JSON can hold."""
+        """Convert the rows to plain data.
+
+        Returns:
+            One dict per metric, which includes the side's name and can be serialised as strict
+            JSON.
+        """
         group = {"group": dict(self.group)} if self.group else {}
         return [{"name": self.name, **group, **row.to_dict()} for row in self.rows]
 
 
 @dataclass(frozen=True, repr=False)
 class Compared(Displayed):
-    """The result of `compare`: every side compared with the reference.
+    """The result of `compare`, in which every other side is compared with the reference.
 
-    tests: the number of rows over which p is corrected (see `judge`). looks: the planned number of
-    looks at a growing number of trials; look: how many there were. asked: the metrics that were
-    asked for, empty for all. by: the key in which points of a sweep differ. skipped: the number of
-    groups without the reference or without another point. prices: what each side costs while
-    leaders stall, if that was asked for; stalls: how often and for how long, or "own".
-    only_shown: whether only the headline metrics were compared, although none were asked for.
+    Attributes:
+        reference: The name of the reference.
+        sides: All sides, including the reference.
+        pairs: The comparison of each other side with the reference.
+        band: The largest difference that counts as no difference, as a fraction of the reference.
+        correction: The method that corrected the p-values for multiple comparisons.
+        tests: The number of tests that the correction accounts for.
+        look: The number of rounds that were run. Each round adds trials and repeats the tests.
+        looks: The number of rounds that were planned.
+        asked: The metrics that were requested. Empty if the default metrics were compared.
+        by: The key in which the compared points of a sweep differ, or None.
+        skipped: The number of groups of sweep points that were skipped because they lack the
+            reference or a second point.
+        prices: Each side's failover time and needless elections, if `stalls` was given.
+        stalls: The rate and the lengths of the leader stalls behind `prices`, or "own".
+        only_shown: Whether the comparison was limited to the metrics that are displayed by default,
+            although no metrics were requested.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -104,7 +149,7 @@ class Compared(Displayed):
     only_shown: bool = False
 
     def __repr__(self) -> str:
-        """One line with the most important difference of the first two sides."""
+        """Return one line with the most important difference between the first two sides."""
         pair, *others = self.pairs
         row = (self.shown_rows(pair) or pair.rows)[0]
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
@@ -124,36 +169,46 @@ class Compared(Displayed):
 
     @property
     def violations(self) -> int:
-        """How often Raft's safety was violated, over all sides."""
+        """The number of violations of Raft's safety, summed over all sides."""
         return sum(side.violations for side in self.sides)
 
     def shown_rows(self, pair: PairwiseResult) -> list[Comparison]:
-        """The rows that were asked for, or else the headline metrics that can change."""
+        """Return the rows of a pair that a report displays.
+
+        Args:
+            pair: An item of `pairs`.
+
+        Returns:
+            All rows if metrics were requested. Otherwise the rows of the main metrics, except for
+            uninformative rows such as a metric that is 0 on both sides.
+        """
         if self.asked:
             return [*pair.rows]
         return [row for row in pair.rows if known.is_headline(row.metric) and _has_change(row)]
 
     @property
     def duels(self) -> tuple[PairwiseResult, ...]:
-        """The earlier name of `pairs`."""
+        """A deprecated alias of `pairs`."""
         warn_renamed("Compared.duels", "Compared.pairs")
         return self.pairs
 
     def shown(self, duel: PairwiseResult) -> list[Comparison]:
-        """The earlier name of `shown_rows`."""
+        """Call `shown_rows`. This method is a deprecated alias."""
         warn_renamed("Compared.shown", "Compared.shown_rows")
         return self.shown_rows(duel)
 
     @property
     def is_settled(self) -> bool:
-        """Whether more trials would settle none of the shown rows."""
+        """Whether every displayed verdict is either decided or cannot be decided by more trials."""
         rows = (row for pair in self.pairs for row in self.shown_rows(pair))
         return not any(map(_needs_more_trials, rows))
 
     def rows(self) -> list[dict[str, Any]]:
-        """A flat dict for each metric of each side but the reference, as for a data frame.
+        """Return the comparison as flat rows, for example to build a data frame.
 
-        For points of a sweep, the keys that both sides have in common come first.
+        Returns:
+            One dict for each combination of metric and side, excluding the reference. For points of
+            a sweep, each dict begins with the keys that the two points share.
         """
         keys = dict.fromkeys(key for pair in self.pairs for key in pair.group)
         return [
@@ -163,8 +218,11 @@ class Compared(Displayed):
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the output of `raftfast compare --format json`, as a dict that strict JSON can
-        hold."""
+        """Return the output of `raftfast compare --format json`.
+
+        Returns:
+            A dict that can be serialised as strict JSON.
+        """
         by = {} if self.by is None else {"by": self.by}
         return {
             "raftfast": {"version": VERSION},
@@ -183,8 +241,12 @@ class Compared(Displayed):
 
 
 def _has_change(row: Comparison) -> bool:
-    """Whether the row says anything: not if both sides are 0, nor if the number of leaders is the
-    same in every trial, as it is when the first leader ends the trial."""
+    """Return whether a row is informative.
+
+    A row is uninformative if the metric is 0 on both sides. The row for leader changes is also
+    uninformative if the count is the same in every trial, which happens when the first leader ends
+    the trial.
+    """
     if row.reference == row.value == 0:
         return False
     column = row.metric.partition(".")[0]
@@ -198,7 +260,7 @@ def _needs_more_trials(row: Comparison) -> bool:
 def check_options(band: float, correction: str, until: str | None) -> None:
     """Raise InputError for an invalid option."""
     if not (band >= 0 and math.isfinite(band)):
-        raise InputError(f"{band}: must be a share of the reference, 0 or above", key="band")
+        raise InputError(f"{band}: must be a fraction of the reference, 0 or above", key="band")
     if correction not in CORRECTIONS:
         raise InputError(f"{correction}: must be one of {', '.join(CORRECTIONS)}", key="correction")
     if until not in (None, DECIDED):
@@ -212,7 +274,7 @@ Unjudged = tuple[str, Mapping[str, Any], Differences]
 def judged(
     pairs: Sequence[Unjudged], band: float, correction: str, looks: int = 1
 ) -> tuple[PairwiseResult, ...]:
-    """The results of sides that are read together; `judge` describes the arguments."""
+    """Give verdicts for several sides at once. See `judge` for the arguments."""
     unjudged = [differences for *_, differences in pairs]
     rows_of_each = judge(unjudged, band=band, correction=correction, looks=looks)
     return tuple(
@@ -222,7 +284,7 @@ def judged(
 
 
 def by_metric(rows_of_each: Iterable[Sequence[Comparison]]) -> dict[str, list[Comparison | None]]:
-    """For each metric, the row of each side; None if it has none."""
+    """Return, for each metric, one row per side, or None for a side that lacks the metric."""
     sides = [{row.metric: row for row in rows} for rows in rows_of_each]
     metrics = dict.fromkeys(metric for side in sides for metric in side)
     return {metric: [side.get(metric) for side in sides] for metric in metrics}
@@ -232,13 +294,13 @@ _STOP_KEYS = {"stable": ("stable_ms",), "duration": ("duration_ms",)}
 
 
 def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
-    """Raise InputError if the trials stop by rules that cannot be compared."""
+    """Raise InputError if the scenarios have stop rules that cannot be compared."""
     first = scenarios[0].stop
     for name, scenario in zip(names, scenarios, strict=True):
         for key in ("on", *_STOP_KEYS.get(first.on, ())):
             mine, other = getattr(first, key), getattr(scenario.stop, key)
             if mine != other:
-                # The events of the longer trials may be later than the end of the shorter ones.
+                # Suggest the longest duration, because a shorter one might cut off some events.
                 values = (getattr(scenario.stop, key) for scenario in scenarios)
                 same = _plain(mine if isinstance(mine, str) else max(values))
                 problem = (

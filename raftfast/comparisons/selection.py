@@ -14,20 +14,23 @@ from ..sweeps.results import SweepResult
 from ..sweeps.specs.grid import Grid
 
 MISSING, FILTERED = -1, -2
-"""Instead of the number of a point: it has no result, or it is not among those that are ranked."""
+"""Placeholders for a point number: the point has no result, or it was filtered out."""
 
 
 def ranked(
     result: SweepResult, metric: str, *, largest: bool = False, where: Sequence[str] = ()
 ) -> list[int]:
-    """The points of `SweepResult.ranked`, which describes the arguments, that have an election."""
+    """Return the points from `SweepResult.ranked`, omitting points that had no election.
+
+    The arguments are the same as for `SweepResult.ranked`.
+    """
     points = result.ranked(metric, largest=largest, where=where)
     left_out = result.without_election(result.column(metric))
     return [point for point in points if point not in left_out] if left_out else points
 
 
 def numbers_of(result: SweepResult, name: str, option: str = "by") -> Floats:
-    """Return a column of all finished points. Raises InputError if it has other than numbers."""
+    """Return a column for all finished points. Raises InputError if the column is not numeric."""
     values = result[name]
     if values.dtype != np.float64:
         raise InputError(f"value {name}: must be a column with numbers", key=option)
@@ -36,11 +39,17 @@ def numbers_of(result: SweepResult, name: str, option: str = "by") -> Floats:
 
 @dataclass(frozen=True, slots=True)
 class GridColumn:
-    """The values of a column and the ends of their intervals; nan for what is not known.
+    """A result column and its intervals, with one entry for each position in a sweep's grid.
 
-    They are in the order of the combinations of the axes, the last one varying fastest, then of
-    every [[point]]. point: the number of each point, or MISSING or FILTERED. ranked: the points
-    that are neither, the best one first.
+    The entries follow the combinations of the axes, with the last axis varying fastest. The
+    [[point]] tables come last. Unknown numbers are nan.
+
+    Attributes:
+        value: The values of the column.
+        low: The lower ends of the intervals.
+        high: The upper ends of the intervals.
+        point: The point number at each position, or MISSING or FILTERED.
+        ranked: The points that are neither missing nor filtered out, best first.
     """
 
     value: Floats
@@ -53,9 +62,10 @@ class GridColumn:
     def read(
         cls, result: SweepResult, name: str, *, largest: bool = False, where: Sequence[str] = ()
     ) -> GridColumn:
-        """Read a column. The arguments are those of `selection.ranked`.
+        """Read a column. The arguments are the same as for `selection.ranked`.
 
-        A column without intervals has itself as both ends. Raises InputError if it has no numbers.
+        If the column has no intervals, `low` and `high` equal `value`. Raises InputError if the
+        column is not numeric.
         """
         grid = Grid(result.spec.parts.axes, result.spec.parts.excludes, None)
         total = grid.total + len(result.spec.parts.points)

@@ -1,4 +1,4 @@
-"""Two sets of trials side by side: every metric that both have, up to the same horizon."""
+"""Computes the differences between two sets of trials, under a common time limit."""
 
 from __future__ import annotations
 
@@ -25,9 +25,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Trials:
-    """One side: the columns of its trials and the rules by which they stop.
+    """The trials on one side of a comparison.
 
-    samples: as `Result.samples`, each column float64 by trial. seed: None if it is not known.
+    Attributes:
+        samples: One float64 array per measurement, indexed by trial, as in `Result.samples`.
+        stop: The rule that ended the trials.
+        seed: The random seed, or None if it is unknown.
     """
 
     samples: Mapping[str, Floats]
@@ -36,16 +39,19 @@ class Trials:
 
     @classmethod
     def of(cls, result: Result) -> Trials:
-        """The trials of a run."""
+        """Return the trials of a run."""
         return cls(result.samples, result.scenario.stop, result.seed)
 
 
 @dataclass(frozen=True)
 class SideColumn:
-    """A column of one side; nan for a trial without a time up to the horizon, which is `limit`.
+    """One measurement for all trials on one side of a comparison.
 
-    limited: some trial has no time, or stopped counting at its limit. watched: every trial without
-    a time was observed up to the horizon.
+    Attributes:
+        values: The value of each trial. A time is nan if it did not occur within `limit`.
+        limited: Whether any trial has no time, or stopped counting at its time limit.
+        limit: The time limit of the comparison, in ms.
+        watched: Whether every trial without a time was observed all the way to `limit`.
     """
 
     values: Floats
@@ -55,14 +61,15 @@ class SideColumn:
 
     @cached_property
     def sample(self) -> Sample:
-        """The values, also in ascending order."""
+        """The values as a `Sample`, which also holds them in ascending order."""
         return Sample.of(self.values, self.limit)
 
 
 class TwoSides:
-    """Both sides up to the smaller horizon. Paired sides have as many trials as both have.
+    """Two sets of trials, both cut off at the horizon, which is the smaller of their time limits.
 
-    Raises ValueError if a side has no trials.
+    If the sides are paired, the extra trials of the larger side are ignored. Raises ValueError if a
+    side has no trials.
     """
 
     def __init__(
@@ -78,7 +85,7 @@ class TwoSides:
         self._sizes = [self.trials] * 2 if paired else sizes
         self.horizon_ms = min(side.stop.horizon_ms for side in self.both)
         self._cut = [self._is_cut(i) for i in range(2)]
-        # What a trial counted after the smaller horizon cannot be subtracted.
+        # If a trial ran past the smaller horizon, its counts include events after that horizon.
         self._outlasted = (
             all(side.stop.lasting_ms is None for side in self.both)
             and reference.stop.horizon_ms != other.stop.horizon_ms
@@ -87,12 +94,15 @@ class TwoSides:
 
     @property
     def have_leaders(self) -> tuple[bool, bool]:
-        """Whether each side has a trial that was not censored."""
+        """For each side, whether at least one trial was not censored."""
         first, second = (not self._values(i, "censored").all() for i in range(2))
         return first, second
 
     def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
-        """The differences of the chosen metrics, all by default: times, counts and rates."""
+        """Yield the name and difference of each chosen metric: times, then counts, then rates.
+
+        By default, all standard metrics are chosen.
+        """
         for metric in names():
             column = metric.partition(".")[0]
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
@@ -104,10 +114,11 @@ class TwoSides:
                 yield metric, difference
 
     def find(self, metric: str) -> Difference | None:
-        """The difference of one metric, which may also be one that `metrics` leaves out, such as
-        the other PERCENTILES. "mean" and "restricted_mean" stand for whichever the sides have.
+        """Return the difference in one metric.
 
-        Returns None if these sides do not have the metric or neither has a value.
+        The metric may be one that `metrics` omits, such as any other quantile in PERCENTILES. The
+        names "mean" and "restricted_mean" both select whichever of the two the sides have. Return
+        None if the sides lack the metric or neither side has a value.
         """
         difference = self._difference(plain(metric))
         if difference is None and metric.endswith("mean"):
@@ -115,7 +126,7 @@ class TwoSides:
         return difference
 
     def column(self, i: int, name: str) -> SideColumn:
-        """A column of one side; one of TIMES up to the horizon."""
+        """Return a measurement of side `i`. Times beyond the horizon are replaced by nan."""
         values = self._values(i, name)
         if name not in TIMES:
             return SideColumn(values, limited=bool(self._cut[i].any()))
@@ -129,19 +140,19 @@ class TwoSides:
         return SideColumn(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
 
     def _columns(self, name: str) -> list[SideColumn]:
-        """A column of both sides, made when it is first needed; none if they do not have it."""
+        """Return a measurement of both sides, or an empty list if it is missing. This is cached."""
         if name not in self._prepared:
             self._prepared[name] = [self.column(i, name) for i in (0, 1)] if self._has(name) else []
         return self._prepared[name]
 
     def _has(self, name: str) -> bool:
-        """Whether both sides have values of a column; older results lack newer ones."""
+        """Return whether both sides have a measurement. Older results lack newer measurements."""
         if name == "followed_ms":
             return all(side.stop.on == "followed" for side in self.both)
         if self._outlasted:
             return name in ("election_ms", "detect_ms")
         if name == "leaseless_ms" and any(cut.any() for cut in self._cut):
-            return False  # It is not known for how long a censored trial would lack its lease.
+            return False  # A censored trial does not show how long the lease stayed unavailable.
         if name in ON_REQUEST:
             return not any(np.isnan(self._values(i, name)).all() for i in range(2))
         return name in (*TIMES, *COUNTS)
@@ -150,25 +161,27 @@ class TwoSides:
         return self.both[i].samples[name][: self._sizes[i]]
 
     def _is_cut(self, i: int) -> Bools:
-        """Which trials reached the limit; the end of a fixed duration does not count as one."""
+        """Return a mask of the censored trials. Trials with a fixed duration are never censored."""
         if self.both[i].stop.lasting_ms is not None:
             return np.zeros(self._sizes[i], dtype=bool)
         return np.not_equal(self._values(i, "censored"), 0)
 
     def _goes_on(self, i: int) -> Bools:
-        """Which trials have not ended by the horizon."""
+        """Return a mask of the trials that had not ended by the horizon."""
         name = "followed_ms" if self.both[i].stop.on == "followed" else "election_ms"
         return self._cut[i] | ~(self._values(i, name) <= self.horizon_ms)
 
     @cached_property
     def _repeats_elections(self) -> bool:
-        """Whether unavailable_ms equals election_ms, as if trials end with the first leader: then
-        it needs no tests of its own."""
+        """Whether unavailable_ms equals election_ms, and so needs no tests of its own.
+
+        The two measurements are equal if trials end with the first leader.
+        """
         times = zip(self._columns("election_ms"), self._columns("unavailable_ms"), strict=False)
         return all(np.array_equal(x.values, y.values, equal_nan=True) for x, y in times)
 
     def _difference(self, metric: str) -> Difference | None:
-        """As `find`, but the sides have either the mean or the restricted one."""
+        """Return the difference as `find` does, but never substitute the other kind of mean."""
         name, _, statistic = metric.partition(".")
         if name == "rate":
             return self._rate(statistic)
@@ -191,7 +204,10 @@ class TwoSides:
         return None
 
     def _faster(self, both: list[SideColumn], statistic: str) -> Difference | None:
-        """Which side elects faster: trial by trial or, if some were censored, by hazards."""
+        """Test which side elects faster, by comparing trials or by the hazard ratio.
+
+        The hazard ratio is computed only if some trials were censored.
+        """
         last = (np.where(np.isnan(x.values), np.inf, x.values) for x in both)
         if statistic == "faster":
             return superiority(*last, **self._how)

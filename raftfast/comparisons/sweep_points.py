@@ -1,8 +1,9 @@
-"""Compares points of a sweep that differ in one key only.
+"""Compares points of a sweep that differ in only one key.
 
-If the sweep kept samples and the points have the same seed, trials are compared in pairs. Otherwise
-the stored distributions are compared, which are exact for counts and within 0.05 % for times. They
-do not know which trial used which random numbers, so the intervals are wider.
+If the sweep kept its samples and the points have the same seed, trials are compared in pairs.
+Otherwise the stored histograms are compared, which are exact for counts and accurate to 0.05 % for
+times. Histograms do not record which trial used which random numbers, so the resulting intervals
+are wider.
 """
 
 from __future__ import annotations
@@ -38,20 +39,25 @@ if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
 
 ALL_METRICS_MAX = 200
-"""Up to this many pairs of points are compared in all metrics within a second or two."""
+"""The number of pairs of points that can be compared in all metrics within a second or two."""
 
 _BLOCK_TRIALS = 1_000_000
 _BLOCK_PAIRS = 50
-"""A task for a worker ends when it has this many trials or pairs of points."""
+"""The maximum number of pairs of points in one task for a worker.
+
+A task also ends once it contains _BLOCK_TRIALS trials.
+"""
 
 _TRIALS_MAX = 5_000_000
-"""The most trials of a point: each takes some 90 bytes of memory, but a small file can claim any
-number."""
+"""The maximum number of trials that a compared point may have.
+
+The limit protects memory. Each trial needs about 90 bytes, and even a small file can claim any
+number of trials.
+"""
 
 
 class HistogramColumns(Mapping[str, Floats]):
-    """The columns of a stored distribution, each made when it is needed (see
-    `Histograms.column`)."""
+    """The measurements of a point, each rebuilt on first use by `Histograms.column`."""
 
     def __init__(self, stored: Histograms) -> None:
         self._column = cache(stored.column)
@@ -68,14 +74,17 @@ class HistogramColumns(Mapping[str, Floats]):
 
 @dataclass(frozen=True)
 class _PointGroup:
-    """Finished points that differ in one key only: `points` by the text of its value."""
+    """Finished points that differ in only one key.
+
+    `points` maps each value of that key, as a string, to the number of its point.
+    """
 
     common: Mapping[str, Any]
     points: dict[str, int]
 
 
 class _StoredPoint(NamedTuple):
-    """All that is needed to compare a point: `samples` is None unless its group is paired."""
+    """The data needed to compare a point. `samples` is None unless the trials can be paired."""
 
     name: str
     whole: Part
@@ -100,18 +109,29 @@ def compare_points(
     only_shown: bool = False,
     jobs: int = 1,
 ) -> Compared:
-    """Compare the points that differ in the key `by` only with the one that has the reference's
-    value.
+    """Compare points that differ only in the key `by` with the point that has a reference value.
 
-    reference: that value, or its text as in an option; by default the first value of the sweep. The
-    finished points whose other keys are equal form a group. A group without the reference or
-    without another point is skipped. progress(done, groups) is called after each group. where:
-    conditions on the points, as for `SweepResult.ranked`. only_shown: if there are more than
-    ALL_METRICS_MAX pairs, compare only the metrics that a table shows. jobs: the number of
-    processes for many pairs. The other arguments are those of `comparing.compare`.
+    Finished points form a group if all their other keys are equal. A group is skipped if it lacks
+    the reference or has no second point.
 
-    Raises InputError if the key is not swept, if it does not have the reference's value, and if no
-    two points differ in that key only.
+    Args:
+        result: The results of the sweep.
+        by: The key in which the compared points differ.
+        reference: The reference value of `by`, or that value written as in a command-line option.
+            The default is the first value in the sweep.
+        band: See `api.compare`.
+        correction: See `api.compare`.
+        metrics: See `api.compare`.
+        progress: A function that is called after each group with the number of finished groups and
+            the total number of groups.
+        where: Conditions that the points must meet, as for `SweepResult.ranked`.
+        only_shown: Whether to compare only the displayed metrics if there are more than
+            ALL_METRICS_MAX pairs.
+        jobs: The number of processes to use if there are more than ALL_METRICS_MAX pairs.
+
+    Raises:
+        InputError: The key is not swept, the key never has the reference value, or no two points
+            differ only in that key.
     """
     check_options(band, correction, None)
     if by not in (keys := result.keys_swept):
@@ -150,12 +170,12 @@ def compare_points(
 
 
 def text_of(value: object) -> str:
-    """A value as it is written in an option: TOML, but strings without quotes."""
+    """Format a value as in a command-line option, which is TOML without quotes around strings."""
     return value if isinstance(value, str) else inline(value)
 
 
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
-    """Finished points that meet `where`, grouped by their other keys, in the order of the sweep."""
+    """Group the finished points that meet `where` by their other keys, in the sweep's order."""
     by_key: dict[str, _PointGroup] = {}
     spec = result.spec
     failed = result.failures
@@ -194,7 +214,7 @@ def _no_pairs_error(result: SweepResult, by: str) -> InputError:
 def _blocks(
     result: SweepResult, groups: Sequence[_PointGroup], first: str
 ) -> Iterator[list[_Pair]]:
-    """Yield some pairs at a time, each of a group's reference and another of its points."""
+    """Yield blocks of pairs. Each pair is a group's reference and another point of that group."""
     has_samples = result.has_samples
     block: list[_Pair] = []
     trials = 0
@@ -252,7 +272,7 @@ def _unpacked(point: _StoredPoint) -> tuple[Side, Trials]:
 
 
 def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
-    """The samples of a point; None if not all of them were kept."""
+    """Return the samples of a point, or None if the sweep did not keep all of them."""
     try:
         return result.samples(point)
     except InputError:
@@ -260,10 +280,11 @@ def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
 
 
 def averages(compared: Compared) -> Sequence[PairwiseResult]:
-    """The mean difference of each value of the key from the reference, over all groups of points.
+    """Return each value's difference from the reference, averaged over all groups of points.
 
-    Metrics that compare trial with trial have no mean. As points share their random numbers, the
-    mean over many groups may be as uncertain as one of them: the intervals assume that.
+    Metrics that relate two sides to each other, such as the hazard ratio, are not averaged. Points
+    share their random numbers, so an average over many groups may be as uncertain as a single
+    group. The intervals assume this worst case.
     """
     by_name: dict[str, list[PairwiseResult]] = {}
     for pair in compared.pairs:
@@ -290,7 +311,7 @@ def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:
 def _mean(rows: Sequence[Comparison]) -> Difference:
     columns = zip(*((x.reference, x.value, x.difference, *x.ci95) for x in rows), strict=True)
     reference, value, difference, low, high = (None if None in x else fmean(x) for x in columns)
-    # The p at which the interval, widened evenly, would begin to contain zero.
+    # Derive the p-value by scaling the interval until one of its ends touches zero.
     p = 1.0
     if difference:
         end = low if difference > 0 else high

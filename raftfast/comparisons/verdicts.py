@@ -1,4 +1,4 @@
-"""The verdict on a difference, its wording, and how many more trials would settle it."""
+"""Gives a difference its verdict, and estimates how many more trials an undecided one needs."""
 
 from __future__ import annotations
 
@@ -13,27 +13,31 @@ from ..statistics.intervals import PERCENTILES
 from .metrics import is_rate
 
 SIGNIFICANT = 0.05
-"""A difference is significant if its corrected p is below this."""
+"""The significance level. A difference is significant if its corrected p-value is lower."""
 
 _DOUBLE = 2.0
-"""From this ratio on the wording is "N times as much" instead of "N % more"."""
+"""The smallest ratio that is worded as "N times as much" instead of "N % more"."""
 
 POWER = NormalDist().inv_cdf(0.8)
-"""The margin, in standard errors, that settles a difference with a chance of 80 %."""
+"""The margin, in standard errors, that gives a test an 80 % chance of reaching a verdict."""
 
 _WAYS = {
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
     **dict.fromkeys(TIMES[:3], ("faster", "slower", "long")),
 }
-"""The words for lower, for higher, and after "times as", of columns that are not counted."""
+"""The words for "lower", for "higher" and for the end of "times as ...", by measurement.
+
+Measurements that are not listed are counts, and use "fewer", "more" and "many".
+"""
 
 
 def verdict(difference: Difference, p_corrected: float, band: float) -> str:
-    """ "same", "lower", "higher" or "undecided".
+    """Return the verdict on a difference: "same", "lower", "higher" or "undecided".
 
-    It is "same" if the interval lies within +- `band` of the reference, even if the difference is
-    significant. The interval tells lower from higher, as the estimate may be unknown.
+    The verdict is "same" if the whole interval lies within the fraction `band` of the reference,
+    even if the difference is significant. The direction is taken from the interval, because the
+    estimate itself may be unknown.
     """
     low, high = difference.ci95
     if low is not None and high is not None and difference.reference is not None:
@@ -52,7 +56,10 @@ def excludes_zero(interval: Ends) -> bool:
 
 
 def level(ps_corrected: Sequence[float], correction: str) -> float:
-    """The p below which one more test would be significant, if all others stay the same."""
+    """Return the p-value that one more test must fall below to become significant.
+
+    The results of all other tests are assumed to stay the same.
+    """
     tests, hits = len(ps_corrected), sum(p < SIGNIFICANT for p in ps_corrected)
     if correction == "none" or hits == tests:
         return SIGNIFICANT
@@ -62,11 +69,12 @@ def level(ps_corrected: Sequence[float], correction: str) -> float:
 def more_trials(
     difference: Difference, trials: int, band: float, p_needed: float, alpha: float = ALPHA
 ) -> int | None:
-    """How many more trials per side would settle an undecided difference; None if no number would.
+    """Return the number of additional trials per side that would settle an undecided difference.
 
-    It is settled when p is below `p_needed` or the interval lies within the band, whichever takes
-    fewer trials. The chance for it is at least 80 % if the estimate is the true difference. alpha:
-    how often the interval may miss.
+    A difference is settled once its p-value is below `p_needed` or its interval lies within the
+    band, whichever takes fewer trials. The number gives at least an 80 % chance of settling it,
+    assuming that the estimate is the true difference. `alpha` is the probability that the interval
+    misses the true difference. Return None if no number of trials would be enough.
     """
     # An interval narrows with the square root of the number of trials.
     factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]
@@ -75,7 +83,7 @@ def more_trials(
 
 
 def _to_differ(difference: Difference, p_needed: float) -> float | None:
-    """How many times narrower the interval must be for p to fall below `p_needed`."""
+    """Return the factor by which the interval must narrow for p to fall below `p_needed`."""
     if not 0 < difference.p < 1:
         return None
     seen = -NormalDist().inv_cdf(difference.p / 2)
@@ -83,7 +91,7 @@ def _to_differ(difference: Difference, p_needed: float) -> float | None:
 
 
 def _to_fit(difference: Difference, band: float, z: float) -> float | None:
-    """How many times narrower the interval, of z standard errors, must be to fit into the band."""
+    """Return the factor by which an interval of z standard errors must narrow to fit the band."""
     (low, high), middle = difference.ci95, difference.difference
     if low is None or high is None or middle is None or difference.reference is None:
         return None
@@ -97,7 +105,7 @@ def _to_fit(difference: Difference, band: float, z: float) -> float | None:
 def words(
     metric: str, difference: Difference, verdict_name: str, band: float, more: int | None
 ) -> str:
-    """The verdict as a phrase, such as "7.3 % faster"."""
+    """Return the verdict as a phrase, such as "7.3 % faster"."""
     if verdict_name == "same":
         beyond = "" if difference.ci95 == (0, 0) else f" beyond {_percent(band)}"
         return f"no difference{beyond}"
@@ -116,7 +124,7 @@ def _faster(difference: Difference, verdict_name: str) -> str:
     chance = difference.value or 0.0
     faster = verdict_name == "higher"
     share = chance if faster else 1 - chance
-    # It is rounded to 100 % only if it is 1.
+    # Never round the share up to 100 %.
     cases = "over 99.9 %" if 0.999 < share < 1 else f"{100 * share:.3g} %"
     return f"{'faster' if faster else 'slower'} in {cases} of cases"
 
@@ -151,7 +159,7 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
 
 
 def _size(metric: str, difference: Difference) -> str:
-    """The size of a difference, relative to the reference if possible."""
+    """Format the size of a difference, as a percentage of the reference if possible."""
     if difference.ratio is not None:
         return _apart(difference.ratio)
     unit = " ms" if metric.partition(".")[0] in TIMES else ""
@@ -168,7 +176,7 @@ def _percent(share: float | None) -> str:
 
 
 def _apart(ratio: float) -> str:
-    """How far a ratio is from 1. It is rounded to 100 % only if the ratio is 0."""
+    """Format a ratio's distance from 1 as a percentage, without rounding a decrease to 100 %."""
     less = 1 - ratio
     if not 0.995 <= less < 1:
         return _percent(abs(less))

@@ -225,7 +225,7 @@ def mean_row(first, second, looks):
     [
         ([PAPER], {}, r"^compare: needs at least two sides, not 1"),
         ([PAPER, PAPER], {"names": ["a", "a"]}, r"^compare: a is given twice"),
-        ([PAPER, LATER], {"names": ["a"]}, r"^names: 1 names for 2 sides"),
+        ([PAPER, LATER], {"names": ["a"]}, r"^names: needs 2 names, one for each side, not 1"),
         ([PAPER, LATER], {"reference": "papr"}, r"^reference: papr: .*did you mean paper\?"),
         ([PAPER, LATER], {"band": -0.1}, r"^band: -0.1: must be"),
         ([PAPER, LATER], {"band": float("nan")}, r"^band: nan: must be"),
@@ -242,7 +242,7 @@ def mean_row(first, second, looks):
             {"until": "decided", "max_trials": 5},
             r"^max_trials: 5: must be at least",
         ),
-        ([PAPER, LATER], {"by": "network.loss"}, r"^by: needs the results"),
+        ([PAPER, LATER], {"by": "network.loss"}, r"^by: pass exactly one sweep"),
         (
             [PAPER, LATER.replace(**{"stop.on": "followed"})],
             {},

@@ -150,7 +150,7 @@ def test_a_comma_before_three_digits_is_refused_everywhere(text):
 
 def test_a_capital_m_is_minutes_with_a_warning():
     for read in _quantities("3M"):
-        with pytest.warns(Notice, match='months are written "3 months"'):
+        with pytest.warns(Notice, match='for months, write "3 months"'):
             assert read() == 180_000
 
 

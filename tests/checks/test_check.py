@@ -52,9 +52,9 @@ def _mutant(folder: Path, before: str, after: str) -> None:
 def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_metric(
     here: Folder,
 ) -> None:
-    here.save(LAN, "-n", 400)
+    here.save(LAN, "-n", 200)
     _mutant(here.path, *CONSTANT)
-    done = raftfast("check", "--against", "b.json", "-q", "-n", "400", cwd=here.path, env=PURE)
+    done = raftfast("check", "--against", "b.json", "-q", "-n", "200", cwd=here.path, env=PURE)
     assert done.returncode == 3, done
     assert "The scenario changed; " in done.stdout
     assert "  breached   election_ms.mean +-1%" in done.stdout

@@ -157,7 +157,7 @@ DAMAGES: dict[str, Any] = {
 
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_damaged_baseline_is_invalid_input(here: Folder, damage: str) -> None:
-    here.save()
+    here.save(LAN, "-n", 20)
     document = json.loads((here.path / "b.json").read_text(encoding="utf-8"))
     DAMAGES[damage](document)
     here.write(json.dumps(document), "b.json")

@@ -1,7 +1,7 @@
-"""Refuses code in raftfast/core that is valid Python, but would mean something else in C.
+"""Rejects code in raftfast/core that is valid Python but would behave differently in C.
 
-The build calls this before it compiles. CONTRIBUTING.md describes the subset of Python that
-remains, and what only the debug build can check.
+The build runs these checks before it compiles. CONTRIBUTING.md describes the permitted subset of
+Python, and the mistakes that only the debug build can detect.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _C_SYNTAX = (
     ast.Return, ast.Break, ast.Continue, ast.Pass, ast.Name, ast.Attribute, ast.Subscript,
     ast.Constant, ast.Call, ast.BinOp, ast.UnaryOp, ast.BoolOp, ast.Compare, ast.IfExp, ast.Tuple,
 )  # fmt: skip
-"""The statements and expressions of a C function. A tuple can only follow `in`."""
+"""The statements and expressions that a C function may contain. A tuple may only follow `in`."""
 
 _GROWING = (ast.Add, ast.Sub, ast.Mult, ast.LShift)
 """The operators whose result can need more bits than their operands."""
@@ -28,20 +28,20 @@ _GROWING = (ast.Add, ast.Sub, ast.Mult, ast.LShift)
 _WORDS = (UNSIGNED, "Words")
 _C_ARRAY = re.compile(r"(int64_t|Ints|Floats)\[[^:]+\]")
 _IMPORTED = ("array", "exp", "isnan", "log", "sqrt")
-"""The names from outside `core` that the joined module has, too."""
+"""The names from outside `core` that are also available in the joined module."""
 
 Problems = Iterator[tuple[ast.AST, str]]
 
 
 class Subset:
-    """Checks the classes that `declarations` has declared."""
+    """Checks that the classes in `declarations` use only the permitted subset of Python."""
 
     def __init__(self, declarations: Declarations) -> None:
         self.declarations = declarations
         self.accesses = cache(self._accesses)
 
     def check(self, paths: Iterable[Path]) -> None:
-        """End the build with the file and line of the first problem in these modules."""
+        """Abort the build at the first problem in these modules, naming its file and line."""
         for path in paths:
             for node, problem in _module_problems(ast.parse(path.read_text(encoding="utf-8"))):
                 stop(path, node.lineno, problem)
@@ -66,7 +66,7 @@ class Subset:
         return self.declarations.type_of(node, method.names) if isinstance(node, ast.expr) else ""
 
     def _syntax_problems(self, node: ast.AST, parents: tuple[ast.AST, ...]) -> Problems:
-        """Find what a C function cannot do. It could not pass on an exception, for instance."""
+        """Find constructs that a C function does not support, such as raising an exception."""
         functions = {"min", "max", "range", *self.declarations.results}
         match node:
             case ast.stmt() | ast.expr() if not isinstance(node, _C_SYNTAX):
@@ -88,7 +88,7 @@ class Subset:
     def _array_problems(
         self, method: Method, node: ast.AST, parents: tuple[ast.AST, ...]
     ) -> Problems:
-        """Find lists that are used in another way than a C array can be."""
+        """Find uses of a list that would not work on a C array."""
         match node:
             case ast.Assign(targets=[target, *_]) | ast.AugAssign(target) | ast.AnnAssign(target):
                 is_attribute = isinstance(target, ast.Attribute)
@@ -116,7 +116,7 @@ class Subset:
     def _integer_problems(
         self, method: Method, node: ast.AST, parents: tuple[ast.AST, ...]
     ) -> Problems:
-        """Find integers that C would give too few bits, or the wrong sign."""
+        """Find integer operations that C would perform with too few bits or the wrong sign."""
         match node:
             case ast.BinOp(op=ast.Pow()) | ast.AugAssign(op=ast.Pow()):
                 yield node, "** gives other types in C: multiply, shift, or use a constant"
@@ -163,7 +163,7 @@ class Subset:
         return isinstance(node, ast.Compare)
 
     def _value(self, node: ast.AST) -> int | None:
-        """Return the value of an integer expression that has only constants, or else None."""
+        """Return the value of a constant integer expression, or None for any other node."""
         names = {part.id for part in ast.walk(node) if isinstance(part, ast.Name)}
         if not isinstance(node, ast.expr) or not names <= self.declarations.values.keys():
             return None
@@ -200,7 +200,7 @@ class Subset:
             yield node, "a mask is -1 in C where it is 1 in Python: use ones() or negated()"
 
     def _order_problems(self, method: Method, node: ast.AST) -> Problems:
-        """Find operands whose order matters: Python goes from left to right, C in any order."""
+        """Find operands whose evaluation order matters, because C does not define that order."""
         match node:
             case ast.BinOp(left=left, right=right) | ast.AugAssign(target=left, value=right):
                 operands = [left, right]
@@ -218,7 +218,7 @@ class Subset:
                 yield node, f"one operand changes {name}, which another uses: assign it beforehand"
 
     def _accesses_in(self, method: Method, node: ast.AST) -> tuple[set[str], set[str]]:
-        """Return the attributes that code uses, and those that it changes, also in its calls."""
+        """Return the attributes that `node` uses and those it changes, including through calls."""
         used, written = set(), set()
         for part in ast.walk(node):
             if isinstance(part, ast.Attribute):
@@ -228,7 +228,8 @@ class Subset:
                     used, written = used.union(*more[:1]), written.union(*more[1:])
                 else:
                     used.add(part.attr)
-            # The target of `+=` is an operand, too, but it changes only after the others.
+            # The target of `+=` is also an operand, but it is written only after the other operands
+            # have been evaluated.
             if part is not node and isinstance(getattr(part, "ctx", None), ast.Store):
                 target = part.value if isinstance(part, ast.Subscript) else part
                 written |= {target.attr} if isinstance(target, ast.Attribute) else set()
@@ -240,7 +241,7 @@ class Subset:
 
 
 def _module_problems(module: ast.Module) -> Problems:
-    """Find what joining the modules would drop, or let another module overwrite."""
+    """Find code that would be dropped or overwritten when the modules are joined into one file."""
     for node in module.body:
         match node:
             case ast.ImportFrom(names=names, module=source, level=level):
@@ -265,7 +266,7 @@ def _is_docstring(node: ast.stmt) -> bool:
 def _walk(
     node: ast.AST, parents: tuple[ast.AST, ...] = ()
 ) -> Iterator[tuple[ast.AST, tuple[ast.AST, ...]]]:
-    """Yield each node of a statement with those around it, the nearest last."""
+    """Yield each node of a statement together with its ancestors, the parent last."""
     yield node, parents
     for child in ast.iter_child_nodes(node):
         if child is not getattr(node, "annotation", None):
@@ -281,7 +282,7 @@ def _first_assignment(method: Method, target: ast.expr) -> ast.stmt | None:
 
 
 def _is_masked(parents: tuple[ast.AST, ...]) -> bool:
-    """Return whether `& MASK_64` follows, after nothing but operators that wrap around alike."""
+    """Return whether a value is masked by `& MASK_64`, with only wrapping operators in between."""
     for parent in reversed(parents):
         if isinstance(parent, ast.BinOp) and ast.unparse(parent).endswith("& MASK_64"):
             return isinstance(parent.op, ast.BitAnd)

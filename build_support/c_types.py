@@ -1,7 +1,8 @@
 """Derives the C types of the simulator's classes from their Python source.
 
-An integer has 64 bits, a float is a double. An attribute has the type of the first value that it
-gets, a local variable the widest type of all its values. What cannot be told needs an annotation.
+An integer has 64 bits, and a float is a double. An attribute gets the type of the first value that
+is assigned to it. A local variable gets the widest type of all its values. A name whose type cannot
+be inferred needs an annotation.
 """
 
 from __future__ import annotations
@@ -50,10 +51,13 @@ class Method(NamedTuple):
 
 
 class Declarations:
-    """Declares one class after the other. A class comes after those that it uses.
+    """Generates the C declarations of classes. A class must be declared after the classes it uses.
 
-    `config` is the module whose classes hold the settings. They remain Python objects.
-    `functions` is the text of the .pxd files that declare the functions written in C.
+    Args:
+        constants: The values of the simulator's constants, by name.
+        config: The path of the module that defines the configuration classes. These classes remain
+            Python objects.
+        functions: The contents of the .pxd files that declare the functions written in C.
     """
 
     def __init__(
@@ -78,13 +82,13 @@ class Declarations:
             }
             for node in _classes(config)
         }
-        self.methods: dict[str, dict[str, Method]] = {}  # of each class
+        self.methods: dict[str, dict[str, Method]] = {}  # the methods of each class, by name
 
     def declare(self, path: Path, visible: Collection[str]) -> str:
         """Return the declaration of the class in `path`, for a .pxd file.
 
-        Python code can use its `visible` members. Ends the build with the file and line of a name
-        whose type cannot be told.
+        The members listed in `visible` are accessible from Python. If the type of a name cannot be
+        inferred, the build is aborted with the file and line of that name.
         """
         node, *others = _classes(path)
         if others:
@@ -94,7 +98,7 @@ class Declarations:
             stop(path, node.lineno, "a class has no base: use the other class as an attribute")
         members = {method.name: _annotated(method.returns) for method in methods}
         self.members[node.name], self.methods[node.name] = members, {}
-        attributes: dict[str, int] = {}  # the line of the first assignment
+        attributes: dict[str, int] = {}  # the line of each attribute's first assignment
         lines = []
         for method in methods:
             parameters = {arg.arg: _annotated(arg.annotation) for arg in method.args.args[1:]}
@@ -132,7 +136,7 @@ class Declarations:
         return "\n".join([f"@cython.final\ncdef class {node.name}():", *fields, *lines, ""])
 
     def type_of(self, node: ast.expr, names: Mapping[str, str]) -> str:  # noqa: PLR0911, PLR0912
-        """The type of an expression, or "" if that cannot be told."""
+        """Return the C type of an expression, or "" if the type cannot be inferred."""
 
         def widest(*nodes: ast.expr) -> str:
             return _widest(*(self.type_of(node, names) for node in nodes))
@@ -196,20 +200,23 @@ def _widest(*types: str) -> str:
 def _assignments(
     method: ast.FunctionDef,
 ) -> Iterator[tuple[ast.expr, ast.expr, ast.expr | None]]:
-    """Each target in a method, in the order of lines, with its value and annotation."""
+    """Yield the target, value and annotation of each assignment in a method, in line order."""
     for node in sorted(ast.walk(method), key=lambda node: getattr(node, "lineno", 0)):
         match node:
             case ast.Assign(targets=[target], value=value) | ast.AugAssign(target, _, value):
                 yield target, value, None
             case ast.AnnAssign(target=target, annotation=annotation, value=value):
                 yield target, value or target, annotation
-            case ast.For(target=target):  # over a range
+            case ast.For(target=target):  # Loops always iterate over a range.
                 yield target, ast.Constant(0), None
 
 
 def _is_compiled(method: ast.FunctionDef) -> bool:
-    """Whether a method becomes a C function. It does if it needs no Python object: its annotations
-    are C types, and it allocates no array."""
+    """Return whether a method becomes a C function, which requires that it use no Python objects.
+
+    All of its annotations must be C types, it must not allocate an array, and it must not be
+    `__init__`.
+    """
     types = {_annotated(arg.annotation) for arg in method.args.args[1:]}
     calls = {ast.unparse(node.func) for node in ast.walk(method) if isinstance(node, ast.Call)}
     return (
@@ -220,7 +227,7 @@ def _is_compiled(method: ast.FunctionDef) -> bool:
 
 
 def takes_gil(method: ast.FunctionDef) -> bool:
-    """Whether the body of a method is a block `with gil:`, in which it can use Python objects."""
+    """Return whether a method's body is a `with gil:` block, which can use Python objects."""
     last = method.body[-1]
     return isinstance(last, ast.With) and ast.unparse(last.items[0]) == "gil"
 
@@ -232,12 +239,15 @@ def _check(path: Path, lines: Mapping[str, int], types: Mapping[str, str]) -> No
 
 
 def stop(path: Path, line: int, problem: str) -> NoReturn:
-    """End the build with a message that names the file and the line."""
+    """Abort the build with a message that names the file and the line."""
     raise SystemExit(f"{path}:{line}: {problem}")
 
 
 def _header(method: ast.FunctionDef, names: Mapping[str, str], result: str, visible: bool) -> str:
-    """The declaration of a C function. One with a `with cython.nogil` holds the GIL before it."""
+    """Return the declaration of a method as a C function.
+
+    A method that contains a `with nogil:` block is declared to be called with the GIL held.
+    """
     parameters = ", ".join(["self", *(f"{names[a.arg]} {a.arg}" for a in method.args.args[1:])])
     releases = any(isinstance(node, ast.With) for node in ast.walk(method))
     kind = "cpdef" if visible else "cdef"

@@ -1,7 +1,7 @@
 """Joins modules of raftfast/core into one file for Cython, and writes its C declarations.
 
-A C compiler inlines only what it sees in one file. Compiled apart, the modules simulate a tenth to
-a fifth fewer elections a second.
+A C compiler can inline a function only within one file. If the modules are compiled separately,
+they simulate 10 to 20 % fewer elections per second.
 """
 
 import re
@@ -17,8 +17,8 @@ CORE = Path("raftfast/core")
 COMPILED = Path("raftfast/_compiled")
 JOINED = Path("build/joined/raftfast/_compiled")
 C_FUNCTIONS = ("functions.pxd", "vectors.pxd")
-# BUILD tells the extensions of one build from older ones. With the options in it, the file is also
-# compiled again when they change.
+# BUILD distinguishes the extensions of one build from those of earlier builds. It includes the
+# compiler options, so that the file is also recompiled when the options change.
 CODE_HEAD = """\
 import cython
 from array import array
@@ -41,7 +41,10 @@ cdef extern from *:
 
 
 def c_constants(constants: dict[str, int | float]) -> str:
-    """The constants of core/constants.py for C: an enum where they fit, as it can size arrays."""
+    """Return the Cython declarations of the constants in core/constants.py.
+
+    Integers that fit 32 bits become members of an enum, so that they can be used as array sizes.
+    """
     enum, defines, declarations = [], [], []
     for name, value in constants.items():
         if isinstance(value, int) and abs(value) < 1 << 31:
@@ -58,7 +61,7 @@ def c_constants(constants: dict[str, int | float]) -> str:
 
 
 def write(path: Path, text: str) -> None:
-    """Write a file unless it is the same already, so that nothing is compiled twice."""
+    """Write a file only if its content changes, so that unchanged code is not recompiled."""
     path.parent.mkdir(parents=True, exist_ok=True)
     if not path.exists() or path.read_text(encoding="utf-8") != text:
         path.write_text(text, encoding="utf-8")
@@ -67,7 +70,11 @@ def write(path: Path, text: str) -> None:
 def join_modules(
     extension: str, modules: dict[str, str], flags: list[str], *, is_debug: bool
 ) -> dict[int, Path]:
-    """Write the joined module and its types. Returns after which of its lines each file begins."""
+    """Write the joined module and its C declarations.
+
+    Returns a dictionary that maps a line offset in the joined module to the source file that begins
+    after that offset.
+    """
     values = runpy.run_path(str(CORE / "constants.py"))
     constants = {name: value for name, value in values.items() if isinstance(value, int | float)}
     functions = "\n".join((COMPILED / name).read_text("utf-8") for name in C_FUNCTIONS)
@@ -76,7 +83,7 @@ def join_modules(
     classes = [declarations.declare(paths[name], modules[name].split()) for name in modules]
     Subset(declarations).check(paths.values())
     declared = "\n".join([TYPES_HEAD, c_constants(constants), functions, *classes])
-    if is_debug:  # The caller of a `noexcept` function never learns of an index out of bounds.
+    if is_debug:  # Drop `noexcept`, which would hide an index out of bounds from the caller.
         declared = re.sub(r" noexcept nogil$", " nogil", declared, flags=re.MULTILINE)
 
     digest = runpy.run_path(str(COMPILED / "freshness.py"))["digest"]()
@@ -87,13 +94,15 @@ def join_modules(
         text = path.read_text(encoding="utf-8")
         begin = re.search(r"^(class|def) ", text, re.MULTILINE).start()
         code += "\n" * text.count("\n", 0, begin) + text[begin:]
-    # Objects with vectors get an allocator that aligns them, and that the collector does not know.
+    # Objects that contain vectors get an allocator that aligns them. The garbage collector must not
+    # track these objects, because it does not know that allocator.
     code = code.replace("\n\n\nclass Lane", "\n@cython.no_gc\n@cython.cclass\nclass Lane")
     code += "".join(f"align_instances({name})\n" for name in re.findall(r"\nclass (Lane\w*)", code))
-    # Lists of zeros are C arrays, which have them from the start.
+    # Remove the assignments of lists of zeros. These lists become C arrays, which are already
+    # filled with zeros.
     code = re.sub(r"^( +)self\.\w+(: \S+)? = \[0\] \* ", r"\1pass  # ", code, flags=re.MULTILINE)
     code = code.replace("with nogil:", "with cython.nogil:").replace("    @inline\n", "\n")
-    code = code.replace("with gil:", "if True:")  # The declaration of its method takes the GIL.
+    code = code.replace("with gil:", "if True:")  # The method's declaration acquires the GIL.
     write(JOINED / f"{extension}.pxd", declared)
     write(JOINED / f"{extension}.py", code)
     write(JOINED / "__init__.py", "")
@@ -102,7 +111,7 @@ def join_modules(
 
 
 def with_real_lines(errors: str, begins: dict[int, Path]) -> str:
-    """Cython's messages, with the places in raftfast/core instead of those in the joined module."""
+    """Return Cython's messages, with locations in the joined module mapped to raftfast/core."""
 
     def real(match: re.Match[str]) -> str:
         begin = max(line for line in begins if line < int(match[1]))

@@ -1,7 +1,8 @@
 """The modules of raftfast/core that are compiled."""
 
-# The modules in the order in which they use each other, with the names that Python code sees: those
-# that the rest of raftfast and its tests use of a class.
+# The modules, each listed after the modules that it uses. Each value names the members of the
+# module's class that are accessible from Python, because the rest of raftfast or its tests use
+# them.
 MODULES = {
     "world/rng": "base below draw start_trial",
     "world/queue": "clear next_at overflowed pop push term",

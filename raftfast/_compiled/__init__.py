@@ -3,7 +3,7 @@
 import os
 
 if os.path.exists(os.path.join(os.path.dirname(__file__), "..", "..", "build_support")):
-    # In a clone, where the extension can be older than the code beside it.
+    # This is a clone of the repository, so the extension may be older than the source code.
     from .freshness import check
 
     check()

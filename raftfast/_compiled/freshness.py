@@ -1,4 +1,4 @@
-"""What the extension was built from, so that a clone does not run an old one."""
+"""Detects a compiled simulator that does not match the source code in a clone of the repository."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _FOLDER = Path(__file__).parent
 
 
 def digest() -> str:
-    """A digest of the files that the build compiles."""
+    """Return a hash of the source files that the build compiles."""
     files = sorted(
         [*(_FOLDER.parent / "core").rglob("*.py"), *_FOLDER.glob("*.pxd"), *_FOLDER.glob("*.h")]
     )
@@ -18,8 +18,9 @@ def digest() -> str:
 
 
 def check() -> None:
-    """Raise RaftfastError if the extension was built from other files than those of this clone."""
-    from ..errors import RaftfastError  # The build runs this file alone.
+    """Raise RaftfastError if the extension was not built from the current source files."""
+    # Imported here, because the build runs this file on its own.
+    from ..errors import RaftfastError
 
     simulator = importlib.import_module(f"{__package__}.simulator")
 

@@ -1,4 +1,5 @@
-# The functions of core/primitives/functions.py in C, and the types of those of core/primitives/arrays.py.
+# The C implementations of the functions in core/primitives/functions.py, and the C declarations of
+# the functions in core/primitives/arrays.py.
 from libc.stdint cimport int64_t, uint64_t
 
 cdef extern from *:

@@ -1,7 +1,8 @@
 /* The types and functions of core/primitives/vectors.py in C.
  *
- * setup.py defines WIDTH as 8 for AVX-512 and as 4 for AVX2. These need the vector types of GCC and
- * Clang, whose operators work lane by lane. The portable path has one lane and is standard C. */
+ * build_support/extensions.py defines WIDTH as 8 for AVX-512 and as 4 for AVX2. Both paths need the
+ * vector types of GCC and Clang, whose operators work lane by lane. The portable path has one lane
+ * and is standard C. */
 #include <math.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 #define WIDTH 1
 #endif
 
-/* A call in the midst of lanes would have to save all vector registers. */
+/* Always inline, because a call from vector code would have to save all vector registers. */
 #if defined(__GNUC__)
 #define INLINE static inline __attribute__((__always_inline__))
 #else
@@ -80,7 +81,7 @@ static void align_instances(PyObject *type) {
 #define negated(mask) (~(Mask)(mask))
 #define ones(mask) (-(Mask)(mask))
 #define lane_of(vector, lane) ((vector)[lane])
-#define TWO_52 4503599627370496.0 /* From here on, the lowest bit of a double counts as 1. */
+#define TWO_52 4503599627370496.0 /* 2^52, where the lowest bit of a double is worth 1 */
 #define TWO_52_BITS UINT64_C(0x4330000000000000)
 
 #if WIDTH == 4
@@ -141,7 +142,7 @@ INLINE Floats powers_of_two(Floats n) { return (Floats)((Words)(n + (TWO_52 + 10
 
 #endif
 
-/* These take a vector or a plain number. */
+/* These macros accept a vector or a plain number. */
 #define pick(mask, yes, no) pick_ints(mask, every(yes), every(no))
 #define earlier(a, b) min_ints(every(a), every(b))
 #define later(a, b) max_ints(every(a), every(b))
@@ -151,7 +152,7 @@ INLINE Floats powers_of_two(Floats n) { return (Floats)((Words)(n + (TWO_52 + 10
 #define ratios(a, b) ((a) / (b))
 #define quotients(dividends, divisor) ((dividends) / (divisor))
 
-/* These take a Cython memoryview of 64-bit integers. The debug build checks the places. */
+/* These macros take a Cython memoryview of 64-bit integers. The debug build checks the indexes. */
 #ifdef CHECKS_PLACES
 #define PLACE(view, at, count) \
     ((at) < 0 || (at) + (count) > (view).shape[0] ? abort() : (void)0, (int64_t *)(view).data + (at))

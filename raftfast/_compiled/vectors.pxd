@@ -1,4 +1,4 @@
-# The declarations of vectors.h. Cython takes a vector for a number, and leaves its operators to C.
+# The declarations of vectors.h. Cython treats a vector as a number, and leaves its operators to C.
 cdef extern from "vectors.h" nogil:
     const int64_t WIDTH
     ctypedef int64_t Ints

@@ -1,1 +1,1 @@
-"""The engine: plain Python modules, which `raftfast._compiled` has in compiled form."""
+"""The simulator, as plain Python modules. `raftfast._compiled` contains their compiled form."""

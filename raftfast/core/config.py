@@ -1,4 +1,4 @@
-"""What the simulator needs to know about a scenario. `runs/engine_config.py` finds it out."""
+"""The simulator's configuration, which `runs/engine_config.py` derives from a scenario."""
 
 from __future__ import annotations
 
@@ -11,17 +11,28 @@ from msgspec import Struct
 from .constants import INPUTS_SIZE, STOP_ON_DURATION
 
 DistributionRow = tuple[int, int, float, float, float, int, int, int]
-"""kind, base_ns, a, b, c, first component's row, start in the pool, count: see distributions.py."""
+"""One row of the table of distributions (see world/distributions.py).
+
+The columns are the kind, base_ns, the parameters a, b and c, the row of the first component, the
+start index in the pool, and the count.
+"""
 
 
 class VotingConfig(Struct, frozen=True):
-    """How servers vote, for `RaftServers` and `Leases`.
+    """The voting rules of the servers, for `RaftServers` and `Leases`.
 
-    The defaults are the rules of the paper. Lists have one number per server, or none if their
-    option is off; `voters` is 1 for those that vote. `lease` is how long a server refuses pre-votes
-    after it heard from a leader, `sticky` how long it refuses votes: `*_ns` in nanoseconds,
-    `*_timeout` in the unit of the timeouts, which is ticks if the clock has them. `checks_quorum`
-    is one of the QUORUM_CHECK_ constants, or 0.
+    The defaults are the rules of the Raft paper. Each list holds one number per server, or is empty
+    if its option is off.
+
+    Attributes:
+        voters: 1 for each server that may vote.
+        lease_ns: How long a server refuses pre-votes after it has heard from a leader, in ns.
+        lease_timeout: The same duration as `lease_ns` in the unit of the timeouts, which is ticks
+            if the clock counts ticks.
+        sticky_ns: How long a server refuses votes after it has heard from a leader, in ns.
+        sticky_timeout: The same duration as `sticky_ns` in the unit of the timeouts.
+        checks_quorum: One of the QUORUM_CHECK_ constants, or 0 if leaders do not check their
+            quorum.
     """
 
     voters: list[int]
@@ -30,24 +41,24 @@ class VotingConfig(Struct, frozen=True):
     term_steps: list[int]
     lease_ns: list[int]
     lease_timeout: Sequence[int] = ()
-    sticky: int = 0  # what protects a leader from vote requests: see in_leader_lease
+    sticky: int = 0  # a STICKY_ constant, or 0; see `RaftServers.in_leader_lease`
     sticky_ns: Sequence[int] = ()
     sticky_timeout: Sequence[int] = ()
     sticky_factor: int = 0
-    silent_refusals: int = 0  # a refusal because of a leader sends no response
+    silent_refusals: int = 0  # a voter that protects its leader sends no response
     refuses_new_term: int = 0  # a candidate refuses the vote request that makes it step down
     restart_on_response: int = 0  # a vote response with a higher term restarts the timer
     ignores_responses: int = 0  # responses with a higher term are ignored
-    votes_for_leader: int = 0  # the leader that a voter knows may ask it for its vote
+    votes_for_leader: int = 0  # a voter may vote for the server that it knows as its leader
     persists_pre_votes: int = 0  # a pre-candidate first persists its vote for itself
-    checks_again: int = 0  # a leader looks at its quorum twice before it steps down
-    counts_refusals: int = 0  # another option needs to know who refused
+    checks_again: int = 0  # a leader checks its quorum twice before it steps down
+    counts_refusals: int = 0  # refusals are counted, because another option needs them
     steps_down_on_rejection: int = 0  # a candidate that cannot win any more becomes a follower
-    wait_for: int = 0  # whose answers a candidate needs besides a quorum: has_won
+    wait_for: int = 0  # a WAIT_FOR_ constant, or 0; see `RaftServers.has_won`
     pre_votes_own_term: int = 0  # pre-votes are granted for the voter's own term, too
     pre_votes_any_log: int = 0  # pre-votes are granted without comparing logs
     ignores_shorter_logs: int = 0  # a voter does not adopt the term of a candidate that is behind
-    reports_outdated_log: int = 0  # a refusal by a longer log is the event ON_LOG_OUTDATED
+    reports_outdated_log: int = 0  # a refusal by a voter with a longer log causes ON_LOG_OUTDATED
     checks_quorum: int = 0
     check_quorum_ns: Sequence[int] = ()
     heartbeats_per_check: Sequence[int] = ()
@@ -60,24 +71,32 @@ class VotingConfig(Struct, frozen=True):
 class TimersConfig(Struct, frozen=True):
     """The timer policy and its options, for `Timeouts`. Times are in ns or ticks.
 
-    - `redraw_on`, `restart_on`: the events, as bits, that draw a new timeout and those that restart
-      the last one.
-    - `single_draw`: draw one timeout per server and trial, and use it always (policy "boot").
-      Candidates use the same random number, unless they have their `own_candidate_range`.
-    - `jitter_window`: keep a timeout for as long as the range is wide (MongoDB). A restart draws a
-      new timeout only after this window, or if the range changes (`Timeouts.redraw_jitter`).
-    - `free_running`: followers' timers run on when they hear from a leader (hashicorp/raft, Ratis).
-      An expired timer counts only if the last contact is old enough: the minimum timeout ago (1),
-      or the timeout that expired (2).
-    - `each_tick`: draw anew at each tick after the minimum timeout (etcd 2.3, `isElectionTimeout`).
-      At d ticks past the minimum, of m in the range, the timer expires with a probability of d/m.
-    - `first_ranges`: [low, high) of every server's first timeout after it boots, if that differs.
-    - `fast_forward`: that timeout is shorter by so much (etcd).
-    - `start_factor`: a follower's free-running timeouts are so many times as long after the server
-      boots. That ends when the server campaigns, or after one such timeout, when it looks at its
-      last contact at once (Vault, `SetupCluster`).
-    - `rank_delay`: added to every timeout for each server with a longer log (Redis Cluster).
-    - `has_backoff`: `Timeouts.set_backoff` lengthens candidates' timeouts, up to `timeout_max`.
+    Attributes:
+        redraw_on: A bit mask of the events that restart the timer with a newly drawn timeout.
+        restart_on: A bit mask of the events that restart the timer with the previous timeout.
+        single_draw: 1 if each server draws one timeout per trial and always uses it (the policy
+            "boot"). Candidates use the same random number, unless `own_candidate_range` is 1.
+        jitter_window: 1 if a server keeps a timeout for a period as long as the timeout range is
+            wide (MongoDB). A restart draws a new timeout only after this period, or if the range
+            changes (`Timeouts.redraw_jitter`).
+        free_running: 1 or 2 if a follower's timer keeps running when the follower hears from a
+            leader (hashicorp/raft, Ratis). An expired timer then starts a campaign only if the last
+            contact is old enough. With 1, the contact must be as old as the minimum timeout. With
+            2, it must be as old as the timeout that expired.
+        each_tick: 1 if a server decides at random, at each tick after the minimum timeout, whether
+            its timer expires (etcd 2.3, `isElectionTimeout`). If the range is m ticks wide, the
+            probability at d ticks past the minimum is d/m.
+        first_ranges: The range [low, high) of each server's first timeout after it boots, if that
+            range differs from the usual range.
+        fast_forward: The amount by which the first timeout after a boot is shortened (etcd).
+        start_factor: The factor by which a follower's free-running timeouts are lengthened after
+            the server boots (Vault, `SetupCluster`). This phase ends when the server campaigns, or
+            after one lengthened timeout. In the second case, the server checks its last contact at
+            once.
+        rank_delay: The time added to a server's timeouts for each other server that has a longer
+            log (Redis Cluster).
+        has_backoff: 1 if `Timeouts.set_backoff` lengthens the timeouts of candidates, up to
+            `timeout_max`.
     """
 
     redraw_on: int
@@ -96,9 +115,10 @@ class TimersConfig(Struct, frozen=True):
 
 
 class WritesConfig(Struct, frozen=True):
-    """The writes of clients' entries, for `Disks`: rows of `distributions`, or -1.
+    """The disk writes that store clients' entries, for `Disks`.
 
-    `blocks` is one of the WRITES_BLOCK_ constants.
+    `blocks` is one of the WRITES_BLOCK_ constants. Each other field is a row of
+    `EngineConfig.distributions`, or -1 if it is not used.
     """
 
     interval: int
@@ -108,11 +128,14 @@ class WritesConfig(Struct, frozen=True):
 
 
 class BackoffConfig(Struct, frozen=True):
-    """How long a server waits before it campaigns again, for `Backoff`.
+    """The rules that delay a server's next campaign, for `Backoff`.
 
-    `step` is in the unit of the timeouts; `passive` is 1 for servers that never campaign;
-    `top_priority` is the highest priority of a voter; `outdated_wait_ns` is the additional wait of
-    a server that a longer log has refused.
+    Attributes:
+        passive: 1 for each server that never campaigns.
+        top_priority: The highest priority among the voters.
+        step: The increase of the timeout for each lost election, in the unit of the timeouts.
+        outdated_wait_ns: The additional time that a candidate waits after a voter with a longer log
+            has refused it.
     """
 
     kind: int
@@ -127,13 +150,21 @@ class BackoffConfig(Struct, frozen=True):
 
 
 class LeaseConfig(Struct, frozen=True):
-    """The lease of [clients], for `LeaseHolder`; zeros if there is none.
+    """The lease that the table [clients] describes, for `LeaseHolder`.
 
-    `holder` is one of the HOLDER_ constants. `deadline_ns` counts from the beginning of a renewal;
-    `retries` is 1 if a request without an answer is repeated before. A new leader lets the lease
-    last `renewed_ns`, unless that is 0. An election that begins only when it has expired takes as
-    long as the simulated one, but at most `election_ns`: that one may have waited for a quorum.
-    `contenders` clients, the holder among them, measure its age themselves; 0 if none does.
+    All fields are 0 if the scenario has no lease.
+
+    Attributes:
+        holder: One of the HOLDER_ constants.
+        deadline_ns: The time that a renewal may take, counted from its beginning.
+        retries: 1 if the holder repeats an unanswered request before the deadline.
+        renewed_ns: The lifetime that a new leader gives the lease, or 0 if a new leader does not
+            extend the lease.
+        election_ns: The upper limit on the duration of an election that begins only after the lease
+            has expired. Below this limit, that election takes as long as the simulated election.
+            The limit is needed because the simulated election may have waited for a quorum.
+        contenders: The number of clients, including the holder, that each measure the age of the
+            lease themselves, or 0 if no client does.
     """
 
     holder: int = 0
@@ -148,12 +179,16 @@ class LeaseConfig(Struct, frozen=True):
 
 
 class FormulaConfig(Struct, frozen=True):
-    """The program of a formula, for `Formula`.
+    """The program that evaluates a timeout formula, for `Formula`.
 
-    `registers` are their first values, and the last instruction gives the timeout. The
-    instructions before the position `varying` use only constants and the inputs `server`,
-    `campaigning`, `lost`, `low_ms`, `high_ms` and `nodes`. `is_monotonic` is 1 if the other
-    instructions use only the random number, and their result only rises or only falls with it.
+    Attributes:
+        program: The instructions. The result of the last instruction is the timeout.
+        registers: The initial values of the registers.
+        varying: The position in the program from which results can change with every draw. Earlier
+            instructions use only constants and the inputs `server`, `campaigning`, `lost`,
+            `low_ms`, `high_ms` and `nodes`.
+        is_monotonic: 1 if the random number is the only varying input, and the result either only
+            rises or only falls as the random number grows.
     """
 
     program: Sequence[int] = ()
@@ -163,11 +198,14 @@ class FormulaConfig(Struct, frozen=True):
 
 
 class StrategyConfig(Struct, frozen=True):
-    """A custom strategy, for `CustomTimeouts`. `kind` is a STRATEGY_ constant, or 0.
+    """A custom timeout strategy, for `CustomTimeouts`.
 
-    `name` is for errors. `has_history` is 1 if the strategy needs the time, the term or what a
-    server has seen. For STRATEGY_C, `function` is the address. For STRATEGY_PYTHON, it returns a
-    new `raftfast.callbacks.Callback`.
+    Attributes:
+        kind: One of the STRATEGY_ constants, or 0 if the scenario has no custom strategy.
+        name: The name of the strategy in error messages.
+        has_history: 1 if the strategy needs the time, the term, or a server's earlier observations.
+        function: For STRATEGY_C, the address of the C function. For STRATEGY_PYTHON, a function
+            that returns a new `raftfast.callbacks.Callback`.
     """
 
     kind: int = 0
@@ -178,16 +216,30 @@ class StrategyConfig(Struct, frozen=True):
 
 
 class EngineConfig(Struct, frozen=True):
-    """All that `core.ensemble.Ensemble` needs to know about a scenario. It can be pickled.
+    """Everything that the simulator needs to know about a scenario, in a form that can be pickled.
 
-    `up` is 1 for servers that run, `eligible` for those of them that can lead. `logs` are log
-    lengths by rank. `timeout_ranges` holds [low, high) of a follower's and of a candidate's
-    timeout, four numbers per server, in nanoseconds or ticks. `latency`, `node_distributions`
-    (process, persist, and the four writes of [node.persist]) and `link_latencies` are rows of
-    `distributions`, -1 for none. `loses_state` is 1 if a server that restarts has lost its term and
-    vote. `leader` is the server that leads at the start, or -1 for a random one. `terms` are the
-    terms at the start, or empty for the usual ones. `every_event` is 1 to take no shortcut
-    (core/shortcuts/quiet_time.py).
+    `Result.configure` returns this type. The most important attributes are listed below.
+
+    Attributes:
+        nodes: The number of servers.
+        up: 1 for each server that is running.
+        eligible: 1 for each running server that can become leader.
+        logs: The length of each server's log, expressed as a rank.
+        timeout_ranges: Four numbers per server, in ns or ticks: the range [low, high) of its
+            timeouts as a follower, and then the range as a candidate.
+        latency: The row of `distributions` for the network latency, or -1.
+        node_distributions: The rows of `distributions` for the processing time, the write time, and
+            the four write times of [node.persist]. An unused row is -1.
+        loses_state: 1 if a server loses its term and vote when it restarts.
+        leader: The server that leads at the start of a trial, or -1 for a random server.
+        terms: The term of each server at the start of a trial. An empty list selects the defaults.
+        link_latencies: The row of `distributions` for the latency of each link.
+        every_event: 1 to simulate every event, without the shortcuts in core/shortcuts/.
+
+    Example:
+        >>> result = run("etcd-3.5", trials=10)
+        >>> result.configure(result.scenario).heartbeat_ns
+        100000000
     """
 
     nodes: int
@@ -251,22 +303,27 @@ class EngineConfig(Struct, frozen=True):
 
 
 class LaneConfig(Struct, frozen=True):
-    """What `Lanes` needs to know about a scenario; `lane_config.py` derives it.
+    """The configuration of `Lanes`, which shortcuts/lane_config.py derives from an `EngineConfig`.
 
-    All servers have the same settings. Ranges of timeouts are [low, low + span), in ticks or ns.
+    All servers have the same settings. A timeout range is [low, low + span), in ticks or ns.
 
-    - `running`: the ids of the servers that are up, including a leader that will crash.
-    - `longest_ns`: an election of up to this length ends before any timer that starts during it.
-    - `voting_restarts`: a server that grants a vote starts its timer again.
-    - `pre_vote_redraws`: a pre-candidate draws a new timeout instead of keeping its last one.
-    - `knows_next_timeout`: lanes can tell when a server acts again after a lost pre-vote.
-    - `lease_ns`: how long a server refuses pre-votes after the last heartbeat.
-    - `sticky_ns`, `pre_vote_sticky_ns`: how long it refuses votes and pre-votes after the last
-      heartbeat, unless its own timer expires earlier. LATE is for ever, and -LATE is not at all.
-    - `latencies`: rows of `distributions`, one for all links or one for each.
-    - `loss_ends`: likewise, the least `Rng.draw` with which a message is not lost.
-    - `write`: the row for the time that writing a term and vote takes, or NONE.
-    - `writes_block_receiving`: messages that arrive during a write wait for its end.
+    Attributes:
+        running: The ids of the servers that are up, including a leader that is about to crash.
+        longest_ns: The longest election that is certain to end before a timer that starts during
+            the election can expire.
+        voting_restarts: 1 if granting a vote restarts the voter's timer.
+        pre_vote_redraws: 1 if a pre-candidate draws a new timeout instead of keeping its previous
+            timeout.
+        knows_next_timeout: 1 if lanes can compute when a server acts again after a lost pre-vote.
+        lease_ns: How long a server refuses pre-votes after the last heartbeat.
+        sticky_ns: How long a server refuses votes after the last heartbeat, unless its own timer
+            expires earlier. LATE means forever, and -LATE means not at all.
+        pre_vote_sticky_ns: The same as `sticky_ns`, but for pre-votes.
+        latencies: The rows of `distributions` for the latency: one for all links, or one per link.
+        loss_ends: The smallest result of `Rng.draw` for which a message is not lost: one number for
+            all links, or one per link.
+        write: The row of `distributions` for the time to write a term and vote, or NONE.
+        writes_block_receiving: 1 if messages that arrive during a write wait until it ends.
     """
 
     nodes: int

@@ -31,37 +31,35 @@ PACKET_REPOLL = 11  # a candidate repeats its request to voters that have not an
 PACKET_WRITE = 12  # a server begins a slow write of clients' entries
 PACKET_CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
 
-# Events that may restart a server's timer (ON_). They are bits, because one handler can cause
-# several.
+# Events that may restart a server's timer. Each event is a bit, because one handler can cause
+# several events.
 ON_START = 1  # the server started
-ON_CONTACT = 2  # it accepted an append request of its own or a higher term
-ON_VOTE_GRANTED = 4  # it granted a vote
-ON_NEW_TERM = 8  # as a follower, it adopted a higher term
-ON_CANDIDATE_STEP_DOWN = 16  # as a candidate or pre-candidate, it adopted a higher term
-ON_LEADER_STEP_DOWN = 32  # as a leader or a rejected candidate, it stepped down
-ON_FOLLOW_LEADER = 64  # as a candidate or pre-candidate, it found a leader of its term
-ON_PRE_CAMPAIGN = 128  # it requested pre-votes
-ON_CAMPAIGN = 256  # it requested votes
-ON_HEARTBEAT_SENT = 512  # as a leader, it sent heartbeats
-ON_ELECTION_LOST = 2048  # as a candidate or pre-candidate, it can no longer win
-ON_TIMER_EXPIRED = 1024  # its timer expired
-ON_CAMPAIGN_TRANSFER = 4096  # it campaigns because the leader requested it
-ON_CAMPAIGN_SKIPPED = 8192  # its timer expired, but it may not campaign, or not yet
-ON_QUORUM_MISSED = (
-    16384  # as a leader, it found no quorum, and will look again before it steps down
-)
-ON_LOG_OUTDATED = 32768  # as a candidate, it was refused by a server with a longer log
+ON_CONTACT = 2  # the server accepted an append request of its own or a higher term
+ON_VOTE_GRANTED = 4  # the server granted a vote
+ON_NEW_TERM = 8  # a follower adopted a higher term
+ON_CANDIDATE_STEP_DOWN = 16  # a candidate or pre-candidate adopted a higher term
+ON_LEADER_STEP_DOWN = 32  # a leader or a rejected candidate stepped down
+ON_FOLLOW_LEADER = 64  # a candidate or pre-candidate found a leader of its term
+ON_PRE_CAMPAIGN = 128  # the server requested pre-votes
+ON_CAMPAIGN = 256  # the server requested votes
+ON_HEARTBEAT_SENT = 512  # a leader sent heartbeats
+ON_ELECTION_LOST = 2048  # a candidate or pre-candidate can no longer win
+ON_TIMER_EXPIRED = 1024  # the server's timer expired
+ON_CAMPAIGN_TRANSFER = 4096  # the server campaigns because the leader asked it to
+ON_CAMPAIGN_SKIPPED = 8192  # the timer expired, but the server may not campaign, or not yet
+ON_QUORUM_MISSED = 16384  # a leader missed its quorum, and will check again before it steps down
+ON_LOG_OUTDATED = 32768  # a candidate was refused by a server with a longer log
 
 ON_CANDIDACY_CHANGED = 16 + 32 + 64 + 128 + 256 + 512  # a candidacy began or ended
 
-# What a server must persist after a handler, usually before it sends anything (bits).
+# Bits for the state that a server must persist after a handler, usually before it sends anything.
 PERSIST_CANDIDACY = 1
 PERSIST_TERM = 2
 PERSIST_VOTE = 4
 PERSIST_LEAD = 8
 
-# What a random number is for. This is the upper part of its key (`random_key`), so that numbers
-# for different purposes are independent.
+# The purposes of random numbers. The purpose is the upper part of a number's key (`random_key`), so
+# that numbers for different purposes are independent.
 DRAW_ELECTION = 1
 DRAW_CANDIDACY = 2
 DRAW_LOG = 3
@@ -96,7 +94,7 @@ DRAW_TAKEOVER = 31
 DRAW_FAULT_PEER = 32
 DRAW_TURN = 33
 
-# Kinds of distribution (distributions.py).
+# Kinds of distribution (world/distributions.py).
 DIST_CONSTANT = 0
 DIST_UNIFORM = 1
 DIST_NORMAL = 2
@@ -120,10 +118,8 @@ STATUS_TRACE_FULL = 4
 STATUS_CANCELLED = 5
 STATUS_DELAY_FULL = 6  # the extra delays of a link exceed DELAY_MAX
 STATUS_TIMEOUT_REFUSED = 7  # a custom timeout strategy returned an invalid timeout
-STATUS_UNKNOWN_EVENT = (
-    8  # no handler exists for a packet or a fault, which is a mistake in raftfast
-)
-STATUS_LANES_DIFFER = 9  # the event loop contradicts lanes, which is a mistake in raftfast
+STATUS_UNKNOWN_EVENT = 8  # a packet or a fault has no handler, which is a bug in raftfast
+STATUS_LANES_DIFFER = 9  # the event loop and lanes disagree, which is a bug in raftfast
 
 # Events in the trace of a trial (trace_buffer.py).
 TRACE_SENT = 0
@@ -144,7 +140,8 @@ TRACE_WRITE = 14
 TRACE_TIMER = 15
 
 # The columns of a trial's results, named as in raftfast's output. `Ensemble.write_row` writes them,
-# with -1 for a missing value. Times are in nanoseconds here, also in the columns named `_MS`.
+# with -1 for a missing value. Inside the simulator all times are in nanoseconds, even in the
+# columns whose names end in `_MS`.
 COLUMNS_SIZE = 20
 (
     COLUMN_ELECTION_MS,
@@ -169,7 +166,7 @@ COLUMNS_SIZE = 20
     COLUMN_LEASELESS_MS,
 ) = range(COLUMNS_SIZE)
 
-# The ways in which a trial can violate the safety of Raft (bits, safety.py).
+# Bits for the ways in which a trial can violate Raft's safety properties (safety.py).
 UNSAFE_TERM_WENT_BACK = 1
 UNSAFE_VOTED_TWICE = 2
 UNSAFE_TWO_LEADERS = 4
@@ -186,25 +183,26 @@ STICKY_UNTIL_TIMEOUT = 2
 ANSWER_SILENT = 0
 ANSWER_GRANTED = 1
 ANSWER_REFUSED = 2
-# The responses for which a candidate waits although it has enough votes.
+# The responses that a candidate waits for even if it already has enough votes.
 WAIT_FOR_ALL = 1
 WAIT_FOR_HIGHER = 2
 # When a leader checks that a quorum still responds.
 QUORUM_CHECK_BY_AGE = 1
 QUORUM_CHECK_PERIODIC = 2
 
-# What a write holds up (disks.py).
+# The activities of a server that a disk write blocks (disks.py).
 WRITES_BLOCK_EVERYTHING = 0
 WRITES_BLOCK_SENDING = 1
 WRITES_BLOCK_NOTHING = 2
 
-# Who holds a lease (lease_holder.py).
+# The kinds of lease holder (lease_holder.py).
 HOLDER_CLIENT = 0
 HOLDER_LEADER = 1
 HOLDER_REPLICA = 2
 
-# Which lost elections make a candidate wait longer (BACKOFF), and how a follower detects that its
-# leader has failed (DETECTOR), from up to GAPS_MAX intervals between heartbeats.
+# The BACKOFF_ constants select which lost elections make a candidate wait longer. The DETECTOR_
+# constants select how a follower detects that its leader has failed. A detector uses at most
+# GAPS_MAX intervals between heartbeats.
 BACKOFF_REJECTIONS = 1
 BACKOFF_FAILURES = 2
 BACKOFF_LOST_ELECTIONS = 3
@@ -215,7 +213,8 @@ DETECTOR_ATEN = 3
 DETECTOR_DYNATUNE = 4
 GAPS_MAX = 1000
 
-# Custom strategies (strategy.py): their kinds, and their inputs in the order of `Draw`.
+# The kinds of custom strategy (custom_timeouts.py), and their inputs in the order of the fields of
+# `raftfast.callbacks.Draw`.
 STRATEGY_FORMULA = 1
 STRATEGY_PYTHON = 2
 STRATEGY_C = 3
@@ -237,10 +236,10 @@ INPUTS_SIZE = 13
 ) = range(INPUTS_SIZE)
 GAP_WEIGHT = 0.2  # the weight of the latest gap between heartbeats in their moving average
 MILLISECOND_NS = 1e6
-ROUNDER = 1.5 * (1 << 52)  # its sum with a number below 2^51 has no fraction
+ROUNDER = 1.5 * (1 << 52)  # adding this to a float below 2^51 rounds it to a whole number
 
-# The programs of formulas (formula.py). An instruction is an operation, the register of its result,
-# and the registers of three operands.
+# The programs that evaluate formulas (formula.py). An instruction consists of an operation, the
+# register for its result, and the registers of three operands.
 INSTRUCTION_SIZE = 5
 (
     OPERATION_MULTIPLY_ADD,
@@ -257,13 +256,13 @@ INSTRUCTION_SIZE = 5
     OPERATION_LOG,
     OPERATION_EXP,
 ) = range(13)
-EXP_MAX = 709.0  # Python's `exp` raises an error a little above this
+EXP_MAX = 709.0  # Python's `exp` raises an error for arguments slightly above this value
 
 # Dynatune (dynatune.py).
 LIST_MIN = 10  # the number of measured round trips that tuning needs
 LIST_MAX = 1000  # the number of round trips that a follower keeps
 TIMEOUT_SIGMAS = 2  # a timeout is the mean round trip plus this many standard deviations
-ALL_LOST_ONCE_IN = 1000  # all heartbeats within a timeout may be lost once in this many timeouts
+ALL_LOST_ONCE_IN = 1000  # at most one in this many timeouts may lose all of its heartbeats
 HEARTBEAT_MIN_NS = 1_000_000  # the shortest heartbeat interval
 
 # How the priority that a server needs to campaign decreases (backoff.py).
@@ -271,8 +270,8 @@ PRIORITY_DECAY = 1
 PRIORITY_DECAY_FIXED = 2
 PRIORITY_DECAY_AFTER_SKIP = 3
 
-# Faults (faults.py): of servers, and from FAULT_PARTITION on of links. The last three stand for a
-# server.
+# Kinds of fault (faults.py). Faults below FAULT_PARTITION affect servers, and the others affect
+# links. The last three constants are placeholders for a server id.
 FAULT_CRASH = 1
 FAULT_RESTART = 2
 FAULT_PAUSE = 3
@@ -287,70 +286,73 @@ FAULT_SLOW = 11
 FAULT_ISOLATE = 12
 CURRENT_LEADER = -2
 RANDOM_SERVER = -3
-RANDOM_PEER = -4  # the other end of a link whose one end is RANDOM_SERVER
+RANDOM_PEER = -4  # the second end of a link whose first end is RANDOM_SERVER
 
 # Sizes and limits, and flags in packets and keys. Times are in ns.
-SERVERS_SIZE = 1048  # the size of arrays by server; a power of two would cause cache conflicts
+SERVERS_SIZE = 1048  # the size of per-server arrays; a power of two would cause cache conflicts
 BALLOT_WORDS = 16  # 64-bit words that hold one bit for each server
 TERM_LIMIT = 1 << 23  # all terms are below this number
 TRANSFER_FLAG = 1 << 35  # in the payload of a vote request: the leader requested the campaign
 PROCESSING = 8  # in a key: the number is for the receiver's processing time, not for the latency
 PAYLOAD_MAX = (1 << 36) - 1
-TO_SEND = 1 << 60  # in a packet: it leaves now, after a write, or is sent again by TCP
-DUPLICATE = 1 << 61  # in a packet: it is the second copy of a message, which is not counted
+TO_SEND = 1 << 60  # in a packet: send the message now, after a write or as a TCP retransmission
+DUPLICATE = 1 << 61  # in a packet: this is the second copy of a message, and is not counted
 PROCESSED = 1 << 62  # in a packet: its processing time is over
-TO_GROUP = 1 << 62  # the same bit in a packet TO_SEND: its receiver is a group, -ALL_PEERS or so
-WINDOW = 16  # more deliveries than this are kept in a heap (queue.py)
+TO_GROUP = 1 << 62  # in a packet with TO_SEND: the receiver is a group, such as -ALL_PEERS
+WINDOW = 16  # the event queue switches to a heap above this many deliveries (queue.py)
 NEVER = 0x3FFFFFFFFFFFFFFF  # later than every event
 DURATION_MAX_NS = 10**15
 FIRST_PASS_NS = 1_000_000  # in a cold start, the time at which a polling loop begins
-# How long TCP waits at least before it sends a message again, in addition to the round trip. Linux
-# sets its timer to 200 ms (TCP_RTO_MIN), and it fires after 213 (measured with Linux 6.18).
+# The minimum time that TCP waits, in addition to the round trip, before it retransmits a message.
+# Linux sets its timer to 200 ms (TCP_RTO_MIN), but the timer fires after 213 ms (measured with
+# Linux 6.18).
 RETRANSMIT_MIN_NS = 213_000_000
-RECONNECT_NS = 5_000_000_000  # a connection is closed after this silence (etcd, rafthttp)
+RECONNECT_NS = 5_000_000_000  # a connection that is silent this long is closed (etcd, rafthttp)
 # Entries are numbered by the time at which a leader appends them, in steps of 2^15 ns. The steps
 # are longer if a trial lasts more than 13 days.
 ENTRY_SHIFT = 15
-# The most heartbeats to skip at once if each needs a random number, so that Ctrl-C acts quickly.
+# The maximum number of heartbeats to skip at once if each heartbeat needs a random number. The
+# limit keeps the simulator responsive to Ctrl-C.
 ROUNDS_MAX = 1 << 16
-MISSES_MAX = 5  # the most lost heartbeats in a row that are skipped
-DELAY_MAX = 10**18  # the longest delay of a link; added to any time of a trial, it fits 64 bits
+MISSES_MAX = 5  # the longest run of lost heartbeats that can be skipped
+DELAY_MAX = 10**18  # the longest delay of a link; any time of a trial plus this fits 64 bits
 
 # Lanes (lanes.py).
 LANE_COLUMNS = 20  # the number of columns that `Lanes` writes
-LANE_SERVERS = 16  # the largest cluster
-LANE_RIVALS = 4  # the most servers that campaign at the same time
-LANE_ROUNDS = 12  # the most pre-campaigns, one after the other
-LANE_BLOCK = 1024  # the number of trials whose further attempts are collected into vectors
-LANE_PROBE = 32  # the first block, which shows whether lanes are worth their time
-LATE = 1 << 60  # the time of what does not happen; up to seven of these can be added
-ROW_BITS = 32  # an entry of `Lanes.waiting` has a row, and above it the ids of rivals
+LANE_SERVERS = 16  # the maximum number of servers that lanes support
+LANE_RIVALS = 4  # the maximum number of servers that campaign at the same time
+LANE_ROUNDS = 12  # the maximum number of consecutive pre-campaigns
+LANE_BLOCK = 1024  # the number of trials per block; their retries are regrouped into vectors
+LANE_PROBE = 32  # the size of the first block, which shows whether lanes pay off
+LATE = 1 << 60  # the time of an event that never happens; seven times this fits 64 bits
+ROW_BITS = 32  # the width of the row in an entry of `Lanes.waiting`; rival ids lie above it
 ROW_MASK = (1 << ROW_BITS) - 1
 RIVAL_BITS = 4
 RIVAL_MASK = (1 << RIVAL_BITS) - 1
-REPLAY_EVERY = 1000  # `Ensemble.next_replay` says which settled trials are replayed
-# Lanes approximate exponential and lognormal times within this relative error, times 1 + sigma.
+REPLAY_EVERY = 1000  # the distance between replayed trials; see `Ensemble.next_replay`
+# Lanes approximate exponential and lognormal times with a relative error of at most
+# APPROXIMATION_ERROR * (1 + sigma).
 APPROXIMATION_ERROR = 1e-10
-APPROXIMATED_TAIL = 0.0005  # the least u * (1 - u) for which they approximate the normal quantile
+APPROXIMATED_TAIL = 0.0005  # lanes approximate the normal quantile if u * (1 - u) is at least this
 LOG_2 = 0.6931471805599453
 LOG2_E = 1.4426950408889634
 SQRT_2 = 1.4142135623730951
 
-# Histograms (histogram.py): each value below EXACT_END has its own bin. From there on, each octave
-# has OCTAVE_BINS bins.
+# Histograms (histogram.py). Each value below EXACT_END has its own bin. Above EXACT_END, each
+# octave (a doubling of the value) is divided into OCTAVE_BINS bins.
 EXACT_END = 1 << 11
 OCTAVE_BINS = 1 << 10
 HISTOGRAM_VALUE_END = 1 << 60  # more than three times the longest trial
-HISTOGRAM_BINS = 52225  # 1 for missing values, EXACT_END, and 49 octaves
+HISTOGRAM_BINS = 52225  # one bin for missing values, EXACT_END exact bins, and 49 octaves
 HISTOGRAM_TRIALS_MAX = (1 << 31) - 1
-LONG_VALUE = 1 << 51  # from here on, the sums of a block could exceed 64 bits
-LONG_TRIALS_MAX = 1 << 27  # the most trials of a histogram that has values above LONG_VALUE
-HISTOGRAM_BLOCK = 1 << 11  # trials whose squared values can be added in 64 bits
-FOLD_SIZE = 4  # trials that are combined into one number of a digest
+LONG_VALUE = 1 << 51  # values this large could make the sums of a block exceed 64 bits
+LONG_TRIALS_MAX = 1 << 27  # the maximum number of trials if a value reaches LONG_VALUE
+HISTOGRAM_BLOCK = 1 << 11  # the number of trials whose squared values can be summed in 64 bits
+FOLD_SIZE = 4  # the number of trials that are combined into one number of a digest
 LIMB_BITS = 25  # the width of the lower part of a sum
 TOP_SHIFT = 17  # the position of the upper part in a long value's higher limb
 
-# No term, no server, and the receivers of a message to several servers.
+# Placeholders for no term and no server, and the groups of servers that a message can be sent to.
 NO_TERM = -1
 NONE = -1
 ALL_PEERS = -1
@@ -358,18 +360,19 @@ UNANSWERED = -2
 ALL_VOTERS = -3
 HEARTBEAT_DUE = -4
 
-# Random numbers (rng.py): SplitMix64 (Steele, Lea, Flood 2014) with Stafford's variant 13 as its
-# finaliser, and the factors of trial, key and ordinal.
+# The constants of the random number generator (rng.py): those of SplitMix64 (Steele, Lea, Flood
+# 2014) with Stafford's variant 13 as its finaliser, and the multipliers for the trial, the key and
+# the ordinal.
 MASK_64 = 0xFFFFFFFFFFFFFFFF
 MIX_1 = 0xBF58476D1CE4E5B9
 MIX_2 = 0x94D049BB133111EB
 STEP_TRIAL = 0xD1342543DE82EF95
 STEP_ID = 0x9E3779B97F4A7C15
 STEP_ORDINAL = 0xD6E8FEB86659FD93
-NESTED = 1 << 32  # in a key, above every purpose: the choice of a mixture's component
+NESTED = 1 << 32  # in a key, above the purpose: the number selects a mixture's component
 
-SHORT_SPAN = 1 << 31  # below this, `Rng.below` needs only integers
-SENDS_MAX = 1 << 48  # more messages than a server sends in a trial: one per us for nine years
-SENDS_END = 1 << 62  # the counts of `Network.send_counts` start again here
+SHORT_SPAN = 1 << 31  # for spans below this value, `Rng.below` needs only integer arithmetic
+SENDS_MAX = 1 << 48  # more than a server sends in a trial: one per microsecond for nine years
+SENDS_END = 1 << 62  # the counts in `Network.send_counts` wrap around at this value
 UNIT_SCALE = 1.0 / (1 << 53)  # scales a random number to [0, 1)
 HALF_UNIT_SCALE = 1.0 / (1 << 52)

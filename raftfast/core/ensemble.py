@@ -1,7 +1,7 @@
 """Runs trials: the event loop that connects the state machine with time, network and disk.
 
 The loop takes the earliest event, a delivery or an expired timer, and lets the state machine
-(raft.py) handle it. `apply_effects` then does what the handler asked for: it persists state,
+(raft.py) handle it. `apply_effects` then carries out the handler's requests: it persists state,
 restarts the timer and sends messages. If a delivery and a timer are due at the same time, the
 delivery comes first.
 """
@@ -39,14 +39,18 @@ from .world.server_queue import ServerQueue
 
 
 class Ensemble:
-    """The servers of one scenario, which run trial after trial. Ensembles share no state.
+    """The simulated servers of one scenario, which run one trial after another.
 
-    The capacities limit the deliveries in flight or waiting, the terms, and the rows of the trace.
-    A trial that exceeds one ends with STATUS_QUEUE_FULL, STATUS_TERMS_FULL or STATUS_TRACE_FULL.
+    Ensembles share no state. The three capacities limit the number of deliveries in flight or
+    waiting, the number of terms, and the number of rows in the trace. A trial that exceeds a
+    capacity ends with STATUS_QUEUE_FULL, STATUS_TERMS_FULL or STATUS_TRACE_FULL.
 
-    `has_optional_features` is 1 if the scenario needs more than messages and timers: busy servers,
-    repolls, faults, kept votes, Dynatune or a Python class. `uses_slow_path` is 1 if it does, or if
-    the trial is traced. Other trials skip the methods for these features.
+    Attributes:
+        has_optional_features: 1 if the scenario needs more than messages and timers: busy servers,
+            repeated vote requests, faults, a record of all votes, Dynatune, TCP, or a strategy
+            written in Python.
+        uses_slow_path: 1 if the scenario has optional features or the trial is traced. Other trials
+            skip the methods for these features.
     """
 
     # Setting up the parts for a scenario.
@@ -103,18 +107,18 @@ class Ensemble:
         self.configure_shortcuts(config)
         self.columns = integers(1)
         self.stride = 1
-        self.row = 0  # of the trial that is running, for reports of progress
+        self.row = 0  # the row of the running trial, for progress reports
         self.lanes_row = integers(COLUMNS_SIZE)
         self.events = 0
-        self.is_fresh = 0  # the servers are still as at the start of a trial
-        # The server of the last event, which may continue with its queue.
+        self.is_fresh = 0  # 1 if the servers are still in the state in which a trial starts
+        # The server that handled the last event. It may now process the next item in its queue.
         self.last_server = NONE
         self.cancelled = 0
         self.status = STATUS_DONE
         self.now = 0
 
     def reconfigure(self, config: EngineConfig) -> None:
-        """Change to a configuration that differs only in `config.RECONFIGURABLE`."""
+        """Switch to a configuration that differs only in the fields of `RECONFIGURABLE`."""
         self.raft.set_times(config.voting)
         self.leases.configure(config)
         self.timeouts.set_ranges(config.timeout_ranges)
@@ -122,19 +126,20 @@ class Ensemble:
         self.reconfigure_network(config)
 
     def reconfigure_network(self, config: EngineConfig) -> None:
-        """Change to a configuration that differs only in `config.NETWORK_FIELDS`."""
+        """Switch to a configuration that differs only in the fields of `NETWORK_FIELDS`."""
         self.distributions.load(config.distributions, config.pool)
         self.disks.forget_period()
         self.network.set_latency(config.latency, config.probabilities)
         self.configure_shortcuts(config)
 
     def configure_shortcuts(self, config: EngineConfig) -> None:
-        """Find out whether heartbeats can be skipped, and campaigns settled at once."""
+        """Determine whether heartbeats can be skipped and campaigns computed without events."""
         self.quiet_time.configure(config)
         self.has_quiet_time = self.quiet_time.enabled
         self.undisturbed.configure(config, self.has_optional_features)
         self.settles_campaigns = self.undisturbed.enabled
-        # An expired timer begins a campaign, whatever happened before.
+        # The first campaign can be settled in advance only if an expired timer always begins a
+        # campaign.
         self.settles_first = int(
             self.undisturbed.enabled
             and self.stop.ends_with_leader
@@ -156,12 +161,13 @@ class Ensemble:
         self.lowest_term = min(self.first_terms)
         for i in range(self.nodes):
             self.raft.set_log(i, self.logs[i])
-        # With Dynatune, append requests carry its measurements instead.
+        # Logs do not grow with Dynatune, because append requests carry its measurements in place of
+        # the log length.
         if config.stop_on == STOP_ON_DURATION and not self.uses_dynatune:
             self.raft.let_logs_grow(config.duration_ns)
 
     def configure_faults(self, config: EngineConfig) -> None:
-        """Set up the faults of the scenario, and find out whether it needs extra checks."""
+        """Set up the scenario's faults, and determine whether it needs optional features."""
         self.faults = Faults(self.disks, self.safety, self.counters, self.stop, config)
         self.has_faults = int(self.faults.rows > 0)
         self.lease_holder = LeaseHolder(self.rng, config.lease)
@@ -179,7 +185,7 @@ class Ensemble:
             or config.strategy.kind == STRATEGY_PYTHON
         )
 
-    # The start of a trial: which servers run, what they know, and who leads.
+    # The start of a trial: which servers run, their initial state, and which server leads.
 
     def start_trial(self, seed: uint64, trial: int) -> None:
         """Reset all parts, and start `trial`."""
@@ -222,7 +228,7 @@ class Ensemble:
             self.availability.start()
 
     def start_optional_features(self) -> None:
-        """Start what only some trials have: traced timers, kept votes and faults."""
+        """Start the optional parts of a trial: tracing timers, recording votes, and faults."""
         if self.trace_buffer.enabled:
             self.trace_timers(0)
         if self.safety.keeps_votes:
@@ -231,8 +237,9 @@ class Ensemble:
             self.faults.start(self.crashed)
 
     def start_cold(self) -> None:
-        """Start with all servers as followers without a vote, whose timers start at t = 0."""
-        # After a trial that was settled at once, no server has changed since its start.
+        """Start all servers as followers that have not voted, and start their timers at t = 0."""
+        # If the last trial was settled without events, the servers are still in their initial
+        # state.
         if not self.is_fresh:
             for i in range(self.nodes):
                 self.enter(i, self.first_terms[i], NONE, NONE, 0)
@@ -244,13 +251,15 @@ class Ensemble:
                 self.leases.renew(i, 0)
 
     def start_with_leader(self) -> None:
-        """Start with a leader, which crashes at t = 0, or stays if `steady`.
+        """Start a trial with a leader, which crashes at t = 0 unless the trial is `steady`.
 
-        The leader sent its last heartbeat at a random time within the interval before t = 0. The
-        timer of a follower starts when that heartbeat arrives, which can be after t = 0. If
-        `synchronised`, all timers start when it is sent: figure 16 of the Raft paper is closer to
-        that than to one latency for all. With Dynatune, the followers have tuned their timeouts by
-        the heartbeats before. A server in another term than the leader's knows no leader.
+        The leader sent its last heartbeat at a random time within one heartbeat interval before t =
+        0. A follower's timer starts when that heartbeat arrives, which can be after t = 0. If
+        `synchronised` is set, all timers start when the heartbeat is sent. This matches figure 16
+        of the Raft paper better than adding the same latency for all followers.
+
+        With Dynatune, the followers have already tuned their timeouts from earlier heartbeats. A
+        server whose term differs from the leader's term knows no leader.
         """
         leader = self.choose_leader()
         term = self.first_terms[leader]
@@ -286,12 +295,13 @@ class Ensemble:
                 )
 
     def last_broadcast(self, leader: int) -> int:
-        """Return when `leader` sent its last append request before the trial, in ns, at most 0."""
+        """Return when `leader` sent its last append request before the trial (ns, at most 0)."""
         if self.uses_dynatune:
             return self.warm_up_dynatune(leader)
         at = -self.rng.below(random_key(DRAW_CRASH, 0), 0, self.timeouts.heartbeat_ns)
         if self.clock.has_loop:
-            # Heartbeats leave in a pass: in every one, unless their interval spans several.
+            # The polling loop sends heartbeats only during a pass. It sends them in every pass,
+            # unless the heartbeat interval spans several passes.
             is_in_every_pass = self.timeouts.heartbeat_ns <= self.clock.poll_low
             at = self.clock.last_pass() if is_in_every_pass else min(at, self.clock.last_pass())
         if self.crash and self.clients_write:
@@ -301,20 +311,22 @@ class Ensemble:
         return at
 
     def keep_leader(self, leader: int, broadcast: int) -> None:
-        """Let `leader` stay in a `steady` trial.
+        """Keep `leader` as the leader at the start of a `steady` trial.
 
-        It sent its last heartbeat at `broadcast` (ns), and the next one is due an interval later.
+        The leader sent its last heartbeat at `broadcast` (ns), and its next heartbeat is due one
+        interval later.
         """
         term = self.first_terms[leader]
         left = 0
         if self.raft.checks_quorum == QUORUM_CHECK_PERIODIC:
             heartbeats = self.raft.heartbeats_per_check[leader]
             left = 1 + self.rng.below(random_key(DRAW_QUORUM_CHECK, leader), 0, heartbeats)
-        # The followers count as having answered at t = 0. Otherwise check-quorum could depose the
-        # leader before they have received a heartbeat.
+        # Treat the followers as having responded at t = 0. Otherwise check-quorum could depose the
+        # leader before the followers have received a heartbeat.
         self.raft.start_as_leader(leader, term, 0, left)
         self.safety.set_leader(leader, term)
-        self.counters.record_leader(0, 0)  # Its term had no campaign, and so does not count.
+        # The first leader's term had no campaign, so it is not counted.
+        self.counters.record_leader(0, 0)
         self.stop.start_with_leader(leader, term)
         if self.clock.tick_ns > 0:
             self.clock.align_ticks(leader, broadcast)
@@ -323,12 +335,15 @@ class Ensemble:
             self.trace_buffer.record(0, TRACE_INITIAL_LEADER, leader, NONE, 0, term, 0, broadcast)
 
     def warm_up_dynatune(self, leader: int) -> int:
-        """Tune the followers by the heartbeats that `leader` sent before the trial.
+        """Tune the followers from the heartbeats that `leader` sent before the trial.
 
-        Returns when the last heartbeat left, in ns. Each follower has measured as many heartbeats
-        as its list holds. Its last one left at a random time within its interval before t = 0, or,
-        if `synchronised`, at the same time as all others, within the shortest interval. Loss and
-        latency are those of the network; nothing is duplicated.
+        Each follower has measured enough heartbeats to fill its list. The last heartbeat to a
+        follower was sent at a random time within that follower's heartbeat interval before t = 0.
+        If `synchronised` is set, the last heartbeats to all followers were sent together, within
+        the shortest interval. These heartbeats have the network's loss and latency, but are never
+        duplicated.
+
+        Returns the time at which the last heartbeat was sent, in ns.
         """
         self.dynatune.reset_leader(leader)
         self.dynatune.reset_follower(leader)
@@ -349,7 +364,7 @@ class Ensemble:
         return latest if self.nodes > 1 else 0
 
     def warm_up_follower(self, leader: int, server: int) -> None:
-        """Tune `server` by the heartbeats that `leader` sent before the trial."""
+        """Tune `server` from the heartbeats that `leader` sent before the trial."""
         self.dynatune.reset_follower(server)
         if not self.network.up[server]:
             return
@@ -367,7 +382,7 @@ class Ensemble:
         self.safety.set_follower(server, term, voted_for)
 
     def choose_leader(self) -> int:
-        """Return the given leader, or else a random one of the servers with the longest log.
+        """Return the configured leader, or else a random server among those with the longest log.
 
         Witnesses, learners and servers that are down cannot lead.
         """
@@ -392,7 +407,7 @@ class Ensemble:
     def shuffle_logs(self) -> None:
         """Give the servers the log lengths 0 .. nodes - 1 in random order (Fisher-Yates).
 
-        A leader that the scenario names gets the longest log.
+        If the scenario specifies a leader, that server gets the longest log.
         """
         for i in range(self.nodes):
             self.logs[i] = i
@@ -410,10 +425,10 @@ class Ensemble:
             self.raft.set_log(i, self.logs[i])
 
     def rank_logs(self, crashed: int) -> None:
-        """Set the rank of each server: how many servers that can lead have a longer log.
+        """Set each server's rank, which is the number of eligible servers with a longer log.
 
-        `crashed` does not count. Redis computes the rank alike (`clusterGetSlaveRank`): it skips
-        replicas that cannot fail over.
+        The server `crashed` is not counted. Redis computes the rank in the same way: it skips
+        replicas that cannot fail over (`clusterGetSlaveRank`).
         """
         for i in range(self.nodes):
             rank = 0
@@ -423,7 +438,7 @@ class Ensemble:
             self.timeouts.set_rank(i, rank)
 
     def trace_timers(self, now: int) -> None:
-        """Trace the election timers that were set at `now`, since the last call."""
+        """Add to the trace, at time `now`, the election timers set since the last call."""
         for i in range(self.nodes):
             expiry = NEVER if self.raft.role[i] == ROLE_LEADER else self.timeouts.expected_expiry(i)
             self.trace_buffer.record_timer(now, i, expiry)
@@ -439,12 +454,13 @@ class Ensemble:
     ) -> int:
         """Run the trials first .. first + count - 1, and write their results to `columns`.
 
-        Column c of the trial first + i is `columns[c * count + i]` (int64; times in ns, -1 if
-        missing). If `settled[i]` is above 0, lanes have written that trial's results already
-        (lanes.py), and `settled[i]` is its number of events. Only a sample of such trials is run.
+        Column c of trial first + i is `columns[c * count + i]`. Values are int64, times are in ns,
+        and a missing value is -1. If `settled[i]` is above 0, lanes have already written the
+        results of that trial (lanes.py), and `settled[i]` is its number of events. Only a sample of
+        the settled trials is run again.
 
-        Returns the number of finished trials. It is less than `count` if a trial could not be
-        finished or `cancel` was called; `status` then says why.
+        Returns the number of finished trials. This number is less than `count` if a trial could not
+        be finished or if `cancel` was called. `status` then holds the reason.
         """
         done = 0
         self.columns = columns
@@ -472,9 +488,10 @@ class Ensemble:
         return done
 
     def next_replay(self, trial: int) -> int:
-        """Return the first trial from `trial` on that is replayed if lanes have settled it.
+        """Return the first trial, at or after `trial`, that is in the sample for replay.
 
-        These are the multiples of REPLAY_EVERY, and the powers of two below REPLAY_EVERY.
+        A trial in the sample is replayed if lanes have settled it. The sample consists of the
+        multiples of REPLAY_EVERY and the powers of two below REPLAY_EVERY.
         """
         multiple = trial + (-trial) % REPLAY_EVERY
         if trial > REPLAY_EVERY:
@@ -485,10 +502,11 @@ class Ensemble:
         return min(power, multiple)
 
     def replay(self, seed: uint64, trial: int, row: int, events: int) -> int:
-        """Run a trial that lanes have settled, event by event, and return its status.
+        """Simulate every event of a trial that lanes have settled, and return its status.
 
-        The status is STATUS_LANES_DIFFER if a column or the number of `events` differs from that of
-        lanes. `row` then has the results of the event loop, and `lanes_row` has those of lanes.
+        The status is STATUS_LANES_DIFFER if the event loop and lanes disagree on a column or on the
+        number of `events`. The row `row` then holds the results of the event loop, and `lanes_row`
+        holds the results of lanes.
         """
         for column in range(COLUMNS_SIZE):
             self.lanes_row[column] = self.columns[column * self.stride + row]
@@ -524,7 +542,7 @@ class Ensemble:
                     break
                 self.now = now
                 server = self.deliver_next()
-            # The timer that was due first has been restarted.
+            # The earliest timer has been restarted, so search for the new earliest timer.
             elif self.timeouts.first < 0:
                 self.timeouts.find_first()
                 continue
@@ -533,7 +551,8 @@ class Ensemble:
                 server = self.timeouts.first
                 if now >= self.stop.until:
                     break
-                # The timer may expire later: its random timeout has yet to be drawn (timeouts.py).
+                # If the timer's random timeout has not been drawn yet, its due time is only a lower
+                # bound (timeouts.py).
                 if self.timeouts.draw_pending[server]:
                     self.timeouts.deadline(server)
                     continue
@@ -553,7 +572,7 @@ class Ensemble:
         return self.status
 
     def finish_event(self) -> None:
-        """Let a busy server continue with its queue, and trace the timers that were set."""
+        """Let a busy server process its next queued item, and trace the timers that were set."""
         if self.can_be_busy:
             self.server_queue.process_next(
                 self.last_server, self.now, self.timeouts.start_number[self.last_server]
@@ -569,7 +588,8 @@ class Ensemble:
             self.availability.finish(self.stop.at_ns)
             self.counters.unavailable_ns = self.availability.unavailable_ns
             self.counters.longest_outage_ns = self.availability.longest_outage_ns
-        # Without this check, a trial that has just exceeded a limit would have a result.
+        # Check the limits once more. Otherwise a trial that exceeded a limit in its last events
+        # would report a result.
         self.check_limits()
 
     def check_limits(self) -> None:
@@ -610,8 +630,9 @@ class Ensemble:
     def accept(self, server: int, packet: int, term: int) -> int:
         """Return whether the state machine can handle a delivery now.
 
-        If not, it was handled here, was lost at a crashed server, or waits in the queue of a busy
-        one.
+        If the result is 0, this method has dealt with the delivery. It has either handled the
+        delivery itself, dropped it because the server has crashed, or queued it because the server
+        is busy.
         """
         if packet & TO_SEND:  # `server` may be a group.
             self.network.send_waiting(packet, term, self.now)
@@ -649,7 +670,7 @@ class Ensemble:
     def handle_internal_event(self, kind: int, server: int, packet: int, term: int) -> int:
         """Handle a delivery that is neither a message nor a timer.
 
-        Returns 0 if it is one of these, else 1.
+        Returns 1 if the delivery was handled, and 0 if it is a message or a timer.
         """
         if kind == PACKET_LEADER_READY:
             self.become_leader(server, term, self.now)
@@ -675,20 +696,20 @@ class Ensemble:
         return 1
 
     def replicate(self, leader: int) -> None:
-        """Let a leader that is not busy send a client's entry to its followers."""
+        """Make `leader` send a client's entry to its followers, unless the leader is busy."""
         if leader != NONE and self.server_queue.is_idle(leader, self.now):
             self.raft.replicate(leader, self.now)
             self.network.send_outbox(self.now)
 
     def trace_write(self, server: int) -> None:
-        """Trace a slow write of entries, which has just begun."""
+        """Add a slow write of log entries, which has just begun, to the trace."""
         if self.trace_buffer.enabled:
             term = self.raft.term[server]
             end = self.server_queue.writing_until[server]
             self.trace_buffer.record(self.now, TRACE_WRITE, server, NONE, 0, term, 0, end)
 
     def repoll(self, server: int, packet: int) -> None:
-        """Let a candidate send its vote requests again, or queue that if the server is busy.
+        """Make a candidate repeat its vote requests, or queue this action if it is busy.
 
         Does nothing if the candidacy has ended.
         """
@@ -709,7 +730,7 @@ class Ensemble:
         self.schedule_repoll(server, self.now)
 
     def schedule_repoll(self, server: int, now: int) -> None:
-        """Schedule the next repoll of a candidate, `repoll_ns` after `now` by its clock."""
+        """Schedule a candidate's next repeated request, `repoll_ns` after `now` by its clock."""
         at = now + to_int(self.repoll_ns * self.clock.rate[server])
         if self.clock.has_loop:
             at = self.clock.next_poll(server, at, now)
@@ -719,8 +740,9 @@ class Ensemble:
     def fire_timer(self, server: int) -> int:
         """Handle an expired timer. Return `server`, or NONE if the state machine did not run.
 
-        That is so if the server is busy and the timer waits, or if a heartbeat changes nothing. A
-        polling loop may find another server's timer first; then that server is returned.
+        The state machine does not run if the server is busy, so that the timer must wait, or if the
+        timer is for a heartbeat that changes nothing. A polling loop may find another server's
+        timer first. In that case, the other server is returned.
         """
         if unlikely(self.clock.has_loop):
             server = self.timeouts.next_in_turn(self.now)
@@ -742,7 +764,8 @@ class Ensemble:
     def on_timeout(self, server: int) -> None:
         """Let the state machine handle an expired timer.
 
-        A follower's free-running timer may not count yet, and backoff may make the server wait.
+        The timer is ignored if it is a follower's free-running timer and the last contact is too
+        recent, or if backoff makes the server wait.
         """
         if (
             unlikely(self.timeouts.free_running)
@@ -770,9 +793,9 @@ class Ensemble:
 
     @inline
     def apply_effects(self, server: int, now: int) -> None:
-        """Do what the last handler asked for: persist state, restart the timer, send the message.
+        """Carry out the last handler's requests: persist state, restart the timer, and send.
 
-        Also checks safety and updates the measurements. The handler ran at `now` (ns).
+        This method also checks safety and updates the measurements. The handler ran at `now` (ns).
         """
         at = now
         if unlikely(self.uses_slow_path):
@@ -810,11 +833,12 @@ class Ensemble:
             self.on_leader_contact(server, term)
 
     def timer_start(self, timer_events: int, now: int, written_at: int) -> int:
-        """Return when a server starts its timer that writes from `now` until `written_at` (ns).
+        """Return when a server starts its timer, given a write from `now` to `written_at` (ns).
 
-        A server that is blocked starts it afterwards (hashicorp/raft), unless a candidate starts it
-        first (LogCabin, `startNewElection`). If only its ticks stop, they delay the timer
-        themselves (disks.py).
+        A server that is blocked by the write starts its timer after the write (hashicorp/raft). In
+        some systems, a candidate starts its timer before the write (LogCabin, `startNewElection`).
+        If the write only stops the server's ticks, the timer starts at once, because the missed
+        ticks already delay it (disks.py).
         """
         if self.server_queue.writes_block == WRITES_BLOCK_SENDING:
             return now
@@ -822,9 +846,9 @@ class Ensemble:
         return now if self.timer_before_write and is_candidate else written_at
 
     def sends_before_write(self, timer_events: int) -> int:
-        """Return whether a candidate requests votes while it persists its own.
+        """Return whether a candidate requests votes while it is still persisting its own vote.
 
-        braft does so (node.cpp).
+        braft overlaps the two steps in this way (node.cpp).
         """
         return (
             self.overlapped_writes
@@ -858,7 +882,7 @@ class Ensemble:
         return at
 
     def trace_roles(self, server: int, now: int) -> None:
-        """Trace the roles that `server` took in the handler, one after the other.
+        """Trace each role that `server` took during the handler, in order.
 
         A candidate that campaigns again is traced as a new candidate.
         """
@@ -879,9 +903,9 @@ class Ensemble:
         )
 
     def continue_candidacy(self, server: int, timer_events: int, at: int) -> None:
-        """Update the backoff of `server`, and schedule its repolls if it is a candidate.
+        """Update the backoff of `server`, and schedule repeated requests if it is a candidate.
 
-        A leader that missed its quorum looks again later.
+        If a leader has missed its quorum, schedule its second check.
         """
         if timer_events & ON_QUORUM_MISSED:
             key = random_key(DRAW_RECHECK, server)
@@ -924,10 +948,11 @@ class Ensemble:
                 self.become_leader(server, self.raft.term[server], at)
 
     def caught_up_at(self, server: int) -> int:
-        """Return until when a new leader waits for the old one (MongoDB, primary catch-up), or 0.
+        """Return the time until which a new leader waits for the old leader, or 0 for no wait.
 
-        It learns at once from a live one that it has nothing more, and from the host of a crashed
-        one that nobody is there. A paused one, or one behind a cut, does not answer.
+        This models MongoDB's primary catch-up. A running old leader reports at once that it has no
+        further entries, and the host of a crashed leader reports at once that the process is gone.
+        The new leader has to wait only if the old leader is paused or cut off by the network.
         """
         until = 0
         for i in range(self.nodes):
@@ -946,7 +971,7 @@ class Ensemble:
     def become_leader(self, server: int, term: int, at: int) -> None:
         """Record a leader that takes over at `at` (ns), and check that it was elected."""
         if self.clients_write:
-            # Clients could not write without a leader.
+            # Discard what clients tried to write while there was no leader.
             self.disks.has_new_entries(at)
         first_of_term = self.safety.check_leader(server, term, self.raft.votes_granted[server])
         self.counters.record_leader(first_of_term, at)
@@ -981,9 +1006,9 @@ class Ensemble:
         self.write_value(COLUMN_LEASELESS_MS, trial, self.lease_holder.leaseless_ns)
 
     def is_first_term_split(self) -> int:
-        """Return whether the first term had no leader.
+        """Return whether the first term with a campaign ended without a leader.
 
-        A `steady` trial without a campaign has no first term, so that it cannot be split.
+        A `steady` trial without any campaign has no such term, so the result is 0.
         """
         if unlikely(self.steady) and self.counters.campaigns == 0:
             return 0

@@ -1,4 +1,4 @@
-"""The classes of the simulator in one module, as the compiled backend has them."""
+"""All classes of the simulator in one module, which mirrors the compiled backend."""
 
 from .ensemble import Ensemble
 from .measurement.bin_table import BinTable

@@ -1,1 +1,1 @@
-"""What is recorded of a trial, and when a trial ends."""
+"""The measurements of a trial, and the rules that end a trial."""

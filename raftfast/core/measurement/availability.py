@@ -10,18 +10,16 @@ from ..world.server_queue import ServerQueue
 
 
 class Availability:
-    """Whether the cluster can commit entries now, and for how long it could not.
+    """Tracks whether the cluster can commit entries, and measures how long it cannot.
 
-    It can if a leader is running and can exchange messages with a quorum of running voters, itself
-    included.
+    The cluster can commit if a leader is running and can exchange messages with a quorum of running
+    voters, counting the leader itself. `update` must be called whenever one of these conditions may
+    have changed.
 
-    `enabled` is 1 if the scenario has faults or starts with a steady leader. In all other scenarios
-    a leader has just heard from a quorum when it is elected, and nothing separates them. The
-    cluster is then unavailable only without a leader, which `Counters` measures.
-
-    It is also 1 if a client holds a lease, which every outage can cost.
-
-    `update` must be called whenever one of these conditions may have changed.
+    `enabled` is 1 if the scenario has faults, starts with a steady leader, or has a client with a
+    lease, which any outage can put at risk. In all other scenarios, a leader has just heard from a
+    quorum when it is elected, and nothing can separate it from that quorum. The cluster is then
+    unavailable only while it has no leader, and `Counters` measures that time.
     """
 
     def __init__(
@@ -52,7 +50,8 @@ class Availability:
         if available and not self.available:
             self.available_since_ns = now
         elif self.available and not available and now > self.available_since_ns:
-            # In no time, nobody would have been served: then it is still the same outage.
+            # Only a positive period of availability ends an outage, because no client can be served
+            # in zero time.
             self.record_outage()
             self.unavailable_since_ns = now
         self.available = available
@@ -60,9 +59,10 @@ class Availability:
             self.update_lease(now)
 
     def update_lease(self, now: int) -> None:
-        """Tell the holder of a lease how the cluster is from `now` (ns) on.
+        """Report to the lease holder whether and when the cluster can commit, as of `now` (ns).
 
-        It also waits for disks, so this must be called when a slow write begins, too.
+        Lease renewals also wait for disks, so this method must also be called when a slow write
+        begins.
         """
         leader = self.find_leader()
         if leader == NONE:
@@ -79,7 +79,7 @@ class Availability:
             self.lease_holder.former = NONE
 
     def record_outage(self) -> None:
-        """Count the time from `unavailable_since_ns` to `available_since_ns`."""
+        """Count the outage that lasted from `unavailable_since_ns` to `available_since_ns`."""
         outage_ns = self.available_since_ns - self.unavailable_since_ns
         self.unavailable_ns += outage_ns
         self.longest_outage_ns = max(self.longest_outage_ns, outage_ns)
@@ -104,14 +104,15 @@ class Availability:
     def can_commit(self, leader: int) -> int:
         """Return whether `leader` is running, accepts entries, and can reach a quorum.
 
-        It does not accept them before it has persisted its vote, and during a transfer.
+        A leader accepts no entries until it has persisted its vote, and none during a leadership
+        transfer.
         """
         if self.queue.is_leader_pending(leader) or self.raft.is_transferring(leader):
             return 0
         return self.has_quorum(leader, NEVER)
 
     def has_quorum(self, server: int, at: int) -> int:
-        """Return whether `server` runs and reaches a quorum whose writes are done at `at` (ns)."""
+        """Return whether `server` is running and can reach a quorum not writing at `at` (ns)."""
         if not self.is_running(server) or self.server_queue.writing_until[server] > at:
             return 0
         count = 1
@@ -122,7 +123,7 @@ class Availability:
         return count >= self.raft.quorum
 
     def ready_at(self, server: int, now: int) -> int:
-        """Return the first time from `now` on at which `server` has such a quorum, or NEVER."""
+        """Return the first time, at or after `now`, at which `has_quorum` holds, or NEVER."""
         first = NEVER
         for i in range(self.raft.nodes):
             at = max(now, self.server_queue.writing_until[i])

@@ -1,4 +1,4 @@
-"""Reads the histograms of many points: the loops of `histograms/` that numpy is slow at."""
+"""The loops of `statistics/histograms/` that would be slow in numpy, for large sweeps."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from ..primitives.functions import *
 
 
 class BinTable:
-    """The bins of a `HistogramBlock`, which describes the keys.
+    """The bins of a `HistogramBlock`. That class describes the format of the keys.
 
-    The bins of series s are the entries starts[s] .. starts[s + 1] - 1, and before[i] is the sum of
-    the counts of all entries before entry i.
+    The bins of series s are the entries starts[s] .. starts[s + 1] - 1. before[i] is the sum of the
+    counts of all entries before entry i.
     """
 
     def __init__(self, keys: array[int], before: array[int], starts: array[int]) -> None:
@@ -21,9 +21,10 @@ class BinTable:
         self.starts = starts
 
     def bins_of_ranks(self, series: array[int], count: int, ranks: array[int], size: int) -> None:
-        """Replace `size` ranks by the bins of their values. Rank 1 is the smallest that is known.
+        """Replace each of the `size` ranks by the bin that contains the value of that rank.
 
-        `ranks` is a matrix with a row for each of the `count` series.
+        Rank 1 is the smallest value that is not missing. `ranks` is a matrix with one row for each
+        of the `count` series.
         """
         width = size // count
         for row in range(count):
@@ -42,9 +43,10 @@ class BinTable:
                 ranks[i] = self.keys[low] - base
 
     def encode(self, first: int, end: int, bins_each: int, out: array[byte]) -> int:
-        """Write `gaps` and `counts` of packing.py for the series first .. end - 1, in MessagePack.
+        """Encode the series first .. end - 1 as two MessagePack lists, `gaps` and `counts`.
 
-        Each series gets `bins_each` keys. Returns the number of bytes.
+        statistics/histograms/packing.py describes the lists. Each series is given a range of
+        `bins_each` keys. Returns the number of bytes written.
         """
         size = self.starts[end] - self.starts[first]
         at = self.write_length(out, 0, size)
@@ -60,7 +62,7 @@ class BinTable:
         return at
 
     def write_length(self, out: array[byte], at: int, length: int) -> int:
-        """Write the beginning of a list; return where it ends."""
+        """Write the MessagePack header of a list, and return the position after it."""
         if length < 16:
             return self.write(out, at, 0x90 + length, 0, 0)
         if length >> 16 == 0:
@@ -68,7 +70,7 @@ class BinTable:
         return self.write(out, at, 0xDD, 4, length)
 
     def write_number(self, out: array[byte], at: int, number: int) -> int:
-        """Write a number that is not negative in its shortest form; return where it ends."""
+        """Write a non-negative integer in its shortest form, and return the position after it."""
         if number < 128:
             return self.write(out, at, number, 0, 0)
         if number < 256:
@@ -80,7 +82,7 @@ class BinTable:
         return self.write(out, at, 0xCF, 8, number)
 
     def write(self, out: array[byte], at: int, mark: int, size: int, number: int) -> int:
-        """Write a mark and then `size` bytes of a number, the highest first; return the end."""
+        """Write a type byte and a big-endian number of `size` bytes. Return the next position."""
         out[at] = mark
         for i in range(size):
             out[at + size - i] = (number >> 8 * i) & 255

@@ -9,18 +9,19 @@ from ..primitives.functions import *
 
 
 class Counters:
-    """The counts of one trial. Most of them are columns of its results.
+    """The counters of one trial, most of which become columns of the trial's results.
 
-    - `first_term` is the term of the first election: 1 after a cold start, 2 if the trial starts
-      with a leader, and a higher one with `cluster.terms`, or if the first candidate skips terms
-      (`protocol.priority = "escape"`).
-    - `distinct_terms` counts the terms with a campaign, `led_terms` those of them that had a
-      leader.
-    - `leaders` is the number of servers that lead now. It can exceed 1 until an old leader learns
-      of the new term.
-    - `detect_ns` is the time of the first campaign or pre-campaign, or -1.
+    A campaign whose term is `terms` or higher sets `overflowed`.
 
-    A campaign in the term `terms` or above sets `overflowed`.
+    Attributes:
+        first_term: The term of the first election. It is 1 after a cold start, and 2 if the trial
+            starts with a leader. It can be higher if `cluster.terms` is set, or if the first
+            candidate skips terms (`protocol.priority = "escape"`).
+        distinct_terms: The number of terms that had a campaign.
+        led_terms: The number of terms that had both a campaign and a leader.
+        leaders: The number of servers that currently consider themselves leader. It can exceed 1
+            until an old leader learns of the new term.
+        detect_ns: The time of the first campaign or pre-campaign, or -1.
     """
 
     def __init__(self, nodes: int, loses_state: int, terms: int) -> None:
@@ -58,8 +59,8 @@ class Counters:
     def record_campaign(self, server: int, timer_events: int, term: int, now: int) -> None:
         """Count a campaign or pre-campaign of `server`, which began at `now` (ns).
 
-        It counts as needless if any server leads, unless a leader requested it (leadership
-        transfer).
+        The campaign counts as needless if any server is currently leader, unless a leader requested
+        the campaign for a leadership transfer.
         """
         if self.detect_ns < 0:
             self.detect_ns = now
@@ -88,8 +89,8 @@ class Counters:
     def record_repeated_campaign(self, server: int, term: int) -> None:
         """Correct the counts for a server that may have lost its term.
 
-        A server that campaigns in the first term again is still one candidate. A term before the
-        first one does not count as split: it had a leader before the trial.
+        A server that campaigns twice in the first term counts as one candidate. A term below the
+        first term does not count as a split vote, because that term had a leader before the trial.
         """
         if term == self.first_term:
             self.first_term_candidates -= self.counted_candidate[server]
@@ -115,7 +116,7 @@ class Counters:
             self.leaderless_since_ns = at
 
     def record_outage(self, outage_ns: int) -> None:
-        """Count a time without a leader."""
+        """Count a period without a leader."""
         self.unavailable_ns += outage_ns
         self.longest_outage_ns = max(self.longest_outage_ns, outage_ns)
 

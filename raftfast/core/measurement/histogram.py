@@ -1,4 +1,4 @@
-"""Counts how often each column of a batch of trials took each value."""
+"""Builds a histogram of the values in each result column of a batch of trials."""
 
 from __future__ import annotations
 
@@ -11,24 +11,30 @@ from ..primitives.vectors import *
 
 
 class HistogramBuilder:
-    """Histograms of `columns` columns, over the trials that ended and over those censored.
+    """Builds two histograms for each of `columns` columns: of completed and of censored trials.
 
-    Series 2 * c is column c over the trials that ended, series 2 * c + 1 over the censored ones,
-    for which the column `censored` is 1. Each series has HISTOGRAM_BINS bins: bin 0 counts missing
-    values (below zero), bin 1 + v a value v < EXACT_END. Larger values share a bin with those that
-    have the same first eleven bits. Of these, minimum, maximum, sum and sum of squares are exact.
+    Series 2 * c is column c of the completed trials. Series 2 * c + 1 is column c of the censored
+    trials, which have a 1 in the column `censored`. Each series has HISTOGRAM_BINS bins. Bin 0
+    counts missing (negative) values, and bin 1 + v counts the value v if v < EXACT_END. Larger
+    values share a bin if their leading eleven bits are the same. The minimum, maximum, sum and sum
+    of squares of these larger values are recorded exactly.
 
-    `overflowed` is set by a value from HISTOGRAM_VALUE_END on, or by more than HISTOGRAM_TRIALS_MAX
-    trials (LONG_TRIALS_MAX if there are values from LONG_VALUE on); the counts are then invalid.
-    Sums are kept in two limbs, the lower one of LIMB_BITS bits, so that neither backend rounds or
-    wraps, and the order of the trials does not matter.
+    `overflowed` is set if a value reaches HISTOGRAM_VALUE_END, or if there are more than
+    HISTOGRAM_TRIALS_MAX trials. If a value reaches LONG_VALUE, the limit is LONG_TRIALS_MAX trials.
+    After an overflow, the counts are invalid.
+
+    Each sum is stored in two parts (limbs), of which the lower has LIMB_BITS bits. Neither backend
+    therefore rounds or wraps around, and the order of the trials does not matter.
     """
 
     def __init__(
         self, columns: int, censored: int, weights: array[uint64], counts: array[int32]
     ) -> None:
-        """`counts` holds HISTOGRAM_BINS zeros for each series, most of which are never touched.
-        `weights` is one number a column for `add`."""
+        """Start with empty histograms.
+
+        `counts` must hold HISTOGRAM_BINS zeros for each series, most of which are never touched.
+        `weights` holds one weight per column, for the weighted sums that `add` computes.
+        """
         self.columns = columns
         self.censored = censored
         self.weights = weights
@@ -37,7 +43,8 @@ class HistogramBuilder:
         self.overflowed = 0
         self.lowest = 0  # see `find_range` and `find_keys`
         self.highest = 0
-        # The bins of a column that may be in use, so that the others need not be read or cleared.
+        # The range of bins that each column may have used. Bins outside this range need not be read
+        # or cleared.
         self.first_bin = integers([HISTOGRAM_BINS] * columns)
         self.last_bin = integers([-1] * columns)
         self.minimum = integers([HISTOGRAM_VALUE_END] * (2 * columns))
@@ -45,7 +52,7 @@ class HistogramBuilder:
         self.sums = integers(20 * columns)
 
     def clear(self) -> None:
-        """Start again with no trials."""
+        """Reset the histograms to zero trials."""
         for series in range(2 * self.columns):
             for shared in range(2):
                 self.find_keys(series, shared)
@@ -66,8 +73,8 @@ class HistogramBuilder:
     ) -> None:
         """Count trials start .. end - 1; column c of trial i is `values[c * stride + i]`.
 
-        Writes to `sums[i]` the sum of trial i's values, each times its column's weight, modulo
-        2**64: digests are made of these.
+        This method also sets `sums[i]` to the weighted sum of the values of trial i, modulo 2**64.
+        Each value is multiplied by the weight of its column. Digests are computed from these sums.
         """
         if self.trials + (end - start) > HISTOGRAM_TRIALS_MAX:
             self.overflowed = 1
@@ -82,12 +89,12 @@ class HistogramBuilder:
     def add_block(
         self, values: array[int], stride: int, start: int, end: int, sums: array[uint64]
     ) -> None:
-        """`add` for at most HISTOGRAM_BLOCK trials."""
+        """Count at most HISTOGRAM_BLOCK trials, with the same arguments as `add`."""
         self.find_range(values, self.censored * stride + start, end - start)
         any_censored = self.lowest != 0 or self.highest != 0
         for i in range(start, end):
             sums[i] = 0
-        shared: uint64 = 0  # the weighted sum of the columns that are constant, as many are
+        shared: uint64 = 0  # the weighted sum of the constant columns, which are common
         for column in range(self.columns):
             base = column * stride
             self.find_range(values, base + start, end - start)
@@ -119,7 +126,7 @@ class HistogramBuilder:
             sums[i] = (sums[i] + shared) & MASK_64
 
     def fold(self, sums: array[uint64], count: int, weight: uint64) -> int:
-        """Replace `count` sums by the numbers that `block_digest` hashes; return how many."""
+        """Fold `count` sums into the numbers that `block_digest` hashes. Return their number."""
         size = (count + FOLD_SIZE - 1) // FOLD_SIZE
         for i in range(size):
             number: uint64 = 0
@@ -129,7 +136,7 @@ class HistogramBuilder:
         return size
 
     def find_range(self, values: array[int], start: int, size: int) -> None:
-        """Set `lowest` and `highest` to the range of `size` values from `start` on."""
+        """Set `lowest` and `highest` to the minimum and maximum of `size` values from `start`."""
         lows = every(values[start])
         highs = lows
         for step in range(size // WIDTH):
@@ -148,7 +155,8 @@ class HistogramBuilder:
     def count_few(self, series: int, values: array[int], start: int, size: int) -> None:
         """Count `size` values from `lowest` to `highest`, each of which has a bin of its own.
 
-        For a few distinct values, comparing vectors is faster than raising one count after another.
+        If there are only a few distinct values, comparing vectors is faster than incrementing one
+        count at a time.
         """
         left = size
         for value in range(self.lowest, self.highest):
@@ -167,7 +175,7 @@ class HistogramBuilder:
     def count(
         self, series: int, any_censored: int, values: array[int], stride: int, start: int, end: int
     ) -> None:
-        """Count the values of a series, whose trials are all that ended, or all censored ones."""
+        """Count the values of one series, which covers either completed or censored trials."""
         base = series // 2 * stride
         flags = self.censored * stride
         first_bin = series * HISTOGRAM_BINS
@@ -202,7 +210,7 @@ class HistogramBuilder:
     def count_long(
         self, series: int, values: array[int], stride: int, start: int, end: int
     ) -> None:
-        """`count` for a block with values from LONG_VALUE on, such as times in trials of years."""
+        """Count like `count`, for values that reach LONG_VALUE, as in trials that last years."""
         base = series // 2 * stride
         flags = self.censored * stride
         first_bin = series * HISTOGRAM_BINS
@@ -216,7 +224,7 @@ class HistogramBuilder:
                 self.maximum[series] = max(value, self.maximum[series])
                 low = value & ((1 << LIMB_BITS) - 1)
                 high = value >> LIMB_BITS
-                # The square of `high` has up to 70 bits, so its upper part has a sum of its own.
+                # The square of `high` needs up to 70 bits, so its upper part is summed separately.
                 middle = high & ((1 << TOP_SHIFT) - 1)
                 top = high >> TOP_SHIFT
                 self.add_limbs(10 * series, value)
@@ -226,19 +234,23 @@ class HistogramBuilder:
                 self.add_limbs(10 * series + 8, top * top)
 
     def bin_of(self, value: int) -> int:
-        """The bin of a value; a larger value is never in an earlier bin."""
+        """Return the bin of a value. A larger value never falls in an earlier bin."""
         if value < EXACT_END:
             return value + 1 if value >= 0 else 0
         shift = bit_length(value) - 11
         return 1 + shift * OCTAVE_BINS + (value >> shift)
 
     def add_limbs(self, i: int, amount: int) -> None:
-        """Add to a sum. Its lower limb grows by less than 2**25, HISTOGRAM_TRIALS_MAX times."""
+        """Add `amount` to the sum whose two limbs begin at index `i`.
+
+        The lower limb cannot overflow, because it grows by less than 2**25 at most
+        HISTOGRAM_TRIALS_MAX times.
+        """
         self.sums[i] += amount & ((1 << LIMB_BITS) - 1)
         self.sums[i + 1] += amount >> LIMB_BITS
 
     def read_bins(self, keys: array[int], counts: array[int], at: int, offset: int) -> int:
-        """Write the keys of the bins in use and their counts, from `at` on; return where they end.
+        """Write the keys and counts of the non-empty bins at `at`, and return the end position.
 
         A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys ascend. Both arrays must
         have room for one more entry than there are bins in use.
@@ -247,7 +259,7 @@ class HistogramBuilder:
             for shared in range(2):
                 self.find_keys(series, shared)
                 for key in range(self.lowest, self.highest + 1):
-                    # Writing empty bins, too, is faster than a branch that cannot be predicted.
+                    # Write empty bins as well, because that is faster than an unpredictable branch.
                     count = self.counts[key]
                     keys[at] = offset + key
                     counts[at] = count
@@ -257,7 +269,8 @@ class HistogramBuilder:
     def find_keys(self, series: int, shared: int) -> None:
         """Set `lowest` and `highest` to the keys of the first and last bin that may be in use.
 
-        These are either `shared` bins of the series, or bins of single values.
+        If `shared` is 1, the range covers the bins of the series that hold several values each.
+        Otherwise it covers the bins that hold a single value.
         """
         base = series * HISTOGRAM_BINS
         if shared:
@@ -268,11 +281,13 @@ class HistogramBuilder:
             self.highest = base + min(self.last_bin[series // 2], EXACT_END)
 
     def read_sums(self, sums: array[int], at: int, offset: int) -> int:
-        """Write 13 numbers for each series with large values, from `at` on; return where they end.
+        """Write 13 numbers at `at` for each series with large values. Return the end position.
 
-        They are `offset` + the series, its minimum and maximum large value, and the limbs (low,
-        high) of five sums: of the values, and of low * low, low * high and high * high of their
-        limbs. The last sum is the part of the one before that is a multiple of 2**(2 * TOP_SHIFT).
+        The first three numbers are `offset` plus the series number, the smallest large value, and
+        the largest value. The other ten are the two limbs (low, high) of five sums. The first sum
+        is the sum of the values. The next three are the sums of low * low, low * high and high *
+        high, where low and high are the limbs of each value. The fifth sum holds the part of high *
+        high that is counted separately, in units of 2**(2 * TOP_SHIFT).
         """
         for series in range(2 * self.columns):
             if self.maximum[series] > 0:

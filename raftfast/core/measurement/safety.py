@@ -2,11 +2,13 @@
 
 The checks compare the role, term and vote of a server before and after each handler. They count
 votes where they are cast, not where they are received, which reveals a candidate that counts
-wrongly. Terms and votes: Ongaro and Ousterhout 2014, figure 2; election safety: figure 3.
+wrongly. The rules for terms and votes are from figure 2 of Ongaro and Ousterhout 2014, and election
+safety is from figure 3.
 
 A server that restarts without its term and vote violates Raft: its term goes back, and it can vote
-twice in a term. Both are reported, and so is a second leader that results from them, even if the
-scenario asks for this loss of state: its purpose is to show the consequences.
+twice in a term. Both violations are reported, and so is a second leader that results from them.
+They are reported even if the scenario asks for the loss of state, because the purpose of such a
+scenario is to show the consequences.
 """
 
 from __future__ import annotations
@@ -19,19 +21,24 @@ from ..primitives.functions import *
 
 
 class Safety:
-    """The invariants, and the last known role, term and vote of every server.
+    """Checks the invariants against the last known role, term and vote of every server.
 
-    `violations` counts violations, and `broken` holds the violated invariants (bits). A leader or a
-    kept vote in the term `terms` or above sets `overflowed`.
+    The argument `voters` is 1 for each server that may vote. A leader or a recorded vote whose term
+    is `terms` or higher sets `overflowed`.
 
-    - `vote_count[i]` counts the votes cast for server i in the term `vote_term[i]`.
-    - `leader_of_term[term]` is the id of the leader plus 1, or 0.
-    - `close_check_limit`: a leader needs a closer check if twice its votes do not exceed this.
-
-    `voters` is 1 for the servers that vote. If some do not, or servers can lose their vote and so
-    vote twice (`loses_state`), `keeps_votes` is 1. Two more arrays then hold the votes of every
-    term, at term * nodes + server: `votes_cast` is the id that the server voted for last plus 1,
-    `votes_received` the number of votes that the server got from voters.
+    Attributes:
+        violations: The number of violations in this trial.
+        broken: A bit mask of the violated invariants.
+        vote_count: For each server i, the number of votes cast for it in the term `vote_term[i]`.
+        leader_of_term: For each term, the id of its leader plus 1, or 0 if it had no leader.
+        close_check_limit: A new leader gets a closer check if twice its number of votes does not
+            exceed this limit.
+        keeps_votes: 1 if the votes of every term are recorded. The record is needed if some servers
+            may not vote, or if servers can lose their vote and then vote again (`loses_state`).
+        votes_cast: The id plus 1 of the candidate that a server last voted for in a term, at index
+            term * nodes + server.
+        votes_received: The number of votes that a server received from voters in a term, at index
+            term * nodes + server.
     """
 
     def __init__(self, voters: list[int], loses_state: int, terms: int) -> None:
@@ -41,7 +48,8 @@ class Safety:
         self.voters = sum(voters)
         self.terms = terms
         self.keeps_votes = int(loses_state or self.voters < nodes)
-        # `vote_count` includes votes of servers that do not vote: check every leader closely.
+        # If votes are recorded, check every leader closely, because `vote_count` also includes
+        # votes from servers that are not voters.
         self.close_check_limit = 2 * nodes if self.keeps_votes else nodes
         self.highest_term = 0
         self.role = [0] * SERVERS_SIZE
@@ -66,7 +74,7 @@ class Safety:
         self.highest_term = 0
 
     def start_votes(self) -> None:
-        """Start a trial that keeps votes, with those that the servers cast before it."""
+        """Start the record of votes for a trial, with the votes that were cast before the trial."""
         for i in range((self.last_vote_term + 1) * self.nodes):
             self.votes_cast[i] = 0
             self.votes_received[i] = 0
@@ -99,7 +107,8 @@ class Safety:
     def check_change(self, server: int, term: int, voted_for: int) -> None:
         """Check a new term or vote: terms only rise, and a server votes once in a term.
 
-        Must be called only if one of them has changed, else it reports a second vote.
+        Call this method only if the term or the vote has changed. Otherwise it wrongly reports a
+        second vote.
         """
         old_term = self.term[server]
         old_vote = self.voted_for[server]
@@ -123,9 +132,9 @@ class Safety:
         self.vote_count[candidate] = votes
 
     def check_vote(self, server: int, term: int, voted_for: int) -> None:
-        """Report a second vote in a term if the server has lost its first one.
+        """Report a second vote in one term by a server that has forgotten its first vote.
 
-        Must be called before `check_change`, and only if votes are kept.
+        Call this method before `check_change`, and only if `keeps_votes` is 1.
         """
         has_voted = term == self.term[server] and self.voted_for[server] != NONE
         # If the server remembers its first vote, `check_change` reports the second.
@@ -133,9 +142,9 @@ class Safety:
             self.report(UNSAFE_VOTED_TWICE)
 
     def record_vote(self, server: int, term: int, voted_for: int) -> int:
-        """Keep a vote, and return whether the server's last vote in this term was for another.
+        """Record a vote. Return whether the server voted for another candidate in this term.
 
-        Repeating the last vote changes nothing: the candidate does not get a second one.
+        Repeating the previous vote changes nothing, so the candidate does not get a second vote.
         """
         if voted_for == NONE:
             return 0
@@ -156,8 +165,8 @@ class Safety:
     def check_leader(self, server: int, term: int, votes_granted: int) -> int:
         """Check a new leader, and return 1 if it is the first of its term, else 0.
 
-        It must be the only leader of the term. A majority of the voters must have voted for it, and
-        it must have counted a majority itself (`votes_granted`).
+        The server must be the only leader of the term. A majority of the voters must have voted for
+        it, and its own count (`votes_granted`) must also be a majority.
         """
         if term >= self.terms:
             self.overflowed = 1

@@ -9,20 +9,21 @@ from ..world.network import Network
 
 
 class Stop:
-    """The stop rule of a scenario, and how far a trial is from meeting it.
+    """The stop rule of a scenario, and the progress of a trial towards meeting it.
 
     - STOP_ON_LEADER ends a trial when the first leader is elected.
-    - STOP_ON_FOLLOWED ends it when all servers that the new leader could reach follow it.
-    - STOP_ON_STABLE ends it when a leader has stayed for `stable_ns`.
-    - STOP_ON_DURATION ends it after `duration_ns`. The winner is the first leader.
+    - STOP_ON_FOLLOWED ends a trial when all servers that the new leader could reach follow that
+      leader.
+    - STOP_ON_STABLE ends a trial when a server has remained leader for `stable_ns`.
+    - STOP_ON_DURATION ends a trial after `duration_ns`. The winner is the first leader.
 
-    A trial that reaches `limit_ns` before that, or that had no leader at all, is censored: it has
-    no winner.
+    A trial is censored, and has no winner, if it reaches `limit_ns` before it meets its stop rule
+    or if it never had a leader.
 
     The event loop stops before the first event at or after `until` (ns). `ended` is 1 once the
-    trial has ended, at `at_ns`. Only a leader with a higher term than all leaders before it counts.
-    If servers can lose their term (`loses_state`), that rule starts afresh whenever the current
-    leader steps down.
+    trial has ended, at `at_ns`. A new leader counts only if its term is higher than the terms of
+    all earlier leaders. If servers can lose their term (`loses_state`), the earlier terms are
+    forgotten whenever the current leader steps down.
     """
 
     def __init__(self, network: Network, config: EngineConfig) -> None:
@@ -79,9 +80,9 @@ class Stop:
                 self.until = min(at + self.stable_ns, self.limit_ns)
 
     def await_followers(self, at: int) -> None:
-        """Wait until all servers that the leader can reach now follow it, learners included.
+        """Start waiting until all servers that the leader can reach, including learners, follow.
 
-        If it can reach no server, the trial ends at once.
+        If the leader can reach no server, the trial ends at once.
         """
         self.followers_awaited = 0
         for i in range(self.nodes):
@@ -116,7 +117,7 @@ class Stop:
                 self.leader_term = NO_TERM
 
     def finish(self) -> None:
-        """End the trial at `until`, as its stop rule says, or as censored.
+        """End the trial at `until`. The trial is censored unless it has met its stop rule.
 
         Does nothing if the trial has already ended.
         """
@@ -133,7 +134,7 @@ class Stop:
     def end(self, winner: int, election_ns: int, at: int) -> None:
         """End the trial at `at` (ns) with a winner that was elected at `election_ns`.
 
-        If the trial is censored, these are NONE and -1.
+        For a censored trial, `winner` is NONE and `election_ns` is -1.
         """
         self.winner = winner
         self.election_ns = election_ns

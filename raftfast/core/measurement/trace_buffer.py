@@ -1,4 +1,4 @@
-"""The trace of one trial, as rows of integers. `traces/events.py` reads them."""
+"""The trace of one trial, as rows of integers. `runs/traces/events.py` decodes the rows."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..primitives.functions import *
 class TraceBuffer:
     """Rows of eight integers: at_ns, event, server, peer, kind, term, payload, arrival_ns.
 
-    `event` is one of the TRACE_ constants. Some events use the columns in their own way:
+    `event` is one of the TRACE_ constants. Some events give the columns a special meaning:
 
     - TRACE_SENT: `arrival_ns` is when the message will arrive.
     - TRACE_RECEIVED: `arrival_ns` is the length of the receiver's log.
@@ -21,9 +21,9 @@ class TraceBuffer:
       heartbeat.
     - TRACE_WRITE: `arrival_ns` is when the write is done.
     - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires.
-    - TRACE_LINKS: `kind` is the fault, FAULT_PARTITION or a higher number, or its negative if the
-      fault ends. `server`, `peer` and `payload` are `who`, `to` and `amount` of its row in
-      faults.py.
+    - TRACE_LINKS: `kind` is the kind of link fault (FAULT_PARTITION or higher), negated if the
+      fault ends. `server`, `peer` and `payload` are the fault's `who`, `to` and `amount` (see
+      world/faults.py).
 
     Callers must check `enabled` before they record anything.
     """
@@ -33,7 +33,7 @@ class TraceBuffer:
         self.nodes = nodes
         self.capacity = capacity
         self.rows = integers(8 * capacity)
-        self.expiry = integers(nodes)  # of the election timer in the last TRACE_TIMER
+        self.expiry = integers(nodes)  # the expiry time in each server's last TRACE_TIMER row
         self.clear()
 
     def clear(self) -> None:
@@ -75,14 +75,17 @@ class TraceBuffer:
         self.rows[i + 7] = arrival
 
     def record_timer(self, at: int, server: int, expiry: int) -> None:
-        """Add a row if the election timer of `server` was set anew; NEVER is a stopped one."""
+        """Add a row if the election timer of `server` has a new expiry time other than NEVER."""
         if expiry != self.expiry[server]:
             self.expiry[server] = expiry
             if expiry != NEVER:
                 self.record(at, TRACE_TIMER, server, NONE, 0, 0, 0, expiry)
 
     def record_message(self, at: int, event: int, packet: int, term: int, arrival: int) -> None:
-        """Add a row for a message. `server` is its receiver for TRACE_RECEIVED, else its sender."""
+        """Add a row for a message.
+
+        The column `server` holds the receiver for TRACE_RECEIVED, and the sender for other events.
+        """
         server = sender_of(packet)
         peer = receiver_of(packet)
         if event == TRACE_RECEIVED:

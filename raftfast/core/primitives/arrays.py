@@ -1,4 +1,4 @@
-"""The arrays of the simulator's classes. The build compiles these functions, too."""
+"""Functions that allocate the simulator's arrays. The build also compiles these functions."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from collections.abc import Iterable
 
 
 def integers(content: int | Iterable[int]) -> array[int]:
-    """An array of so many zeros, or of these integers."""
+    """Return an array of 64-bit integers. An integer argument gives that many zeros."""
     return array("q", bytes(8 * content) if isinstance(content, int) else content)
 
 
 def floats(content: int | Iterable[float]) -> array[float]:
-    """An array of so many zeros, or of these numbers."""
+    """Return an array of doubles. An integer argument gives that many zeros."""
     return array("d", bytes(8 * content) if isinstance(content, int) else content)

@@ -1,7 +1,9 @@
-"""Functions that are one machine instruction or two in C: `_compiled/functions.pxd` has them again.
+"""Small functions that `_compiled/functions.pxd` implements again in C.
 
-A packet is what the event queue delivers, in one integer: its kind (4 bits), sender and receiver
-(10 bits each), and a payload above them.
+In C, most of them take only one or two machine instructions.
+
+A packet is an item of the event queue, encoded in one integer. From the lowest bits upwards, it
+consists of its kind (4 bits), its sender and receiver (10 bits each), and a payload.
 """
 
 from __future__ import annotations
@@ -18,48 +20,51 @@ Method = TypeVar("Method", bound=Callable[..., object])
 byte = int
 int32 = int
 uint64 = int
-"""Annotations of integers that have 8, 32 or 64 bits in C. Only `int32` and `int` have a sign."""
+"""Type annotations for integers of 8, 32 and 64 bits in C. Only `int32` and `int` are signed."""
 
 to_int = int
-"""The integer part of a float that is not negative."""
+"""Return the integer part of a non-negative float."""
 
 unlikely = bool
-"""A condition that is rarely true, so that the compiler optimises for the other case."""
+"""Mark a condition as rarely true, so that the compiler optimises for the other case."""
 
 bit_length = int.bit_length
 
 nogil = nullcontext()
-"""In a block `with nogil:`, C code lets other threads run."""
+"""A context manager in whose block the compiled code releases the GIL, so other threads can run."""
 
 gil = nullcontext()
-"""A method that is one block `with gil:` can use Python objects, although C code calls it."""
+"""A context manager that lets a method use Python objects even though C code calls the method.
+
+The whole body of the method must be a single `with gil:` block.
+"""
 
 
 def inline(method: Method) -> Method:
-    """Mark a method that most events need: C code has it wherever it is called."""
+    """Mark a method that most events need, so that the C compiler inlines every call of it."""
     return method
 
 
 def bit_of(server: int) -> int:
-    """The bit of a server in its word of a set of servers, 64 to a word."""
+    """Return the bit for `server` within its word of a bit set, which has 64 servers per word."""
     return 1 << (server & 63)
 
 
 def fold_product(x: int, y: int) -> int:
-    """The upper 64 bits of a product of two 64-bit numbers, exclusive or the lower ones."""
+    """Return the XOR of the upper and lower halves of the 128-bit product of `x` and `y`."""
     product = x * y
     return (product >> 64) ^ (product & MASK_64)
 
 
 def strategy_function(address: int) -> Callable[..., int]:
-    """The C function of a timeout strategy, from its address."""
+    """Return the C function of a timeout strategy, given its address."""
     import ctypes
 
     return ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)(address)
 
 
 def power(x: float, y: float) -> float:
-    """`pow` of C: an infinite number after an overflow, and nan if the result is not real."""
+    """Return `x` to the power of `y` as C does: infinity on overflow, and nan if it is not real."""
     try:
         return math.pow(x, y)
     except OverflowError:
@@ -69,50 +74,50 @@ def power(x: float, y: float) -> float:
 
 
 def random_key(purpose: int, part: int) -> int:
-    """The key of a random number: its purpose, and a server, a link or another part below 2**24."""
+    """Return the key of a random number. `part`, such as a server or a link, is below 2**24."""
     return (purpose << 24) + part
 
 
 def make_packet(kind: int, sender: int, receiver: int, payload: int) -> int:
-    """A packet. One that is still to be addressed has receiver 0: see `with_receiver`."""
+    """Return a packet. To add the receiver later, pass 0 and then call `with_receiver`."""
     return kind + (sender << 4) + (receiver << 14) + (payload << 24)
 
 
 def with_receiver(packet: int, receiver: int) -> int:
-    """The same packet, addressed."""
+    """Return `packet`, whose receiver must be 0, addressed to `receiver`."""
     return packet + (receiver << 14)
 
 
 def kind_of(packet: int) -> int:
-    """What it is: PACKET_VOTE_REQUEST, for instance."""
+    """Return the kind of a packet, such as PACKET_VOTE_REQUEST."""
     return packet & 15
 
 
 def sender_of(packet: int) -> int:
-    """The id of the server that sent it."""
+    """Return the id of the server that sent a packet."""
     return (packet >> 4) & 1023
 
 
 def receiver_of(packet: int) -> int:
-    """The id of the server that it is for."""
+    """Return the id of the server that a packet is addressed to."""
     return (packet >> 14) & 1023
 
 
 def payload_of(packet: int) -> int:
-    """The content of a message besides its term, or the number of a timer or fault."""
+    """Return a packet's payload: a message's content besides its term, or a timer or fault id."""
     return (packet >> 24) & PAYLOAD_MAX
 
 
 def link_of(packet: int) -> int:
-    """Its sender and receiver, as one number."""
+    """Return the sender and the receiver of a packet, combined into one number."""
     return (packet >> 4) & 0xFFFFF
 
 
 def link_key(packet: int) -> int:
-    """The part of a random number's key that tells messages of other kinds or links apart."""
+    """Return the part of a random number's key that identifies a message's kind and link."""
     return packet & 0xFFFFF7
 
 
 def sender_key(packet: int) -> int:
-    """The same without the receiver, below 16 * SERVERS_SIZE."""
+    """Return a number below 16 * SERVERS_SIZE that identifies a message's kind and sender."""
     return packet & 0x3FF7

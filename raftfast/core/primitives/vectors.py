@@ -2,11 +2,12 @@
 
 Each trial has one *lane* of a vector. In Python, and on the portable path in C, a vector has a
 single lane and is a plain number. With AVX2 or AVX-512, the same code works on four or eight lanes
-at once: `_compiled/vectors.h` has these functions again, in C.
+at once: `_compiled/vectors.h` implements these functions in C.
 
 Operators work lane by lane, and a plain number counts as the same number in every lane. A
-comparison gives a `Mask`. As lanes may disagree, a mask cannot decide an `if`: it can only be
-combined with `&` and `|`, or be passed to one of the functions below.
+comparison gives a `Mask`. Because a mask can be true in some lanes and false in others, it cannot
+be the condition of an `if`. A mask can only be combined with `&` and `|`, or be passed to one of
+the functions below.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ Floats = float
 """A vector of doubles."""
 
 Mask = int
-"""A vector of conditions."""
+"""A vector of booleans."""
 
 every = int
 """Return a vector that has the same integer in every lane."""
 
 negated = not_
-"""Return the opposite of a mask."""
+"""Return the logical negation of a mask."""
 
 ones = int
 """Return 1 in the lanes in which a mask holds, and 0 in the others."""
@@ -54,22 +55,22 @@ load_lanes = getitem
 """`load_lanes(values, at)` returns a vector of `values[at]` and the values after it."""
 
 store_lanes = setitem
-"""`store_lanes(values, at, vector)` writes a vector to `values[at]` and the places after it."""
+"""`store_lanes(values, at, vector)` writes a vector to `values[at]` and the following elements."""
 
 gather = getitem
-"""`gather(values, places)` returns `values[place]` for the place in each lane."""
+"""`gather(values, places)` returns a vector of the elements whose indexes are in `places`."""
 
 scatter = setitem
-"""`scatter(values, places, vector)` writes each lane of a vector to its place."""
+"""`scatter(values, places, vector)` writes each lane of a vector to its index in `values`."""
 
 to_signed = int
-"""Return `Words` below 2**63 as `Ints`."""
+"""Convert `Words`, which must be below 2**63, to `Ints`."""
 
 to_floats = float
-"""Return `Ints` from 0 to 2**53 as `Floats`."""
+"""Convert `Ints`, which must be between 0 and 2**53, to `Floats`."""
 
 to_ints = int
-"""Return the integer parts of `Floats` from 0 to 2**51."""
+"""Return the integer parts of `Floats`, which must be between 0 and 2**51."""
 
 square_roots = math.sqrt
 """Return the square root of each lane."""
@@ -94,7 +95,7 @@ def word_of(vector: Words, lane: int) -> int:
 
 
 def server_keys(purpose: int, parts: Ints) -> Ints:
-    """Return `functions.random_key` for the server, or other part of a key, in each lane."""
+    """Return `functions.random_key(purpose, part)` for the part, usually a server, in each lane."""
     return (purpose << 24) + parts
 
 
@@ -119,7 +120,7 @@ def quotients(dividends: Ints, divisor: int) -> Ints:
 
 
 def clamped(x: Floats, low: float, high: float) -> Floats:
-    """Return the number from `low` to `high` that is nearest to each lane."""
+    """Return each lane of `x`, limited to the range from `low` to `high`."""
     return min(max(x, low), high)
 
 

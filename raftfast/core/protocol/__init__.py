@@ -1,1 +1,1 @@
-"""What a server does: the state machine of Raft and its timers."""
+"""The behaviour of a server: the Raft state machine and its timers."""

@@ -1,7 +1,8 @@
 """Conditions that keep a server from campaigning when its timer expires.
 
-These are the backoff after lost elections, a priority that is too low, and the roles that never
-campaign: witnesses and learners. `Ensemble.on_timeout` asks `Backoff.should_campaign` first.
+A server may be backing off after lost elections, its priority may be too low, or it may be a
+witness or learner, which never campaign. `Ensemble.on_timeout` calls `Backoff.should_campaign`
+before it starts a campaign.
 """
 
 from __future__ import annotations
@@ -15,22 +16,26 @@ from .timeouts import Timeouts
 
 
 class Backoff:
-    """The elections that each server lost in a row, and the priority that it needs to campaign.
+    """Tracks each server's consecutive lost elections and the priority it needs to campaign.
 
-    `kind` is 0, or what counts as a lost election and what follows from it:
+    `kind` selects what counts as a lost election and what the consequence is. It is 0 for no
+    backoff, or one of these constants:
 
-    - BACKOFF_REJECTIONS: a candidacy that timed out with quorum - 1 refusals; the candidate's
-      timeout becomes `factor` times as long
-    - BACKOFF_FAILURES: any candidacy that timed out, with the same result
-    - BACKOFF_LOST_ELECTIONS: the same, but `step` is added to the timeout (ns or ticks)
-    - BACKOFF_KAFKA_2024: the same, or too many refusals to win; the server waits before its next
-      candidacy, in steps of `step_ns` and at most `wait_max_ns`
+    - BACKOFF_REJECTIONS: A candidacy is lost if it times out with at least quorum - 1 refusals. The
+      candidate's timeout is then multiplied by `factor`.
+    - BACKOFF_FAILURES: Every candidacy that times out is lost. The candidate's timeout is then
+      multiplied by `factor`.
+    - BACKOFF_LOST_ELECTIONS: Every candidacy that times out is lost. The candidate's timeout then
+      grows by `step` (ns or ticks).
+    - BACKOFF_KAFKA_2024: A candidacy is lost if it times out or gets too many refusals to win.
+      Before its next candidacy, the server waits for a multiple of `step_ns`, but at most for
+      `wait_max_ns`.
 
-    `decay` is 0, or a PRIORITY_DECAY constant: how the priority needed falls
-    (`lower_target_priority`).
+    `decay` is a PRIORITY_DECAY constant that selects how the required priority decreases
+    (`lower_target_priority`), or 0 if priorities do not restrict campaigns.
 
-    A server that a longer log has refused waits `outdated_wait_ns` longer for its next campaign
-    (openraft, `smaller_log_timeout`).
+    If a voter with a longer log refuses a candidate, the candidate delays its next campaign by
+    `outdated_wait_ns` (openraft, `smaller_log_timeout`).
     """
 
     def __init__(
@@ -49,13 +54,14 @@ class Backoff:
         self.wait_max_ns = settings.wait_max_ns
         self.top_priority = settings.top_priority
         self.lost_elections = integers(nodes)
-        self.backing_off = integers(nodes)  # 1 during a wait of `start_backoff`
-        self.backoff_count = integers(nodes)  # such waits in this trial
-        self.target_priority = integers(nodes)  # needed to campaign
+        self.backing_off = integers(nodes)  # 1 during a wait that `start_backoff` began
+        self.backoff_count = integers(nodes)  # the number of backoff waits in this trial
+        self.target_priority = integers(nodes)  # the priority needed to campaign
         self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
         self.passive = integers(settings.passive)  # 1 for witnesses and learners
         self.outdated_wait_ns = settings.outdated_wait_ns if logs_can_differ else 0
-        self.is_outdated = integers(nodes)  # 1 from such a refusal until the wait begins
+        # 1 from a refusal by a voter with a longer log until the extra wait begins.
+        self.is_outdated = integers(nodes)
         has_rule = self.kind > 0 or self.decay > 0 or self.outdated_wait_ns > 0
         self.enabled = int(has_rule or max(settings.passive) > 0)
 
@@ -71,19 +77,20 @@ class Backoff:
             self.timeouts.set_backoff(i, 1.0, 0)
 
     def should_campaign(self, server: int, now: int) -> int:
-        """Return whether `server` acts on its expired timer. If not, the timer runs again."""
+        """Return whether `server` may act on its expired timer. If not, restart the timer."""
         role = self.raft.role[server]
         if role == ROLE_LEADER:
             return 1
         if self.must_wait(server, now):
             return 0
 
-        # A pre-candidate has not lost an election: it did not start one.
+        # A pre-candidate cannot have lost an election, because it has not started one.
         if self.kind and role == ROLE_CANDIDATE:
             if self.backing_off[server]:
                 self.backing_off[server] = 0
                 return 1
-            # Raft Refloated: a loss takes as many refusals as the votes needed from others.
+            # In "Raft Refloated", an election is lost if the candidate gets as many refusals as it
+            # needs votes from other servers.
             if (
                 self.kind != BACKOFF_REJECTIONS
                 or self.raft.votes_refused[server] >= self.raft.quorum - 1
@@ -104,9 +111,9 @@ class Backoff:
         return 1
 
     def must_wait(self, server: int, now: int) -> int:
-        """Return whether `server` is passive or outdated, and if so, restart its timer."""
+        """Return whether `server` is passive or has an outdated log. If so, restart its timer."""
         if self.passive[server]:
-            # A witness has no data to lead with, and a learner is not a voter.
+            # A witness cannot lead because it stores no data, and a learner is not a voter.
             self.skip_campaign(server, now)
             return 1
         if self.is_outdated[server]:
@@ -123,7 +130,8 @@ class Backoff:
     def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
         """Update the backoff after a handler of `server` reported `timer_events`.
 
-        The count of lost elections ends when the server wins, steps down or hears from a leader.
+        The count of lost elections is reset when the server wins, steps down or hears from a
+        leader.
         """
         if timer_events & ON_LOG_OUTDATED:
             self.is_outdated[server] = 1
@@ -152,7 +160,8 @@ class Backoff:
     def count_loss(self, server: int) -> None:
         """Count a lost election and lengthen the server's timeouts as a candidate.
 
-        BACKOFF_KAFKA_2024 has a wait of its own instead: see `start_backoff`.
+        BACKOFF_KAFKA_2024 leaves the timeouts unchanged, and adds a separate wait in
+        `start_backoff`.
         """
         self.lost_elections[server] += 1
         if self.kind == BACKOFF_LOST_ELECTIONS:
@@ -161,7 +170,7 @@ class Backoff:
             )
         elif self.kind == BACKOFF_REJECTIONS or self.kind == BACKOFF_FAILURES:
             scale = self.timeouts.scale[server]
-            # Bounded, as it would become infinite in a long trial without a quorum.
+            # Limit the scale, which would become infinite in a long trial without a quorum.
             self.timeouts.set_backoff(server, scale * self.factor if scale < 1e9 else scale, 0)
 
     def capped_product(self, count: int, step: int) -> int:

@@ -1,4 +1,4 @@
-"""Timeouts that come from a formula, a Python class or a C function, and what these can know."""
+"""Timeouts computed by a formula, a Python class or a C function, and the inputs they receive."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ from .raft import RaftServers
 
 
 class CustomTimeouts:
-    """Asks a custom strategy for timeouts. `kind` is 0 without one.
+    """Obtains timeouts from a custom strategy. `kind` is 0 if the scenario has none.
 
-    `raftfast.callbacks.Draw` describes the inputs of a strategy. They are the first registers of a
-    frame (formula.py), also for strategies that are not formulas.
+    `raftfast.callbacks.Draw` describes the inputs of a strategy. The inputs are stored in the first
+    registers of a frame (formula.py), even if the strategy is not a formula.
 
-    The first invalid timeout sets `failed`, which ends the trial with an error. `invalid_ms` is
-    then that timeout, and `invalid_frame` is where its inputs begin in `registers`.
+    The first invalid timeout sets `failed`, which ends the trial with an error. `invalid_ms` then
+    holds the invalid timeout, and `invalid_frame` is the index in `registers` at which its inputs
+    begin.
     """
 
     def __init__(self, raft: RaftServers, config: StrategyConfig, tick_ns: int) -> None:
@@ -41,8 +42,9 @@ class CustomTimeouts:
             self.callback = config.function()
             self.call: Any = self.callback.call
 
-        # Each server has a frame of registers as a follower, and another as a candidate. Most of a
-        # formula needs no new evaluation while the frame's range and lost campaigns are the same.
+        # Each server has one frame of registers as a follower and another as a candidate. Most of a
+        # formula need not be evaluated again as long as the timeout range and the number of lost
+        # campaigns stay the same.
         frames = 2 * nodes if self.kind else 0
         self.formula = Formula(config.formula, frames)
         self.registers = self.formula.registers
@@ -55,7 +57,7 @@ class CustomTimeouts:
         # The history of each server, in ns. It is kept only if `has_history`.
         self.previous = integers(nodes)
         self.campaign = integers(nodes)
-        self.campaigning_since = integers(nodes)  # or NEVER
+        self.campaigning_since = integers(nodes)  # NEVER if the server is not campaigning
         self.gap = floats(nodes)
         self.contact_at = integers(nodes)
         self.contact_term = integers(nodes)
@@ -65,7 +67,7 @@ class CustomTimeouts:
         self.trials += 1
 
     def start(self, server: int, heartbeat_ns: int, has_leader: int, now: int) -> None:
-        """Forget the history of `server`, which has booted or has heard from a leader at `now`."""
+        """Reset the history of `server`, which booted or heard from a leader at `now`."""
         self.campaign[server] = 0
         self.campaigning_since[server] = NEVER
         self.gap[server] = heartbeat_ns * 1.0
@@ -75,7 +77,8 @@ class CustomTimeouts:
     def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
         """Update the history after a handler of `server` reported `timer_events`.
 
-        A campaign includes its pre-vote. The time between two leaders is not a gap.
+        The duration of a campaign includes its pre-vote. The time between heartbeats from two
+        different leaders is not counted as a heartbeat gap.
         """
         is_campaigning = self.raft.is_campaigning(server)
         since = self.campaigning_since[server]
@@ -95,9 +98,10 @@ class CustomTimeouts:
         self, server: int, campaigning: int, lost: int, now: int, low: int, span: int, u: float,
         uniform: int,
     ) -> int:  # fmt: skip
-        """Return a timeout for the range [low, low + span).
+        """Return the strategy's timeout, given the configured range [low, low + span).
 
-        `uniform` is the timeout without a strategy. Timeouts are in ns, or in whole ticks.
+        `uniform` is the timeout that the server would use without a custom strategy. Timeouts are
+        in ns or in whole ticks.
         """
         if self.failed:
             return self.in_units(DURATION_MAX_NS)
@@ -126,7 +130,7 @@ class CustomTimeouts:
         return self.in_units(wait_ns or DURATION_MAX_NS)
 
     def ask_python(self, frame: int) -> float:
-        """Return the result of the Python callback for the inputs in a frame. It raises nothing."""
+        """Call the Python callback with the inputs in a frame. This method never raises."""
         with gil:
             first = (
                 to_int(self.registers[frame + INPUT_SERVER]),
@@ -148,14 +152,15 @@ class CustomTimeouts:
             return self.call(first, later, self.trials)  # type: ignore[no-any-return]
 
     def forget_frames(self) -> None:
-        """Forget what the frames have computed, because the ranges of timeouts have changed."""
+        """Discard the results cached in the frames, because the timeout ranges have changed."""
         for index in range(self.frames):
             self.frame_lost[index] = NONE
 
     def find_shortest(self, server: int, campaigning: int, lost: int, low: int, span: int) -> None:
         """Prepare a frame of a monotonic formula for `quick_timeout`, and set its `shortest`.
 
-        That is a time in ns below which it has no timeout, or 0 if a timeout may be invalid.
+        `shortest` is a lower bound on the frame's timeouts, in ns, or 0 if the formula may return
+        an invalid timeout.
         """
         index = 2 * server + campaigning
         self.shortest[index] = 0
@@ -167,25 +172,25 @@ class CustomTimeouts:
 
     @inline
     def quick_timeout(self, index: int, u: float, uniform: int) -> int:
-        """Return what `timeout` would, in ns, for a frame whose `shortest` is above 0."""
+        """Return the same timeout as `timeout`, in ns, if the frame's `shortest` is above 0."""
         frame = index * self.formula.frame_size
         self.describe_draw(frame, u, uniform)
         return self.whole_ns(self.formula.run(frame, self.formula.varying))
 
     def whole_ns(self, wait_ms: float) -> int:
-        """Return a timeout in ns, or 0 if it is invalid. It is rounded as `round` does."""
+        """Convert a timeout to whole ns, rounding like `round`. Return 0 if it is invalid."""
         rounded_ns = (wait_ms * MILLISECOND_NS + ROUNDER) - ROUNDER
         return to_int(rounded_ns) if 1.0 <= rounded_ns <= DURATION_MAX_NS else 0
 
     def in_units(self, wait_ns: int) -> int:
-        """Return a timeout in ns, or rounded up to whole ticks."""
+        """Convert ns to the unit of the timeouts, rounding up if that unit is ticks."""
         return (wait_ns + self.tick_ns - 1) // self.tick_ns if self.tick_ns else wait_ns
 
     # The inputs in a frame.
 
     @inline
     def prepare(self, index: int, lost: int, low: int, span: int) -> int:
-        """Write the inputs that rarely change, and return where the program must start."""
+        """Write the inputs that rarely change, and return the position to run the program from."""
         if self.frame_lost[index] == lost and self.frame_low[index] == low:
             return self.formula.varying
         self.frame_lost[index] = lost
@@ -206,7 +211,7 @@ class CustomTimeouts:
         self.registers[frame + INPUT_UNIFORM_MS] = uniform * self.unit_ns / MILLISECOND_NS
 
     def describe_history(self, frame: int, server: int, now: int) -> None:
-        """Write the time, the term, and what `server` has seen."""
+        """Write the inputs for the time, the term, and the history of `server`."""
         previous_ns = self.previous[server] * self.unit_ns
         self.registers[frame + INPUT_NOW_MS] = now / MILLISECOND_NS
         self.registers[frame + INPUT_TERM] = self.raft.term[server]

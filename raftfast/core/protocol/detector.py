@@ -11,17 +11,19 @@ from .dynatune import Dynatune
 
 
 class Detector:
-    """The last GAPS_MAX heartbeat gaps of each follower, in ns, and the timeout that they suggest.
+    """Stores each follower's last GAPS_MAX heartbeat gaps (ns), and derives a timeout from them.
 
-    The first gap is the configured heartbeat interval, so there is always one. `kind` is 0 or
+    The list of gaps is never empty, because it starts with the configured heartbeat interval.
+    `kind` is 0 for no detector, or one of these constants:
 
-    - DETECTOR_EWMA: 3 times the moving average (alpha 1/5), from 100 to 2000 ms (TigerBeetle,
-      `fault_detector.zig`)
-    - DETECTOR_PHI: the silence that a gap exceeds with a probability of 10^-8, in a normal
-      distribution with the mean of the gaps plus 3 s and their standard deviation, at least 100 ms
-      (Akka's phi accrual detector with its defaults: threshold 8, acceptable pause 3 s)
-    - DETECTOR_ATEN: 1.5 times the gap that 99 % of all gaps do not exceed (rabbitmq/aten)
-    - DETECTOR_DYNATUNE: see dynatune.py, which does all the work and has this `capacity`
+    - DETECTOR_EWMA: The timeout is 3 times the moving average of the gaps (alpha 1/5), limited to
+      the range from 100 to 2000 ms (TigerBeetle, `fault_detector.zig`).
+    - DETECTOR_PHI: The timeout is the value that a normally distributed gap exceeds with a
+      probability of 10^-8. The distribution's mean is the mean of the gaps plus 3 s. Its standard
+      deviation is that of the gaps, but at least 100 ms. This is Akka's phi accrual detector with
+      its defaults (threshold 8, acceptable pause 3 s).
+    - DETECTOR_ATEN: The timeout is 1.5 times the 99th percentile of the gaps (rabbitmq/aten).
+    - DETECTOR_DYNATUNE: The class `Dynatune` does all the work. `capacity` is passed on to it.
     """
 
     def __init__(self, nodes: int, kind: int, heartbeat_ns: int, capacity: int) -> None:
@@ -55,7 +57,7 @@ class Detector:
         self.last_heartbeat[server] = now
 
     def add_gap(self, server: int, gap: int) -> None:
-        """Add a gap, in ns, in place of the oldest one if there are GAPS_MAX."""
+        """Add a gap (ns), replacing the oldest gap if GAPS_MAX gaps are already stored."""
         self.average[server] += (gap - self.average[server]) * GAP_WEIGHT
         index = server * GAPS_MAX + self.count[server] % GAPS_MAX
         if self.count[server] >= GAPS_MAX:
@@ -68,7 +70,7 @@ class Detector:
         self.count[server] += 1
 
     def timeout(self, server: int) -> int:
-        """Return after how long a silence `server` suspects the leader, in ns."""
+        """Return how long the leader must be silent before `server` suspects it, in ns."""
         if self.kind == DETECTOR_EWMA:
             timeout = 3.0 * self.average[server]
             timeout = timeout if timeout > 1e8 else 1e8
@@ -84,12 +86,15 @@ class Detector:
         return to_int(mean + 3e9 + 5.612001244174789 * deviation)
 
     def gap_percentile(self, server: int, count: int) -> int:
-        """Return the smallest gap that more than 99 % of the last `count` gaps do not exceed."""
+        """Return the 99th percentile of the last `count` heartbeat gaps of `server`.
+
+        The result is the smallest gap that is at least as long as more than 99 % of these gaps.
+        """
         rank = (count - 1) // 100
         bound = -1
         base = server * GAPS_MAX
-        # Search for the (rank + 1)-th largest gap, from the largest down: in ten steps at most,
-        # as `count` is at most GAPS_MAX.
+        # Search downwards from the largest gap for the (rank + 1)-th largest. This takes at most
+        # ten steps, because `count` is at most GAPS_MAX.
         remaining = rank + 1
         previous = 1 << 62
         while remaining > 0:

@@ -2,35 +2,40 @@
 
 Shiozaki and Nakamura 2025, "Dynatune: Dynamic Tuning of Raft Election Parameters Using Network
 Measurement" (arXiv 2507.15154). A leader numbers its heartbeats to each follower, measures the
-round trip from the response, and reports it with the next heartbeat. A follower lists the last
-round trips and heartbeat numbers. Missing numbers are lost heartbeats. It then sets
+round trip from the response, and reports it with the next heartbeat. A follower keeps lists of the
+latest round trips and heartbeat numbers. A missing number indicates a lost heartbeat. The follower
+then sets
 
     timeout  = mean round trip + 2 standard deviations
     interval = timeout / K, K = ceil(log_p(0.001)), p = share of heartbeats lost
 
-so that at least one of K heartbeats arrives with a probability of 0.999. Its responses ask the
-leader for heartbeats at this interval.
+so that at least one of K heartbeats arrives with a probability of 0.999. The follower's responses
+ask the leader for heartbeats at this interval.
 
-The 2 and the 0.999 are from the authors' code (distsys-lab/dynatune, a fork of etcd, and its
-README), as are the lists of at most 1000 entries, and the configured values until both have 10. A
-summary of the paper says that each follower has its own interval and that an election discards the
-measurements. The full text was not available, so the rest are choices of this implementation:
+The constants 2 and 0.999 are from the authors' code (distsys-lab/dynatune, a fork of etcd, and its
+README). That code also limits the lists to 1000 entries, and uses the configured values until both
+lists have 10 entries. A summary of the paper says that each follower has its own interval and that
+an election discards the measurements. The full text was not available, so this implementation makes
+the following choices of its own:
 
 - A follower discards its measurements when its timer expires or it adopts a higher term.
-- The timeout is drawn from [timeout, 2 * timeout), as in etcd, and anew at every contact.
+- The timeout is drawn from [timeout, 2 * timeout), as in etcd. It is drawn again at every contact
+  with the leader.
 - Candidates draw from the configured range.
-- K is 1, the limit of the formula, if no heartbeat was lost.
-- The standard deviation is that of the list as a population.
+- If no heartbeat was lost, K is 1, which is the limit of the formula.
+- The standard deviation of the round trips is the population standard deviation.
 - A heartbeat counts once and in the order of its number, even if it arrives late or twice.
 - A round trip is reported once, with the first heartbeat after it was measured.
-- An interval counts from the last heartbeat to the follower; if it is over, the next one is sent at
-  once. The configured interval applies until a follower asks for one.
-- An interval is at least 1 ms, and a timeout at least K ms: without latency, both would be 0 and
-  heartbeats would never end.
+- An interval is measured from the last heartbeat that was sent to the follower. If a newly
+  requested interval has already passed, the next heartbeat is sent at once. The configured interval
+  applies until a follower requests another.
+- An interval is at least 1 ms, and a timeout at least K ms. Otherwise, on a network without
+  latency, both would be 0 and heartbeats would never end.
 - Round trips are measured by an exact clock.
-- The tuned timeout replaces the minimum timeout in leases, and twice that the maximum.
-- If a trial begins with a leader, it has already sent 1000 heartbeats to each follower, with the
-  latency and loss of the scenario.
+- In leases, the tuned timeout replaces the minimum timeout, and twice the tuned timeout replaces
+  the maximum timeout.
+- If a trial begins with a leader, that leader has already sent 1000 heartbeats to each follower,
+  with the latency and loss of the scenario.
 """
 
 from __future__ import annotations
@@ -45,11 +50,13 @@ from ..primitives.functions import *
 class Dynatune:
     """The measurements of followers, the heartbeat schedules of leaders, and message attachments.
 
-    `timeout[i]` and `interval[i]` are what follower i has tuned, in ns, or 0 before that.
+    `timeout[i]` and `interval[i]` are the tuned values of follower i, in ns, or 0 until the
+    follower has enough measurements.
 
-    A packet is one integer and has no space for measurements. It has the number of an attachment
-    instead, which is stored here, in one of `capacity` slots that are used in turn. Reading an
-    attachment whose slot was used again sets `overflowed`, and the trial has no result.
+    A packet is a single integer and has no space for measurements. The measurements are therefore
+    stored here as an attachment, and the packet carries the attachment's number. Attachments are
+    kept in a ring buffer of `capacity` slots. Reading an attachment that has been overwritten sets
+    `overflowed`, and the trial then has no result.
     """
 
     def __init__(self, nodes: int, enabled: int, heartbeat_ns: int, capacity: int) -> None:
@@ -57,8 +64,9 @@ class Dynatune:
         self.enabled = enabled
         self.heartbeat_ns = heartbeat_ns
         self.overflowed = 0
-        # Followers: the lists of round trips (as differences from the first one) and of heartbeat
-        # numbers, LIST_MAX each, with their lengths and sums.
+        # The state of followers: a list of round trips and a list of heartbeat numbers, each with
+        # room for LIST_MAX entries, and their lengths and sums. Round trips are stored as
+        # differences from the first round trip.
         slots = nodes * LIST_MAX if enabled else 1
         self.round_trips = integers(slots)
         self.sequence_numbers = integers(slots)
@@ -71,7 +79,7 @@ class Dynatune:
         self.timeout = integers(nodes)
         self.interval = integers(nodes)
 
-        # Leaders: what they know of each follower, at leader * nodes + follower.
+        # The state that a leader keeps for each follower, at index leader * nodes + follower.
         pairs = nodes * nodes if enabled else 1
         self.last_sent = integers(pairs)
         self.sent_at = integers(pairs)
@@ -79,10 +87,11 @@ class Dynatune:
         self.is_due = integers(pairs)
         self.requested_interval = integers(pairs)
         self.measured_round_trip = integers(pairs)  # not yet reported, or -1
-        self.reported_round_trip = integers(pairs)  # with the last heartbeat, or -1
+        self.reported_round_trip = integers(pairs)  # sent with the last heartbeat, or -1
 
-        # Attachments, and the content of the one read last: when the heartbeat left, its number,
-        # and the round trip reported or, in a response, the interval wanted.
+        # The attachments, and the content of the attachment that was read last. An attachment holds
+        # the time at which the heartbeat was sent, the heartbeat's number, and a value. The value
+        # is the reported round trip in a heartbeat, and the requested interval in a response.
         self.attachment_count = 0
         self.received_at = integers(nodes)
         self.received_number = 0
@@ -103,7 +112,7 @@ class Dynatune:
     def on_timer_events(self, server: int, timer_events: int) -> None:
         """Update the measurements after a handler of `server` reported `timer_events`.
 
-        The attachment of the message that it handled must have been read before.
+        Call `read_attachment` for the handled message before calling this method.
         """
         if timer_events & (
             ON_NEW_TERM
@@ -132,16 +141,17 @@ class Dynatune:
         self.interval[server] = 0
 
     def on_heartbeat(self, server: int) -> None:
-        """Add what the last heartbeat reported, and tune `server`."""
+        """Add the measurement from the last heartbeat, and tune `server`."""
         self.add_measurement(server, self.received_number, self.received_value)
         self.tune(server)
 
     def add_measurement(self, server: int, number: int, round_trip: int) -> None:
-        """Add the number of a heartbeat and the round trip it reported, in ns (-1: none)."""
+        """Add a heartbeat's number and the round trip that it reported (ns, or -1 for none)."""
         if not self.add_number(server, number) or round_trip < 0:
             return
         if self.round_trip_count[server] == 0:
-            # Squares of whole round trips would lose the digits that the deviation depends on.
+            # Store differences, because squaring the full round trips would lose the digits that
+            # the standard deviation depends on.
             self.first_round_trip[server] = round_trip
         round_trip -= self.first_round_trip[server]
 
@@ -208,15 +218,15 @@ class Dynatune:
         lost = sent - self.heartbeat_count[server]
         if lost == 0:
             return 1
-        # The ceiling. Without the 1e-9, a whole quotient would be rounded up: for p = 0.001 to 2.
+        # Round up. The 1e-9 keeps a whole quotient unchanged; without it, p = 0.001 would give 2.
         return to_int(log(ALL_LOST_ONCE_IN) / log(sent * 1.0 / lost) - 1e-9) + 1
 
     # Leaders.
 
     def reset_leader(self, server: int) -> None:
-        """Forget what `server` knew of its followers as a leader. It campaigns for a new term.
+        """Reset the leader state of `server`, which is campaigning for a new term.
 
-        If it wins, heartbeats to all followers are due at once.
+        If the server wins, heartbeats to all followers are due at once.
         """
         for i in range(self.nodes):
             pair = server * self.nodes + i
@@ -240,14 +250,14 @@ class Dynatune:
         return self.interval[follower] if self.interval[follower] > 0 else self.heartbeat_ns
 
     def interval_by_clock(self, pair: int, rate: float) -> int:
-        """Return how long the interval of a leader and follower lasts by the leader's clock, in ns.
+        """Return the real length of a follower's heartbeat interval, given clock drift, in ns.
 
-        `pair` is leader * nodes + follower; `rate` is `Clock.rate` of the leader.
+        `pair` is leader * nodes + follower, and `rate` is the leader's `Clock.rate`.
         """
         return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
 
     def send_due(self, server: int, rate: float, now: int) -> int:
-        """Mark the followers that get a heartbeat at `now`, and return when the next one is due."""
+        """Mark the followers that get a heartbeat at `now`. Return when the next one is due."""
         for i in range(self.nodes):
             pair = server * self.nodes + i
             self.is_due[pair] = 0
@@ -276,7 +286,10 @@ class Dynatune:
         return self.next_due(server)
 
     def on_response(self, server: int, follower: int, rate: float, now: int) -> int:
-        """Measure the round trip and take over the interval wanted; return when to send next."""
+        """Record a follower's response, and return when the next heartbeat is due.
+
+        The leader measures the round trip and adopts the interval that the follower requests.
+        """
         pair = server * self.nodes + follower
         self.measured_round_trip[pair] = now - self.received_at[server]
         self.requested_interval[pair] = self.received_value
@@ -286,9 +299,10 @@ class Dynatune:
     # Attachments.
 
     def attach(self, packet: int, at: int) -> int:
-        """Return `packet`, sent at `at`, with an attachment if it is a heartbeat or response.
+        """Return `packet`, with an attachment added if it is a heartbeat or a response to one.
 
-        A message that TCP sends again keeps its attachment.
+        `at` is the time at which the packet is sent. A message that TCP retransmits keeps its
+        attachment.
         """
         if payload_of(packet) > 1:
             return packet

@@ -1,4 +1,4 @@
-"""Evaluates a formula of timeouts, which `scenarios/formulas.py` has turned into a program."""
+"""Evaluates a timeout formula that `scenarios/formulas.py` has compiled into a program."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from ..primitives.functions import *
 
 
 class Formula:
-    """A program, and `frames` copies of its registers, so that each can keep results of its own.
+    """A program with `frames` copies of its registers, each of which keeps its own results.
 
-    The registers are the inputs, the constants, and then the result of each instruction. Programs
-    do not branch: both sides of a condition are computed. An operation without a result, such as a
-    division by zero, gives nan, and so does every operation that uses a nan.
+    The registers hold the inputs, then the constants, and then the result of each instruction.
+    Programs do not branch, so both sides of a condition are computed. An undefined operation, such
+    as a division by zero, gives nan. Every operation that uses a nan also gives nan.
     """
 
     def __init__(self, config: FormulaConfig, frames: int) -> None:
@@ -29,7 +29,10 @@ class Formula:
 
     @inline
     def run(self, frame: int, start: int) -> float:
-        """Run the program from `start` on in the registers from `frame` on; return its result."""
+        """Run the program from position `start`, and return its result.
+
+        `frame` is the index of the first register of the frame to use.
+        """
         x = 0.0
         at = start
         while at < self.end:

@@ -1,7 +1,8 @@
-"""Leader leases by clocks that tick or drift, or with tuned timeouts.
+"""Leader leases for servers whose clocks tick or drift, or whose timeouts are tuned.
 
-During a lease, a server that heard from a leader refuses votes or pre-votes to others. With exact
-clocks and fixed timeouts, `RaftServers` measures leases itself, from the last contact.
+During a lease, a server that has heard from a leader refuses votes or pre-votes to other servers.
+If clocks are exact and timeouts are not tuned, this module is not needed: `RaftServers` then
+measures leases itself, from the last contact with the leader.
 """
 
 from __future__ import annotations
@@ -14,12 +15,15 @@ from .raft import RaftServers
 
 
 class Leases:
-    """The length of every server's leases, by its own clock and timeouts.
+    """Computes when each server's leases end, using the server's own clock and timeouts.
 
-    `lease_timeout` is how long pre-votes are refused, `sticky_timeout` how long votes are, in ns or
-    ticks. A timeout tuned by Dynatune replaces the first. `sticky_factor` times the tuned timeout
-    replaces the second, unless the factor is 0. `enabled` is 0 if `RaftServers` measures leases
-    itself.
+    Attributes:
+        lease_timeout: How long each server refuses pre-votes, in ns or ticks. If Dynatune has tuned
+            a timeout, the tuned timeout is used instead.
+        sticky_timeout: How long each server refuses votes, in ns or ticks.
+        sticky_factor: If this factor is above 0 and Dynatune has tuned a timeout, their product
+            replaces `sticky_timeout`.
+        enabled: 0 if `RaftServers` measures leases itself.
     """
 
     def __init__(self, clock: Clock, dynatune: Dynatune, raft: RaftServers) -> None:
@@ -28,7 +32,7 @@ class Leases:
         self.raft = raft
 
     def configure(self, config: EngineConfig) -> None:
-        """Apply the lease settings of a scenario. Nothing else can be called before."""
+        """Apply the lease settings of a scenario. Call this before any other method."""
         varies = config.tick_ns > 0 or config.drift_ppm > 0.0 or self.dynatune.enabled > 0
         self.enabled = int(varies and (config.voting.pre_vote > 0 or config.voting.sticky > 0))
         self.sticky_factor = config.voting.sticky_factor
@@ -46,7 +50,7 @@ class Leases:
         )
 
     def renew(self, server: int, contact: int) -> None:
-        """Start the leases of `server` at `contact`, when it heard from a leader."""
+        """Start the leases of `server` at `contact`, the time at which it heard from a leader."""
         lease = self.lease_timeout[server]
         sticky = self.sticky_timeout[server]
         tuned = self.dynatune.timeout[server]

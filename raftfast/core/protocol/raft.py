@@ -1,16 +1,16 @@
 """The state machine of Raft's leader election: votes, heartbeats, pre-votes and step-downs.
 
-`RaftServers` has a handler for each kind of message and one for an expired timer. It does no I/O,
-reads no clock and draws no random numbers: the caller passes the time as `now`, in ns. A handler
-changes the state of one server and leaves the rest to the caller, in attributes that the next
-handler overwrites:
+`RaftServers` has a handler for each kind of message and one for an expired timer. The class does no
+I/O, reads no clock and draws no random numbers: the caller passes the time as `now`, in ns. A
+handler changes the state of one server and leaves all side effects to the caller. It describes them
+in these attributes, which the next handler overwrites:
 
-- `timer_events`: what happened that may restart the server's timer (bits, see constants.py)
-- `to_persist`: what the server has to write to disk (PERSIST_ bits)
+- `timer_events`: the events that may restart the server's timer (bits, see constants.py)
+- `to_persist`: the state that the server must write to disk (PERSIST_ bits)
 - `has_message`, `out_packet`, `out_to`, `out_term`: the message to send, at most one
 
-In a simulation, `Ensemble.apply_effects` takes them from there. `raftfast.runs.live` runs the same
-code as one server of a real cluster.
+In a simulation, `Ensemble.apply_effects` carries out these side effects. `raftfast.runs.live` runs
+the same code as one server of a real cluster.
 
 Sources: Ongaro and Ousterhout 2014, sections 5.2 and 5.4.1 (elections); Ongaro's dissertation,
 sections 3.10 (leadership transfer), 4.2.3 (leader lease) and 9.6 (pre-vote).
@@ -27,22 +27,23 @@ from ..primitives.functions import *
 
 
 class RaftServers:
-    """The state of servers 0 .. nodes - 1, one column per field: `term[i]` is the term of server i.
+    """The state of servers 0 .. nodes - 1, with one array per field, such as `term[i]`.
 
-    A candidate needs `quorum` votes, its own included. All times are in ns.
+    A candidate needs `quorum` votes, including its own vote. All times are in ns.
 
-    `pre_vote` is 0 if servers campaign without a pre-vote, or what decides whether one is granted,
-    besides term and log:
+    `pre_vote` is 0 if servers campaign without a pre-vote. Otherwise it selects the condition,
+    besides term and log, under which a voter grants a pre-vote:
 
-    - PRE_VOTE_BY_LEASE: the voter has not heard from a leader for `lease_ns`
-    - PRE_VOTE_BY_LOG: nothing else
-    - PRE_VOTE_HEARTBEAT_DEAD: the voter knows no leader
+    - PRE_VOTE_BY_LEASE: The voter has not heard from a leader for `lease_ns`.
+    - PRE_VOTE_BY_LOG: There is no further condition.
+    - PRE_VOTE_HEARTBEAT_DEAD: The voter knows no leader.
 
-    `checks_quorum` makes a leader step down if no quorum responds to it. It checks when a heartbeat
-    is due. With QUORUM_CHECK_BY_AGE, it steps down at the first heartbeat after `check_quorum_ns`
-    without responses from a quorum. With QUORUM_CHECK_PERIODIC, it checks at every
-    `heartbeats_per_check`-th heartbeat whether a quorum has responded since the last check, and so
-    tolerates up to two of these periods (etcd, `tickHeartbeat` and MsgCheckQuorum).
+    `checks_quorum` makes a leader step down if no quorum responds to it. The leader checks only
+    when a heartbeat is due. With QUORUM_CHECK_BY_AGE, the leader steps down if no quorum has
+    responded within the last `check_quorum_ns`. With QUORUM_CHECK_PERIODIC, the leader checks once
+    every `heartbeats_per_check` heartbeats whether a quorum has responded since the last check. It
+    can therefore survive for up to two check periods without a quorum (etcd, `tickHeartbeat` and
+    MsgCheckQuorum).
     """
 
     def __init__(self, voting: VotingConfig) -> None:
@@ -50,12 +51,13 @@ class RaftServers:
         self.nodes = nodes
         self.quorum = voting.quorum
         self.pre_vote = voting.pre_vote
-        self.voter = integers(voting.voters)  # Learners (0) only follow and answer a leader.
+        # 0 for learners, which only follow and respond to a leader.
+        self.voter = integers(voting.voters)
         self.voters = sum(voting.voters)  # how many servers vote
         self.vote_targets = ALL_PEERS if self.voters == nodes else ALL_VOTERS
         self.heartbeat_targets = HEARTBEAT_DUE if voting.own_intervals else ALL_PEERS
 
-        # Options of real systems that the paper does not have: see `VotingConfig`.
+        # Options of real systems that the Raft paper does not describe (see `VotingConfig`).
         self.explicit_leases = 0  # leases end at `lease_until` and `sticky_until`
         self.sticky = voting.sticky
         self.silent_refusals = voting.silent_refusals
@@ -87,8 +89,8 @@ class RaftServers:
         self.set_times(voting)
         self.entry_shift = ENTRY_SHIFT
         self.logs_grow = 0  # leaders append an entry when elected, and followers copy their log
-        self.new_entries = 0  # clients have written since the last append request
-        self.newest_term = 0  # in which a leader was elected
+        self.new_entries = 0  # 1 if clients have written since the last append request
+        self.newest_term = 0  # the highest term in which a leader has appended an entry
         self.got_unknown = 0
 
         self.role = [0] * SERVERS_SIZE
@@ -99,19 +101,20 @@ class RaftServers:
         self.contact = [0] * SERVERS_SIZE  # when the server last heard from a leader
         self.votes_granted = [0] * SERVERS_SIZE
         self.votes_refused = [0] * SERVERS_SIZE
-        self.term_step = [0] * SERVERS_SIZE  # by how much a campaign raises the term
+        self.term_step = [0] * SERVERS_SIZE  # the amount by which a campaign raises the term
         for i in range(nodes):
             self.term_step[i] = voting.term_steps[i]
-        # Who granted and who refused: a set of BALLOT_WORDS 64-bit words per server.
+        # The voters that granted and refused their votes, as bit sets of BALLOT_WORDS 64-bit words
+        # per candidate.
         self.granted_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
         self.refused_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
-        # When a follower last responded, at leader * nodes + follower.
+        # When a follower last responded to a leader, at index leader * nodes + follower.
         self.last_response = integers(nodes * nodes if self.checks_quorum else 1)
         # For QUORUM_CHECK_PERIODIC: when a leader last checked, and after how many heartbeats it
         # checks again.
         self.checked_at = integers(nodes)
         self.heartbeats_left = integers(nodes)
-        # Whether a leader missed its quorum when it looked last (`checks_again`).
+        # Whether a leader missed its quorum at its last check (for `checks_again`).
         self.missed_quorum = integers(nodes)
         # The term in which a server campaigns because its leader asked it to.
         self.transfer_term = integers(nodes)
@@ -120,7 +123,7 @@ class RaftServers:
         self.lease_until = integers(nodes)
         self.sticky_until = integers(nodes)
 
-        # What the last handler left for the caller: see the module's docstring.
+        # The outputs of the last handler, which the module's docstring describes.
         self.clear_outputs(0)
         self.out_packet = 0
         self.out_to = 0
@@ -152,7 +155,8 @@ class RaftServers:
     def start_as_leader(self, server: int, term: int, now: int, heartbeats_left: int) -> None:
         """Make `server` the leader of `term`, as if all servers had elected it before the trial.
 
-        `heartbeats_left` counts down to its next quorum check, if that is periodic.
+        If quorum checks are periodic, `heartbeats_left` is the number of heartbeats until the
+        leader's next check.
         """
         self.become_follower(server, term, server, server, now)
         self.role[server] = ROLE_LEADER
@@ -164,7 +168,7 @@ class RaftServers:
             self.checked_at[server] = now - 1
 
     def lose_state(self, server: int) -> None:
-        """Clear the term and vote of `server`, which restarts and had not written them to disk."""
+        """Clear the term and vote of `server`, which restarts without having persisted them."""
         self.term[server] = 0
         self.voted_for[server] = NONE
         self.transfer_term[server] = 0
@@ -172,20 +176,20 @@ class RaftServers:
     def set_lease(self, server: int, until: int, sticky_until: int) -> None:
         """Set when `server` grants pre-votes (`until`) and votes (`sticky_until`) again.
 
-        Both count only after `use_explicit_leases`.
+        Both times take effect only after `use_explicit_leases` has been called.
         """
         self.lease_until[server] = until
         self.sticky_until[server] = sticky_until
 
     def set_log(self, server: int, log: int) -> None:
-        """Set the length of a server's log. Only the order of the lengths matters."""
+        """Set the length of a server's log. Lengths are only compared with each other."""
         self.log[server] = log
 
     def let_logs_grow(self, end_ns: int) -> None:
-        """Let leaders append entries: one when elected, and more when `new_entries` is 1.
+        """Make leaders append an entry when they are elected and whenever `new_entries` is 1.
 
-        Logs must be shorter than the number of servers at the start of a trial, which lasts until
-        `end_ns` at most.
+        At the start of a trial, every log length must be less than the number of servers. A trial
+        must end by `end_ns`.
         """
         self.logs_grow = 1
         # The length of a log must leave room for TRANSFER_FLAG in a packet.
@@ -198,10 +202,11 @@ class RaftServers:
         self.new_entries = 0
 
     def append_entry(self, server: int) -> None:
-        """Append an entry to a leader's log, whose length becomes the time of its last entry.
+        """Append an entry to a leader's log.
 
-        Entries that an old leader appends cannot make its log more up to date than that of a newer
-        one, whose entries have a higher term.
+        The length of the log is represented by the time of its last entry. A deposed leader's log
+        does not grow: its entries could not make it more up to date than the log of a newer leader,
+        whose entries have a higher term.
         """
         if self.term[server] >= self.newest_term:
             self.newest_term = self.term[server]
@@ -210,25 +215,26 @@ class RaftServers:
     def copy_log(self, server: int, log: int) -> None:
         """Give a follower the log that its leader had when it sent a request.
 
-        An older request that arrives late removes no entries. Only logs of before the trial, which
-        are shorter than the number of servers, can become shorter.
+        An older request that arrives late removes no entries. A log can shrink only if it dates
+        from before the trial, which is the case if its length is less than the number of servers.
         """
         if log > self.log[server] or self.log[server] < self.nodes:
             self.log[server] = log
 
-    # Options of real systems that the paper does not have.
+    # Options of real systems that the Raft paper does not describe.
 
     def set_times(self, voting: VotingConfig) -> None:
-        """Set how long leases last and how often the quorum is checked; all else is fixed."""
+        """Set the lease durations and quorum check intervals, the only changeable options."""
         self.lease_ns = integers(voting.lease_ns)
         self.sticky_ns = integers(voting.sticky_ns)
         self.check_quorum_ns = integers(voting.check_quorum_ns)
         self.heartbeats_per_check = integers(voting.heartbeats_per_check)
 
     def use_explicit_leases(self) -> None:
-        """Let leases end at the times given to `set_lease`, not a fixed time after a contact.
+        """Make leases end at the times passed to `set_lease`, not a fixed time after a contact.
 
-        Servers whose clocks tick or drift need this, and tuned timeouts (see leases.py).
+        Explicit leases are needed if clocks tick or drift, or if timeouts are tuned (see
+        leases.py).
         """
         self.explicit_leases = 1
 
@@ -238,7 +244,7 @@ class RaftServers:
     def step(self, server: int, packet: int, term: int, now: int) -> None:
         """Handle a message. functions.py describes the format of `packet`.
 
-        A packet that is no message sets `got_unknown`, and the trial has no result.
+        If the packet is not a message, `got_unknown` is set and the trial has no result.
         """
         kind = kind_of(packet)
         sender = sender_of(packet)
@@ -272,7 +278,8 @@ class RaftServers:
                 self.miss_quorum(server)
             else:
                 self.send_heartbeat(server)
-        # A candidate waits for more answers than a quorum of votes only until its timer expires.
+        # A candidate that has a quorum of votes stops waiting for further responses when its timer
+        # expires.
         elif (
             unlikely(self.wait_for)
             and self.role[server] >= ROLE_PRE_CANDIDATE
@@ -287,8 +294,8 @@ class RaftServers:
     def on_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
         """Vote for the first candidate of a term whose log is at least as long as the server's.
 
-        `log` is the length of the candidate's log, plus TRANSFER_FLAG if its leader made it
-        campaign.
+        `log` is the length of the candidate's log. TRANSFER_FLAG is added to it if the leader asked
+        the candidate to campaign.
         """
         self.clear_outputs(now)
         if unlikely(self.extra_vote_rules):
@@ -306,7 +313,8 @@ class RaftServers:
                 # openraft compares logs before terms (`handle_vote_req`).
                 self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], 0)
                 return
-        # Before `step_down`: one of the rules applies to candidates only.
+        # Decide before calling `step_down`, because one of the rules applies only while the voter
+        # is itself a candidate.
         granted = self.grants_vote(server, sender, term, log)
         if term > self.term[server]:
             self.step_down(server, term)
@@ -330,7 +338,8 @@ class RaftServers:
         elif (
             unlikely(self.counts_refusals)
             and not granted
-            # A voter that protects its leader does not adopt the term and responds with its own.
+            # A voter that protects its leader responds with its own term, because it does not adopt
+            # the candidate's term.
             and (term == self.term[server] or self.sticky or self.ignores_shorter_logs)
         ):
             self.count_refusal(server, sender)
@@ -338,12 +347,13 @@ class RaftServers:
     def on_append_request(self, server: int, sender: int, term: int, now: int) -> None:
         """Follow the leader of the current or a higher term; reject a leader of an older term.
 
-        The response has the server's own term, so that an old leader steps down.
+        The response carries the server's own term, so that an old leader steps down.
         """
         self.clear_outputs(now)
         if term > self.term[server]:
             self.step_down(server, term)
-        # A leader does not follow another one of its own term, which safety.py reports.
+        # A leader does not follow another leader of the same term. safety.py reports that case as a
+        # violation.
         success = 0
         if term == self.term[server] and self.role[server] != ROLE_LEADER:
             success = 1
@@ -358,7 +368,8 @@ class RaftServers:
     def on_timeout_now(self, server: int, term: int, log: int, now: int) -> None:
         """Campaign at once, without a pre-vote, for a leadership transfer (dissertation, 3.10).
 
-        `log` is the length of the leader's log: it has sent all missing entries before.
+        `log` is the length of the leader's log. The server copies that log, because the leader
+        sends all missing entries before it starts a transfer.
         """
         self.clear_outputs(now)
         if term > self.term[server]:
@@ -369,11 +380,11 @@ class RaftServers:
             self.become_candidate(server)
             if self.role[server] == ROLE_CANDIDATE:
                 self.transfer_term[server] = self.term[server]
-                # With the flag, voters ignore the lease of the leader that asked for this.
+                # The flag makes voters ignore the lease of the leader that requested the transfer.
                 self.out_packet += make_packet(0, 0, 0, TRANSFER_FLAG)
 
     def on_append_response(self, server: int, sender: int, term: int, now: int) -> None:
-        """Step down if the response has a higher term; otherwise note it for check-quorum."""
+        """Step down if the response has a higher term. Otherwise record it for check-quorum."""
         self.clear_outputs(now)
         if term > self.term[server]:
             if not self.ignores_responses:
@@ -382,7 +393,7 @@ class RaftServers:
             self.last_response[server * self.nodes + sender] = now
 
     def on_pre_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
-        """Answer whether `server` would vote for `sender` in `term`, which is not adopted.
+        """Respond whether `server` would vote for `sender` in `term`, without adopting the term.
 
         The payload of the response is `term` if the pre-vote is granted, and 0 if not.
         """
@@ -414,7 +425,7 @@ class RaftServers:
     # How voters decide.
 
     def grants_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return whether `server`, which protects no leader, votes for `sender` in `term`."""
+        """Return whether `server` votes for `sender` in `term`, if no leader lease applies."""
         if unlikely(self.extra_vote_rules) and self.refuses_vote(server, sender, term, log):
             return 0
         free = self.voted_for[server] == NONE or self.voted_for[server] == sender
@@ -423,8 +434,7 @@ class RaftServers:
         )
 
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return how `server` answers a pre-vote request that arrives now, as an ANSWER_
-        constant."""
+        """Return the ANSWER_ constant for the response of `server` to a pre-vote request."""
         if (
             self.in_leader_lease(server) or self.in_pre_vote_lease(server)
         ) and not self.is_own_leader(server, sender):
@@ -438,10 +448,10 @@ class RaftServers:
         return ANSWER_REFUSED
 
     def in_leader_lease(self, server: int) -> int:
-        """Return whether `server` refuses votes because of a leader (dissertation, 4.2.3).
+        """Return whether `server` refuses votes to protect a leader (dissertation, 4.2.3).
 
-        STICKY_BY_AGE protects a leader for `sticky_ns` after the last contact, STICKY_UNTIL_TIMEOUT
-        until the server's own timer expires.
+        STICKY_BY_AGE protects a leader for `sticky_ns` after the last contact. STICKY_UNTIL_TIMEOUT
+        protects a leader until the server's own timer expires.
         """
         if self.sticky == 0:
             return 0
@@ -456,19 +466,19 @@ class RaftServers:
         return self.now - self.contact[server] < self.sticky_ns[server]
 
     def protects_leader(self, server: int, sender: int) -> int:
-        """Return whether `server` refuses `sender` its vote because of a leader."""
+        """Return whether `server` refuses to vote for `sender` in order to protect a leader."""
         return self.in_leader_lease(server) and not self.is_own_leader(server, sender)
 
     def is_own_leader(self, server: int, sender: int) -> int:
-        """Return whether `server` may vote for `sender`, as that is the leader it still knows.
+        """Return whether `server` may vote for `sender` because `sender` is its known leader.
 
-        So hashicorp/raft elects a leader again that has stepped down (`requestVote`).
+        This rule lets hashicorp/raft re-elect a leader that has stepped down (`requestVote`).
         """
         return self.votes_for_leader and self.leader[server] == sender
 
     def in_pre_vote_lease(self, server: int) -> int:
-        """Return whether `server` refuses pre-votes because of a leader (see the class)."""
-        # Even a leader agrees: asked for its vote, it would step down.
+        """Return whether `server` refuses pre-votes to protect a leader, as `pre_vote` selects."""
+        # Even a leader grants the pre-vote, because a real vote request would make it step down.
         if self.pre_vote == PRE_VOTE_BY_LOG:
             return 0
         if self.pre_vote == PRE_VOTE_HEARTBEAT_DEAD:
@@ -480,7 +490,7 @@ class RaftServers:
         return self.now - self.contact[server] < self.lease_ns[server]
 
     def refuses_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return whether an option makes `server` refuse a vote that the paper would grant."""
+        """Return whether an option makes `server` refuse a vote that standard Raft would grant."""
         if self.refuses_new_term and term > self.term[server] and self.is_campaigning(server):
             return 1
         return self.tie_break and self.outranks(server, sender, log)
@@ -497,7 +507,7 @@ class RaftServers:
         if self.ignores_responses:
             return
         self.step_down(server, term)
-        # Every timer policy draws a new timeout for this event.
+        # Report ON_LEADER_STEP_DOWN, because every timer policy draws a new timeout for that event.
         if self.restart_on_response:
             self.timer_events |= ON_LEADER_STEP_DOWN
 
@@ -506,17 +516,17 @@ class RaftServers:
     def compare_logs(self, server: int, voter: int) -> None:
         """Report ON_LOG_OUTDATED if a candidate was refused by a voter with a longer log.
 
-        A real response carries the voter's last entry. Packets have no room for it, so this reads
-        the voter's current log.
+        In a real system, the response carries the voter's last entry. Packets have no room for the
+        entry, so this method reads the voter's current log instead.
         """
         if self.role[server] == ROLE_CANDIDATE and self.log[voter] > self.log[server]:
             self.timer_events |= ON_LOG_OUTDATED
 
     def has_won(self, server: int) -> int:
-        """Return whether a candidate has a quorum of votes and needs no further answers.
+        """Return whether a candidate has a quorum of votes and needs no further responses.
 
-        It needs none, unless `wait_for` is WAIT_FOR_ALL (all voters must have answered) or
-        WAIT_FOR_HIGHER (all voters of higher priority).
+        A quorum is normally enough. If `wait_for` is WAIT_FOR_ALL, all voters must also have
+        responded. If it is WAIT_FOR_HIGHER, all voters with a higher priority must have responded.
         """
         if not self.has_vote_quorum(server):
             return 0
@@ -542,14 +552,14 @@ class RaftServers:
         return self.votes_granted[server] >= self.quorum
 
     def win(self, server: int) -> None:
-        """Move on with a quorum: a candidate becomes leader, a pre-candidate becomes candidate."""
+        """Promote a server that has a quorum: candidate to leader, pre-candidate to candidate."""
         if self.role[server] == ROLE_CANDIDATE:
             self.become_leader(server)
         else:
             self.become_candidate(server)
 
     def count_refusal(self, server: int, sender: int) -> None:
-        """Count a refusal, once per sender, and end the election if that decides it."""
+        """Count a refusal, once per sender, and end the election if the outcome is now certain."""
         word = server * BALLOT_WORDS + (sender >> 6)
         bit = bit_of(sender)
         if self.refused_by[word] & bit:
@@ -559,12 +569,13 @@ class RaftServers:
 
         vetoed = self.wait_for == WAIT_FOR_HIGHER and self.priority[sender] > self.priority[server]
         if vetoed:
-            # In Ratis (`LeaderElection`), one refusal by a higher priority loses the election.
+            # In Ratis (`LeaderElection`), a candidate loses as soon as one voter with a higher
+            # priority refuses it.
             self.timer_events |= ON_ELECTION_LOST | ON_LEADER_STEP_DOWN
             self.role[server] = ROLE_FOLLOWER
         elif self.wait_for and self.has_won(server):
             self.win(server)
-        # This refusal puts a quorum out of reach. Later ones are not reported again.
+        # Report only the refusal that puts a quorum out of reach, and not the later refusals.
         elif self.votes_refused[server] == self.voters - self.quorum + 1:
             self.timer_events |= ON_ELECTION_LOST
             if self.steps_down_on_rejection:
@@ -572,7 +583,7 @@ class RaftServers:
                 self.timer_events |= ON_LEADER_STEP_DOWN
 
     def answer_of(self, server: int, sender: int) -> int:
-        """Return how `sender` answered the current request: ANSWER_GRANTED, for example."""
+        """Return the ANSWER_ constant for the response of `sender` to the current request."""
         word = server * BALLOT_WORDS + (sender >> 6)
         bit = bit_of(sender)
         if self.granted_by[word] & bit:
@@ -586,7 +597,7 @@ class RaftServers:
     def repoll(self, server: int, now: int) -> None:
         """Repeat the current vote or pre-vote request to voters that have not answered.
 
-        With `repoll_denied`, the network sends it to those that refused as well.
+        If `repoll_denied` is set, the network also sends the request to voters that refused.
         """
         self.clear_outputs(now)
         kind = PACKET_VOTE_REQUEST
@@ -600,7 +611,7 @@ class RaftServers:
         self.send(kind, server, UNANSWERED, term, log)
 
     def start_quorum_checks(self, server: int, now: int) -> None:
-        """Begin to check the quorum of a new leader, which nobody could respond to yet."""
+        """Start the quorum checks of a new leader, treating all followers as just heard from."""
         self.checked_at[server] = now
         self.heartbeats_left[server] = self.heartbeats_per_check[server]
         self.missed_quorum[server] = 0
@@ -608,7 +619,7 @@ class RaftServers:
             self.last_response[server * self.nodes + i] = now
 
     def has_lost_quorum(self, server: int) -> int:
-        """Return whether a leader whose heartbeat is due steps down instead."""
+        """Return whether a leader must step down instead of sending the heartbeat that is due."""
         if self.checks_quorum == QUORUM_CHECK_BY_AGE:
             if not self.has_quorum_responded(server, self.now - self.check_quorum_ns[server]):
                 return 1
@@ -623,10 +634,11 @@ class RaftServers:
         return not self.has_quorum_responded(server, since)
 
     def miss_quorum(self, server: int) -> None:
-        """Let a leader step down that has lost its quorum.
+        """Make a leader that has lost its quorum step down.
 
-        With `checks_again`, it first sends heartbeats, which a leader that was paused has missed,
-        and looks again when the caller says so. That restarts the followers' timers in any case.
+        If `checks_again` is set, the leader gets a second chance, because it may have been paused
+        and missed its heartbeats. It sends heartbeats, and checks again at a time that the caller
+        chooses. These heartbeats restart the followers' timers, whatever the second check finds.
         """
         if self.checks_again and not self.missed_quorum[server]:
             self.missed_quorum[server] = 1
@@ -636,7 +648,7 @@ class RaftServers:
             self.resign(server)
 
     def has_quorum_responded(self, server: int, since: int) -> int:
-        """Return whether a quorum, with `server` itself, has responded after `since` (ns)."""
+        """Return whether a quorum, counting `server` itself, has responded after `since` (ns)."""
         count = 1
         for i in range(self.nodes):
             recent = self.last_response[server * self.nodes + i] > since
@@ -645,9 +657,10 @@ class RaftServers:
         return count >= self.quorum
 
     def transfer_leadership(self, server: int, transferee: int, now: int) -> None:
-        """Ask `transferee` to campaign. `server` leads until it hears of the higher term.
+        """Ask `transferee` to campaign. `server` remains leader until it sees the higher term.
 
-        It sends all entries before, and accepts no others: `new_entries` must stay 0.
+        The leader first sends all of its entries, and then accepts no new entries. The caller must
+        keep `new_entries` at 0 during the transfer.
         """
         self.clear_outputs(now)
         if self.logs_grow and self.new_entries:
@@ -689,7 +702,7 @@ class RaftServers:
             self.send(PACKET_PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
 
     def become_candidate(self, server: int) -> None:
-        """Enter the next term, vote for itself and ask the voters for their votes."""
+        """Make `server` enter the next term, vote for itself, and request votes."""
         self.role[server] = ROLE_CANDIDATE
         self.term[server] += self.term_step[server]
         self.voted_for[server] = server
@@ -732,7 +745,7 @@ class RaftServers:
     def record_vote(self, server: int, candidate: int) -> None:
         """Vote for `candidate` in the current term."""
         self.timer_events |= ON_VOTE_GRANTED
-        # A repeated request gets the same vote again, which is on disk already.
+        # A repeated request gets the same vote again, and that vote is already on disk.
         if self.voted_for[server] != candidate:
             self.voted_for[server] = candidate
             self.to_persist |= PERSIST_VOTE
@@ -740,14 +753,14 @@ class RaftServers:
     # Votes and the outbox.
 
     def clear_outputs(self, now: int) -> None:
-        """Clear what the previous handler left for the caller. Every handler begins with this."""
+        """Clear the outputs of the previous handler. Every handler calls this method first."""
         self.now = now
         self.timer_events = 0
         self.to_persist = 0
         self.has_message = 0
 
     def reset_votes(self, server: int) -> None:
-        """Start counting votes: `server` has its own and no answers."""
+        """Start counting votes for `server`, which has only its own vote so far."""
         self.votes_granted[server] = 1
         self.votes_refused[server] = 0
         for word in range(server * BALLOT_WORDS, server * BALLOT_WORDS + (self.nodes + 63) // 64):
@@ -763,7 +776,7 @@ class RaftServers:
             self.votes_granted[server] += 1
 
     def send_heartbeat(self, server: int) -> None:
-        """Send a heartbeat, an append request, to the followers."""
+        """Send a heartbeat (an append request) to the followers."""
         self.timer_events |= ON_HEARTBEAT_SENT
         self.send_append(server)
 
@@ -784,10 +797,11 @@ class RaftServers:
         self.send_append(server)
 
     def send(self, kind: int, server: int, to: int, term: int, payload: int) -> None:
-        """Put a message in the outbox, which holds one.
+        """Put a message in the outbox, which holds only one message.
 
-        `to` is a server or a group that the network resolves: ALL_PEERS, ALL_VOTERS (but the
-        sender), UNANSWERED (see `repoll`) or HEARTBEAT_DUE. `out_packet` has no receiver yet.
+        `to` is a server, or a group that the network resolves: ALL_PEERS, ALL_VOTERS (except the
+        sender), UNANSWERED (see `repoll`) or HEARTBEAT_DUE. The receiver is not yet set in
+        `out_packet`.
         """
         self.out_packet = make_packet(kind, server, 0, payload)
         self.out_to = to

@@ -1,11 +1,11 @@
 """Server timers: when each one expires, and which events restart it.
 
-Handlers of the state machine (raft.py) report what happened as `timer_events`, a set of bits. A
-timer policy (timer_policies.py) says for each event whether the timer starts again with a new
-timeout, starts again with the last one, or runs on. It is two sets of bits, `redraw_on` and
-`restart_on`, so the state machine is the same for all policies.
+Handlers of the state machine (raft.py) report what happened in the bit mask `timer_events`. For
+each event, a timer policy (scenarios/timer_policies.py) defines whether the timer restarts with a
+new timeout, restarts with the previous timeout, or keeps running. A policy consists only of the two
+bit masks `redraw_on` and `restart_on`, so the state machine is the same for all policies.
 
-A leader uses its timer for heartbeats, every other server for its election timeout.
+A leader uses its timer for heartbeats. Every other server uses its timer for the election timeout.
 """
 
 from __future__ import annotations
@@ -22,14 +22,15 @@ from .detector import Detector
 class Timeouts:
     """One timer per server. `due[i]` is when the timer of server i expires, in ns, or NEVER.
 
-    Most timers are restarted long before they expire, so drawing a timeout is deferred. Until then
-    `draw_pending[i]` is 1 and `due[i]` is a lower bound. The result is the same, because a random
-    number depends on its key (rng.py) and not on when it is drawn.
+    Most timers are restarted long before they expire, so a timeout is drawn only when it is needed.
+    Until then, `draw_pending[i]` is 1 and `due[i]` is a lower bound. Deferring a draw does not
+    change the result, because a random number depends on its key (rng.py) and not on when it is
+    drawn.
 
-    `ranges` has four numbers per server: the range [low, high) of its timeouts as a follower, then
-    as a candidate. low == high is a fixed timeout. Timeouts are in ns, or in ticks if the clock
-    ticks. `TimersConfig` describes the policy and its options. All timeouts come from `strategy` if
-    that has a kind.
+    `ranges` holds four numbers per server: the range [low, high) of its timeouts as a follower, and
+    then the range as a candidate. If low equals high, the timeout is fixed. Timeouts are in ns, or
+    in ticks if the clock counts ticks. `TimersConfig` describes the policy and its options. If the
+    scenario has a custom strategy, all timeouts come from `strategy`.
     """
 
     def __init__(
@@ -54,32 +55,34 @@ class Timeouts:
         self.set_options(options)
         self.choose_fast_paths()
 
-        # The timer that expires first, or NONE if that is not known, and a time before which
-        # none expires.
+        # `first` is the server whose timer expires first, or NONE if that server is not known. No
+        # timer expires before `first_at`.
         self.first = NONE
         self.first_at = NEVER
 
-        # Columns: a range is [low, low + span).
+        # Arrays with one entry per server. A timeout range is [low, low + span).
         self.election_low = [0] * SERVERS_SIZE
         self.election_span = [0] * SERVERS_SIZE
         self.candidate_low = [0] * SERVERS_SIZE
         self.candidate_span = [0] * SERVERS_SIZE
         self.due = [0] * SERVERS_SIZE
         self.start_number = [0] * SERVERS_SIZE  # orders timers due at the same time
-        self.timeout = [0] * SERVERS_SIZE  # the last one drawn
+        self.timeout = [0] * SERVERS_SIZE  # the timeout that was drawn last
         self.draw_pending = [0] * SERVERS_SIZE
         self.timeout_kind = [0] * SERVERS_SIZE  # DRAW_ELECTION (follower) or DRAW_CANDIDACY
         self.started_at = [0] * SERVERS_SIZE
-        self.election_draws = [0] * SERVERS_SIZE  # draws of each kind in this trial, taken or not
+        # The number of requested draws, including deferred draws.
+        self.election_draws = [0] * SERVERS_SIZE
         self.candidacy_draws = [0] * SERVERS_SIZE
-        self.suspended_due = integers([NEVER] * nodes)  # `due` of timers that expired in a pause
+        # The due times of timers that expired during a pause.
+        self.suspended_due = integers([NEVER] * nodes)
         self.drawn_at = integers(nodes)
         self.last_contact = integers(nodes)  # for free-running timers
-        self.slow_until = integers(nodes)  # see `start_factor`; 0: not slow
+        self.slow_until = integers(nodes)  # when `start_factor` stops applying, or 0
         self.rank = integers(nodes)
         self.scale = floats(nodes)
         self.extra = integers(nodes)
-        self.lost = integers(nodes)  # candidacies in a row, with the current one
+        self.lost = integers(nodes)  # consecutive candidacies, including the current one
         self.set_ranges(ranges)
 
     def set_ranges(self, ranges: list[int]) -> None:
@@ -98,7 +101,8 @@ class Timeouts:
         self.single_draw = options.single_draw
         self.own_candidate_range = options.own_candidate_range if self.single_draw else 1
         self.jitter_window = options.jitter_window
-        # Events that restart a follower's timeout but replace a candidate's: see `apply`.
+        # These events restart a timeout that was drawn as a follower, but replace a timeout that
+        # was drawn as a candidate (see `apply`).
         draws_on = self.restart_on & (ON_CONTACT | ON_VOTE_GRANTED | ON_CAMPAIGN_SKIPPED)
         self.restart_draws_on = 0 if self.jitter_window else draws_on
         self.free_running = options.free_running
@@ -113,7 +117,7 @@ class Timeouts:
         self.timeout_max = options.timeout_max
 
     def set_backoff(self, server: int, scale: float, extra: int) -> None:
-        """Multiply the timeouts of `server` as a candidate by `scale`, then add `extra`."""
+        """Make `server` multiply its timeouts as a candidate by `scale`, and then add `extra`."""
         self.scale[server] = scale
         self.extra[server] = extra
 
@@ -122,12 +126,14 @@ class Timeouts:
         self.rank[server] = rank
 
     def choose_fast_paths(self) -> None:
-        """Find out which fast paths the settings permit.
+        """Determine which fast paths the settings permit, and set a flag for each.
 
-        With `fast_restart`, timers restart without `restart_by_clock`. With `fast_start`, `start`
-        does not need `start_special`; with `starts_by_clock`, that has little to do. With
-        `tracks_contact`, `record_contact` is needed, and with `special_draw`, `draw_special`. With
-        `bounds_formula`, the shortest timeout of a formula is known, so that draws can be deferred.
+        - `fast_restart`: Timers can restart without `restart_by_clock`.
+        - `fast_start`: `start` does not need to call `start_special`.
+        - `starts_by_clock`: `start_special` only needs to draw a timeout and consult the clock.
+        - `tracks_contact`: `record_contact` must be called.
+        - `special_draw`: Timeouts must be drawn by `draw_special`.
+        - `bounds_formula`: The shortest timeout of the formula is known, so draws can be deferred.
         """
         has_other_rule = self.each_tick or self.rank_delay or self.detector.kind or self.has_backoff
         has_other_timer = self.jitter_window or self.single_draw or self.free_running
@@ -146,12 +152,13 @@ class Timeouts:
     # The start of a trial, and of a server.
 
     def clear(self, broadcast_ns: int) -> None:
-        """Begin a trial. `start`, `start_leader` or `start_stopped` must follow for every server.
+        """Begin a trial.
 
-        `broadcast_ns` <= 0 is when a leader sent its last heartbeat before the trial, 0 without
-        one.
+        The caller must then call `start`, `start_leader` or `start_stopped` for every server.
+        `broadcast_ns` is the time at which the leader sent its last heartbeat before the trial, so
+        it is at most 0. It is 0 if the trial starts without a leader.
         """
-        # Unknown until `find_first`.
+        # The first timer is unknown until `find_first` is called.
         self.first = NONE
         self.first_at = -NEVER
         self.starts = self.nodes
@@ -159,7 +166,7 @@ class Timeouts:
             self.clock.start(broadcast_ns)
 
     def start(self, server: int, now: int, boots: int) -> int:
-        """Start the timer of a follower at `now`, which may be below 0; return when it is due.
+        """Start a follower's timer at `now`, which may be negative, and return when it is due.
 
         `boots` is 1 if the server boots, and 0 if it has been running for a long time.
         """
@@ -176,10 +183,11 @@ class Timeouts:
         return at
 
     def start_special(self, server: int, now: int, boots: int) -> int:
-        """Return when the first timer of `server` is due, for settings beyond `start`.
+        """Return when the first timer of `server` is due, for settings without `fast_start`.
 
-        By a fast clock, a timeout of few ticks, or one tuned by Dynatune, may expire before the
-        next heartbeat. It then waits for time 0, as nothing can happen earlier.
+        On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
+        the next heartbeat. If that is before the trial, the timer is postponed to time 0, because
+        nothing can happen earlier.
         """
         self.started_at[server] = now
         self.lost[server] = 0
@@ -197,7 +205,7 @@ class Timeouts:
 
         timeout = self.draw(server)
         delay = self.rank_delay * self.rank[server]
-        draws = self.election_draws[server] - 1  # so that a restart draws other numbers
+        draws = self.election_draws[server] - 1  # each reboot thus gets different random numbers
         uses_first_range = boots and self.has_first_ranges
         if uses_first_range:
             low = self.first_low[server]
@@ -212,7 +220,8 @@ class Timeouts:
                 random_key(DRAW_JITTER_WINDOW, server), draws, self.election_span[server]
             )
             if uses_first_range:
-                # The first timeout has no jitter window: the next restart must draw another.
+                # The first timeout has no jitter window, so the next restart must draw a new
+                # timeout.
                 self.drawn_at[server] = now - DURATION_MAX_NS
 
         if self.free_running:
@@ -240,18 +249,18 @@ class Timeouts:
         return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
 
     def start_history(self, server: int, has_leader: int, now: int) -> None:
-        """Let the strategy forget what `server` has seen, including its last timeout."""
+        """Reset the history that the strategy keeps for `server`, including its last timeout."""
         self.timeout[server] = 0
         self.strategy.start(server, self.heartbeat_ns, has_leader, now)
 
     def slow_timeout(self, server: int, draws: int) -> int:
-        """Return how long the timeouts of `server` stay longer after its start."""
+        """Return how long `start_factor` lengthens the timeouts of `server` after it boots."""
         key = random_key(DRAW_SLOW_START, server)
         wait = self.election_low[server] + self.rng.below(key, draws, self.election_span[server])
         return to_int(wait * self.start_factor)
 
     def slow_expiry(self, server: int, now: int) -> int:
-        """Return when a timeout that starts at `now`, soon after a start of `server`, expires."""
+        """Return when a lengthened timeout that starts at `now`, soon after a boot, expires."""
         timeout = to_int(self.timeout[server] * self.start_factor)
         at = self.clock.expiry_seen_at(server, timeout, 0, now)
         return at if at < self.slow_until[server] else self.slow_until[server]
@@ -264,7 +273,7 @@ class Timeouts:
         self.set_due(server, at if at > now else now)
 
     def start_leader(self, server: int, at: int) -> None:
-        """Start the timer of a leader whose next heartbeat is due at `at`, by an exact clock."""
+        """Start the timer of a leader whose next heartbeat, on an exact clock, is due at `at`."""
         self.start_stopped(server)
         self.timeout_kind[server] = DRAW_ELECTION
         self.start_number[server] = server
@@ -289,7 +298,7 @@ class Timeouts:
         self.candidacy_draws[server] = 0
 
     def start_all(self) -> None:
-        """Begin a trial at time 0, with the timers of all servers that are up."""
+        """Begin a trial at time 0, and start the timers of all servers that are up."""
         self.clear(0)
         first = NONE
         earliest = NEVER
@@ -308,7 +317,8 @@ class Timeouts:
     def apply(self, server: int, timer_events: int, now: int) -> None:
         """Update the timer of `server` for the `timer_events` that a handler reported at `now`.
 
-        An event that draws a new timeout takes precedence over one that restarts the last one.
+        An event that draws a new timeout takes precedence over an event that restarts the previous
+        timeout.
         """
         if unlikely(self.tracks_contact):
             self.record_contact(server, timer_events, now)
@@ -336,7 +346,7 @@ class Timeouts:
             self.restart(server, timer_events, now)
 
     def record_contact(self, server: int, timer_events: int, now: int) -> None:
-        """Record a contact, for free-running timers and for timeouts that depend on heartbeats."""
+        """Record contact with a leader, for free-running timers and adaptive timeouts."""
         if unlikely(self.strategy.has_history):
             self.strategy.on_timer_events(server, timer_events, now)
         if self.dynatune.enabled:
@@ -350,9 +360,9 @@ class Timeouts:
             self.detector.on_heartbeat(server, now)
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
-        """Return when a leader that sends heartbeats at `now` sends the next ones.
+        """Return when a leader that sends heartbeats at `now` sends its next heartbeats.
 
-        `expired` is above 0 if its timer expired at `now`.
+        `expired` is above 0 if the leader's timer expired at `now`.
         """
         if self.dynatune.enabled and self.nodes > 1:
             at = self.dynatune.send_due(server, self.clock.rate[server], now)
@@ -360,23 +370,25 @@ class Timeouts:
         return self.clock.next_heartbeat(server, self.heartbeat_ns, expired, now)
 
     def on_heartbeat_response(self, server: int, follower: int, now: int) -> None:
-        """Reschedule a leader's heartbeats after a response, which may ask for another interval.
+        """Reschedule a leader's heartbeats after a response, which may request a new interval.
 
         Only Dynatune needs this.
         """
         at = self.dynatune.on_response(server, follower, self.clock.rate[server], now)
         at = self.clock.next_poll(server, at if at > now else now, now)
-        # NEVER: the timer has expired, but the server is busy. It sends the heartbeat as soon as
-        # it is free; starting the timer again would cancel that.
+        # A due time of NEVER means that the timer has expired while the server is busy. The server
+        # sends the heartbeat as soon as it is free, and restarting the timer would cancel that
+        # heartbeat.
         if at != self.due[server] and self.due[server] < NEVER:
             self.set_due(server, at)
 
     def restart(self, server: int, timer_events: int, now: int) -> None:
-        """Start the timer of `server` again with the last timeout."""
+        """Restart the timer of `server` with its previous timeout."""
         if self.jitter_window:
             self.redraw_jitter(server, timer_events, now)
         elif timer_events & ON_PRE_CAMPAIGN:
-            # As a follower again, the server draws a new timeout: see `apply`.
+            # Mark the timeout as a candidate's, so that the server draws a new timeout when it
+            # becomes a follower again (see `apply`).
             self.timeout_kind[server] = DRAW_CANDIDACY
         if not self.fast_restart:
             self.restart_by_clock(server, timer_events, now)
@@ -405,7 +417,7 @@ class Timeouts:
 
     @inline
     def request_draw(self, server: int, campaigns: int) -> None:
-        """Let `server` need a new timeout: that of a candidate if it `campaigns`."""
+        """Mark `server` as needing a new timeout, from the candidates' range if it `campaigns`."""
         self.draw_pending[server] = 1
         if campaigns:
             self.candidacy_draws[server] += 1
@@ -415,7 +427,7 @@ class Timeouts:
             self.timeout_kind[server] = DRAW_ELECTION
 
     def restart_by_clock(self, server: int, timer_events: int, now: int) -> None:
-        """Start the timer of `server` where `fast_restart` is 0, and take a pending draw."""
+        """Restart the timer of `server` if `fast_restart` is 0, drawing any pending timeout."""
         if self.draw_pending[server]:
             self.drawn_at[server] = now
             self.started_at[server] = now
@@ -434,9 +446,10 @@ class Timeouts:
         )
 
     def is_overdue(self, server: int, now: int) -> int:
-        """Return whether a follower's free-running timer, which expired, starts a campaign.
+        """Return whether the expiry of a follower's free-running timer starts a campaign.
 
-        If the last contact is too recent (see `free_running`), the timer starts again instead.
+        If the last contact with a leader is too recent (see `TimersConfig.free_running`), the timer
+        is restarted instead.
         """
         age_min = self.election_low[server] if self.free_running == 1 else self.timeout[server]
         if now < self.slow_until[server]:
@@ -452,10 +465,12 @@ class Timeouts:
         return 0
 
     def run_on(self, server: int, end: int) -> int:
-        """Let a follower's free-running timer expire again and again while it hears from a leader.
+        """Advance the free-running timer of a follower that keeps hearing from its leader.
 
-        It is then due at `end` or later. Returns how often it expired, each time as in `is_overdue`
-        if that returns 0. The clock must be exact.
+        The timer expires and restarts repeatedly, until it is due at `end` or later. Each expiry
+        has the same effect as a call of `is_overdue` that returns 0. The clock must be exact.
+
+        Returns the number of times that the timer expired.
         """
         if self.slow_until[server] > 0:
             return 0
@@ -481,7 +496,7 @@ class Timeouts:
 
     @inline
     def draw(self, server: int) -> int:
-        """Return the timeout of `server`, in ns or ticks, after drawing it if that is pending."""
+        """Return the timeout of `server` in ns or ticks, drawing it first if a draw is pending."""
         if self.draw_pending[server]:
             self.draw_pending[server] = 0
             if unlikely(self.special_draw):
@@ -543,7 +558,7 @@ class Timeouts:
         return timeout + self.rank_delay * self.rank[server]
 
     def draw_by_strategy(self, server: int, low: int, span: int, key: int, ordinal: int) -> int:
-        """Return a timeout from the custom strategy, which gets the random number of this key."""
+        """Return the custom strategy's timeout for the random number of `key` and `ordinal`."""
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
         lost = max(0, self.lost[server] - 1)
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
@@ -566,7 +581,7 @@ class Timeouts:
 
     @inline
     def draw_by_formula(self, server: int) -> int:
-        """Return what `draw_special` would, faster, for a follower if `bounds_formula`."""
+        """Return a follower's timeout like `draw_special`, but faster. Needs `bounds_formula`."""
         frame = self.frame_of(server)
         if unlikely(self.strategy.shortest[frame] == 0):
             return self.draw_special(server)
@@ -579,10 +594,11 @@ class Timeouts:
     def apply_backoff(self, server: int, timeout: int) -> int:
         """Return a candidate's timeout with the backoff of `set_backoff`, at most `timeout_max`.
 
-        A timeout that is longer than `timeout_max` already stays as it is.
+        A timeout that already exceeds `timeout_max` is returned unchanged.
         """
         timeout_max = timeout if timeout > self.timeout_max else self.timeout_max
-        # Compared as a float: a conversion that does not fit 64 bits is undefined in C.
+        # Compare as floats, because converting a float that does not fit 64 bits to an integer is
+        # undefined in C.
         scaled = timeout * self.scale[server]
         if scaled >= timeout_max:
             return timeout_max
@@ -590,10 +606,10 @@ class Timeouts:
         return longer if longer < timeout_max else timeout_max
 
     def set_due(self, server: int, at: int) -> None:
-        """Let the timer of `server` expire at `at`, in ns; NEVER stops it.
+        """Make the timer of `server` expire at `at` (ns), or stop the timer if `at` is NEVER.
 
-        `first_at` stays a lower bound for all timers. If the timer that was first now expires
-        later, `first` becomes NONE, and `find_first` searches for the first one when it is needed.
+        `first_at` remains a lower bound for all timers. If the earliest timer is postponed, `first`
+        becomes NONE, and `find_first` searches for the new earliest timer when it is needed.
         """
         self.due[server] = at
         self.renumber(server)
@@ -604,7 +620,7 @@ class Timeouts:
         self.first_at = at if at < earliest else earliest
 
     def start_fixed(self, server: int, wait_ns: int, now: int) -> None:
-        """Let the timer of `server` expire after `wait_ns` by its clock, without a draw."""
+        """Make the timer of `server` expire after exactly `wait_ns` on the server's clock."""
         self.draw_pending[server] = 0
         at = now + to_int(wait_ns * self.clock.rate[server])
         self.set_due(server, self.clock.next_poll(server, at, now))
@@ -615,12 +631,12 @@ class Timeouts:
         self.set_due(server, NEVER)
 
     def suspend(self, server: int) -> None:
-        """Stop an expired timer until `skip_stall`: the server is paused, and its ticks stop."""
+        """Hold the expired timer of a paused server, whose ticks stop, until `skip_stall`."""
         self.suspended_due[server] = self.due[server]
         self.stop(server)
 
     def forget_suspended(self, server: int) -> None:
-        """Forget a suspended timer, because `server` starts anew."""
+        """Discard the suspended timer of `server`, because the server is starting afresh."""
         self.suspended_due[server] = NEVER
 
     def skip_stall(self, server: int, since: int) -> None:
@@ -633,12 +649,12 @@ class Timeouts:
             self.set_due(server, self.clock.after_stall(server, at, since))
 
     def renumber(self, server: int) -> None:
-        """Count the timer of `server` as the last one that was started."""
+        """Mark the timer of `server` as the most recently started timer."""
         self.start_number[server] = self.starts
         self.starts += 1
 
     def find_first(self) -> None:
-        """Find the timer that expires first; of several at one time, the one started first."""
+        """Find the timer that expires first. In a tie, the timer that was started first wins."""
         first = 0
         earliest = self.due[0]
         for i in range(1, self.nodes):
@@ -651,7 +667,7 @@ class Timeouts:
         self.first_at = earliest
 
     def next_in_turn(self, now: int) -> int:
-        """Return which of the timers that are due at `now` the polling loop finds first.
+        """Return the server whose timer the polling loop finds first among those due at `now`.
 
         Each pass visits the servers in a new random order.
         """
@@ -666,14 +682,14 @@ class Timeouts:
         return first
 
     def deadline(self, server: int) -> int:
-        """Return when the timer of `server` expires, in ns, or NEVER. Draws a pending timeout."""
+        """Return when the timer of `server` expires (ns), or NEVER. Draw any pending timeout."""
         if self.draw_pending[server]:
             self.due[server] = self.started_at[server] + self.draw(server)
             self.first = NONE
         return self.due[server]
 
     def expected_expiry(self, server: int) -> int:
-        """Return what `deadline` would return now, but leave a pending timeout pending."""
+        """Return the same time as `deadline`, but leave a pending draw pending."""
         if not self.draw_pending[server]:
             return self.due[server]
         last = self.timeout[server]

@@ -1,1 +1,1 @@
-"""Ways to get the results of the event loop without running it."""
+"""Shortcuts that compute the same results as the event loop, in less time."""

@@ -1,4 +1,4 @@
-"""The requests for votes, or for pre-votes, and their responses, in each lane of a vector."""
+"""Vote or pre-vote requests and their responses, for one trial in each lane of a vector."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ from .lane_servers import LaneServers
 
 
 class LaneBallot:
-    """The messages of one kind between the rivals, which are in the first slots, and all servers.
+    """The requests and responses of one ballot, between the rivals and all servers.
 
-    The arrays for messages are indexed by `cell`. A message that is not sent, or that is lost,
-    arrives at LATE or later.
+    The rivals are the servers that campaign, and they occupy the first slots. The message arrays
+    are indexed by `cell`. A message that is lost or never sent has an arrival time of LATE or
+    later.
     """
 
     def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
@@ -24,11 +25,13 @@ class LaneBallot:
         self.needed = config.quorum - 1  # the votes that a rival needs besides its own
         self.silent_refusals = config.silent_refusals
         self.sent_at: list[Ints] = [0] * LANE_RIVALS  # when a rival sends its requests
-        self.refuses_until: list[Ints] = [0] * LANE_SERVERS  # because of the old leader
+        # Until when a server protects the old leader.
+        self.refuses_until: list[Ints] = [0] * LANE_SERVERS
         self.asked_at: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # when a request arrives
         self.way_back: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # the response's latency
-        self.earliest: list[Ints] = [0] * LANE_SERVERS  # the votes for one rival, in order
-        self.has_tie = every(0) != 0  # whether the order of two events at a server is unknown
+        # When the earliest votes for one rival arrive, in ascending order.
+        self.earliest: list[Ints] = [0] * LANE_SERVERS
+        self.has_tie = every(0) != 0  # whether two events at a server have an unknown order
 
     @inline
     def cell(self, rival: int, slot: int) -> int:
@@ -65,19 +68,19 @@ class LaneBallot:
 
     @inline
     def cancel_requests(self, rival: int, cancels: Mask) -> None:
-        """Take back the requests of `rival` in the lanes of `cancels`."""
+        """Cancel the requests of `rival` in the lanes in which `cancels` is true."""
         self.sent_at[rival] = pick(cancels, LATE, self.sent_at[rival])
         for cell in range(self.cell(rival, 0), self.cell(rival, self.slots)):
             self.asked_at[cell] = pick(cancels, LATE, self.asked_at[cell])
 
     @inline
     def is_accepted(self, rival: int, slot: int) -> Mask:
-        """Return whether a request arrives when the old leader no longer counts against it."""
+        """Return whether a request arrives after the voter stops protecting the old leader."""
         return self.asked_at[self.cell(rival, slot)] >= self.refuses_until[slot]
 
     @inline
     def first_accepted(self, rivals: int, slot: int) -> Ints:
-        """Return when the first request arrives at `slot` that `is_accepted`, or LATE."""
+        """Return when the first accepted request (`is_accepted`) arrives at `slot`, or LATE."""
         first = every(LATE)
         for rival in range(rivals):
             asked_at = self.asked_at[self.cell(rival, slot)]
@@ -93,7 +96,7 @@ class LaneBallot:
 
     @inline
     def send_responses(self, kind: int, rivals: int, rival: int) -> None:
-        """Set `way_back` to how long the responses to `rival` take, where there are any."""
+        """Set `way_back` to the latencies of the responses to `rival`."""
         for i in range(self.slots - 1):
             slot = self.voter(rival, i)
             ordinal = self.earlier_responses(rivals, rival, slot)
@@ -107,7 +110,7 @@ class LaneBallot:
 
     @inline
     def earlier_responses(self, rivals: int, rival: int, slot: int) -> Ints:
-        """Return to how many other rivals a server responds before the request of `rival`."""
+        """Return how many other rivals a server responds to before it responds to `rival`."""
         asked_at = self.asked_at[self.cell(rival, slot)]
         responses = every(0)
         for other in range(rivals):

@@ -1,7 +1,7 @@
-"""Which scenarios lanes (lanes.py) can simulate, and their settings in the form that lanes need.
+"""Decides which scenarios lanes (lanes.py) can simulate, and derives the settings of lanes.
 
-Lanes apply only if every field of the configuration is listed here. A field, a choice or a column
-that is added later therefore switches them off, until somebody teaches it to them.
+Lanes are used only if every field of the configuration is listed in this module. Adding a field, a
+choice or a result column to the simulator therefore switches lanes off until they support it.
 """
 
 from __future__ import annotations
@@ -114,7 +114,10 @@ _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
     "voting.sticky_ns": lambda times, _: _are_equal(times),
     "voting.sticky_timeout": lambda times, _: _are_equal(times),
 }
-"""For each of the other fields: whether lanes know this value of it in this configuration."""
+"""For each remaining field, a function that returns whether lanes support the field's value.
+
+The function receives the value and the whole configuration.
+"""
 
 _OF_NETWORK = [field for field in NETWORK_FIELDS if field not in _ANY_VALUE]
 _GETTERS = {field: attrgetter(field) for field in (*_OFF, *_CONDITIONS)}
@@ -135,7 +138,7 @@ def obstacle(config: EngineConfig) -> str | None:
 
 
 def knows_network(config: EngineConfig) -> bool:
-    """Return whether none of the NETWORK_FIELDS is an `obstacle`."""
+    """Return whether lanes support the values of all NETWORK_FIELDS in `config`."""
     return all(_CONDITIONS[field](getattr(config, field), config) for field in _OF_NETWORK)
 
 
@@ -164,7 +167,7 @@ def lane_config(config: EngineConfig) -> LaneConfig:
     elif voting.sticky == STICKY_UNTIL_TIMEOUT:
         sticky_ns = LATE
     needs_dead_leader = voting.pre_vote == PRE_VOTE_HEARTBEAT_DEAD and config.crash
-    # A timeout of k ticks can be over after a little more than k - 1.
+    # A timeout of k ticks can expire after little more than k - 1 ticks.
     longest_ns = (min(low, candidate_low) - 1) * unit_ns
     return LaneConfig(
         nodes=config.nodes,

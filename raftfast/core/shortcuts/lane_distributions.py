@@ -1,8 +1,9 @@
-"""The random times of distributions.py, for one trial in each lane of a vector (vectors.py).
+"""The random times of world/distributions.py, for one trial in each lane of a vector.
 
-The C library computes `exp` and `log` for one number at a time, so lanes approximate them. Times
-are whole nanoseconds: if all values within the error of an approximation have the same integer
-part, that is the exact result. The few other lanes get their time from `Distributions.sample`.
+The C library computes `exp` and `log` for only one number at a time, so lanes approximate these
+functions. Times are whole nanoseconds. If all values within the error bound of an approximation
+have the same integer part, that integer is the exact result. The few remaining lanes get their
+times from `Distributions.sample`.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ from .lane_rng import LaneRng
 
 
 class LaneDistributions:
-    """Draws a batch of times, each as `Distributions.sample` does for the trial of each lane.
+    """Draws a batch of times, with the same results as `Distributions.sample` in each lane.
 
-    The caller sets `keys[i]` and `ordinals[i]` for all i below a count, and then finds the times
-    in `times[i]`, in ns. In a batch, the processor can work on several draws at once.
+    The caller sets `keys[i]` and `ordinals[i]` for each draw i of the batch, and then reads the
+    result from `times[i]`, in ns. Batching lets the processor work on several draws at once.
     """
 
     def __init__(self, rng: LaneRng, config: LaneConfig) -> None:
@@ -30,7 +31,7 @@ class LaneDistributions:
         self.ordinals: list[Ints] = [0] * LANE_SERVERS
         self.times: list[Ints] = [0] * LANE_SERVERS
         self.u: list[Floats] = [0] * LANE_SERVERS  # uniform over (0, 1)
-        self.x: list[Floats] = [0] * LANE_SERVERS  # the steps from there to a time
+        self.x: list[Floats] = [0] * LANE_SERVERS  # intermediate values between u and the time
         self.lanes = integers(WIDTH)
 
     def sample(self, row: int, count: int) -> None:
@@ -90,7 +91,7 @@ class LaneDistributions:
                 self.sample_missing(every(row), i)
 
     def sample_missing(self, rows: Ints, i: int) -> None:
-        """Draw `times[i]` from the distribution in `rows`, one by one, where it is still -1."""
+        """Draw `times[i]` from the distributions in `rows`, in each lane in which it is -1."""
         store_lanes(self.lanes, 0, self.times[i])
         for lane in range(WIDTH):
             if self.lanes[lane] < 0:
@@ -102,7 +103,7 @@ class LaneDistributions:
 
     @inline
     def normal_quantile(self, u: Floats, w: Floats) -> Floats:
-        """Return the standard normal quantile, where u * (1 - u) is at least APPROXIMATED_TAIL.
+        """Return the standard normal quantile. u * (1 - u) must be at least APPROXIMATED_TAIL.
 
         The quantile divided by 2u - 1 is a smooth function of w = -log(4u(1 - u)). The rational
         function below is a minimax fit to it for w up to 6.25, with a relative error of 1.1e-11.
@@ -117,7 +118,8 @@ class LaneDistributions:
     def log(self, x: Floats) -> Floats:
         """Return the natural logarithm, with a relative error below 6e-11.
 
-        For x = 2**n * m, it is n log 2 + 2 artanh((m - 1) / (m + 1)), whose series is short.
+        For x = 2**n * m, the logarithm is n log 2 + 2 artanh((m - 1) / (m + 1)). The series for
+        artanh converges quickly.
         """
         n = exponents(x * SQRT_2)
         m = x * powers_of_two(-n)

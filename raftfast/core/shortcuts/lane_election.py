@@ -1,17 +1,17 @@
-"""An election that ends in its first term, computed without an event queue and without branches.
+"""Computes an election that ends in its first term, without an event queue or branches.
 
-A *rival* is a server whose timer expires during the election. If the rivals are known, all times
-follow from the latencies, because every server *enters* the new term only once: as a candidate, or
-by voting for the first candidate that reaches it. The server then writes its term and vote, and
-sends nothing until the write is done.
+A *rival* is a server whose timer expires during the election. Every server *enters* the new term
+only once, either as a candidate or by voting for the first candidate that reaches it. The server
+then writes its term and vote, and sends nothing until the write is done. If the rivals are known,
+all times therefore follow from the latencies.
 
-`LaneElection.play` assumes a set of rivals, computes these times, and then checks its assumptions.
-Where one of them fails, or where the order of two simultaneous events would matter, the lane is
-*unsure*, and its trial is left to another attempt or to the event loop. Doubt therefore costs only
-time. An event that does not happen has the time LATE or a later one.
+`LaneElection.play` assumes a set of rivals, computes the times, and then checks its assumptions. A
+lane is marked as *unsure* if an assumption fails, or if the order of two simultaneous events would
+matter. The trial of an unsure lane is left to another attempt or to the event loop, so it takes
+longer but its result is still exact. An event that does not happen has a time of LATE or later.
 
-This module states Raft's rules a second time, for servers with equal logs. raft.py is the
-definition: `Ensemble.run` replays a sample of the trials with it.
+This module implements Raft's rules a second time, for servers with equal logs. The reference
+implementation is protocol/raft.py, which `Ensemble.run` uses to replay a sample of the trials.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .lane_servers import LaneServers
 
 
 class LaneElection:
-    """Plays one election in each lane of a vector (vectors.py). All times are in ns."""
+    """Computes one election in each lane of a vector (vectors.py). All times are in ns."""
 
     def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
         self.servers = servers
@@ -45,14 +45,15 @@ class LaneElection:
         self.write = config.write
         self.writes_block_receiving = config.writes_block_receiving
 
-        # When a rival becomes a candidate, when a server enters the term, and when it has written.
+        # The times at which each rival becomes a candidate, each server enters the term, and each
+        # server finishes its write.
         self.campaign_at: list[Ints] = [0] * LANE_RIVALS
         self.entered_at: list[Ints] = [0] * LANE_SERVERS
         self.written_at: list[Ints] = [0] * LANE_SERVERS
 
         # The results, which are valid unless the lane is unsure.
         self.is_unsure: Mask = every(0) != 0
-        self.next_rival = every(NONE)  # of an unsure lane: a server that should have been a rival
+        self.next_rival = every(NONE)  # in an unsure lane, a server that should have been a rival
         self.detect_at = every(0)
         self.won_at = every(0)
         self.leader = every(0)
@@ -60,14 +61,14 @@ class LaneElection:
         self.pre_campaigns = every(0)
         self.sent = every(0)
         self.lost = every(0)  # messages that a link lost; TCP would send them again
-        self.dropped = every(0)  # messages to servers that do not run
+        self.dropped = every(0)  # messages to servers that are down
         self.events = every(0)
 
     @inline
     def play(self, rivals: int, others: Ints) -> None:
-        """Play the trials that the random numbers are set to, with this number of rivals.
+        """Compute the currently selected trials, assuming that each has `rivals` rivals.
 
-        The first rival is the server whose timer expires first. `others` has the ids of the other
+        The first rival is the server whose timer expires first. `others` holds the ids of the other
         rivals in RIVAL_BITS bits each, with the second rival in the lowest bits.
         """
         self.start()
@@ -96,7 +97,8 @@ class LaneElection:
         self.servers.start()
         self.servers.move_first_timer_to_front()
         self.detect_at = self.servers.due[0]
-        # A timer that would expire before the trial waits for its start.
+        # Leave the trial to the event loop if a timer would expire before the trial starts, because
+        # the event loop postpones that timer to time 0.
         self.is_unsure = self.servers.is_unsure | (self.detect_at <= 0)
         self.campaigns = every(0)
         self.pre_campaigns = every(0)
@@ -111,7 +113,8 @@ class LaneElection:
     def collect_pre_votes(self, rivals: int) -> None:
         """Set `campaign_at` to when each rival has a quorum of pre-votes.
 
-        This assumes that no server has entered the new term; `count_pre_votes` checks that.
+        This method assumes that no server has entered the new term yet. `count_pre_votes` checks
+        the assumption.
         """
         self.pre_votes.start(PACKET_PRE_VOTE_REQUEST)
         for rival in range(rivals):
@@ -133,9 +136,10 @@ class LaneElection:
 
     @inline
     def pass_lost_pre_votes(self) -> None:
-        """Move past the pre-campaigns that fail before any other timer expires.
+        """Skip the pre-campaigns that fail before any other timer expires.
 
-        Afterwards, `campaign_at[0]` is that of the next pre-campaign, if it has no rival.
+        Afterwards, `campaign_at[0]` is the time at which the next pre-campaign reaches a quorum,
+        assuming that no other server campaigns.
         """
         rounds = 0
         while True:
@@ -152,14 +156,15 @@ class LaneElection:
     def pass_pre_vote(self, is_lost: Mask) -> Mask:
         """Count the lost pre-campaign of slot 0, and restart its timer.
 
-        Returns the lanes in which that was possible; the other lanes do not change.
+        Returns a mask of the lanes in which the pre-campaign could be skipped. The other lanes do
+        not change.
         """
         next_due = self.servers.due_after_pre_campaign()
         next_timer = next_due
         last_event = self.servers.due[0]
-        requests = every(0)  # that arrive
-        responses = every(0)  # that are sent
-        answers = every(0)  # responses that arrive
+        requests = every(0)  # the requests that arrive
+        responses = every(0)  # the responses that are sent
+        answers = every(0)  # the responses that arrive
         refusals = every(0)
         for slot in range(1, self.slots):
             asked_at = self.pre_votes.asked_at[slot]
@@ -196,7 +201,7 @@ class LaneElection:
     def request_votes(self, rivals: int) -> None:
         """Let the candidates send their requests, and find when each server enters the term."""
         self.votes.start(PACKET_VOTE_REQUEST)
-        self.draw_writes()  # When each write starts is added below.
+        self.draw_writes()  # This gives only the durations; the start times are added below.
         for rival in range(rivals):
             sent_at = self.campaign_at[rival] + self.written_at[rival]
             self.votes.send_requests(PACKET_VOTE_REQUEST, rival, earlier(sent_at, LATE), every(0))
@@ -223,10 +228,10 @@ class LaneElection:
 
     @inline
     def enter_as_rival(self, rival: int, asked_at: Ints) -> Ints:
-        """Return when a rival enters the term, which another candidate first asks at `asked_at`."""
+        """Return when a rival enters the term. The first request reaches it at `asked_at`."""
         campaign_at = self.campaign_at[rival]
         is_candidate = self.votes.sent_at[rival] < LATE
-        # The request that made a rival give up may have been cancelled in its turn.
+        # The request that made a rival give up may itself have been cancelled.
         gives_up_in_vain = negated(is_candidate) & (campaign_at < asked_at)
         is_tied = (campaign_at == asked_at) & (asked_at < LATE)
         self.is_unsure |= gives_up_in_vain | is_tied | (asked_at <= self.servers.due[rival])
@@ -235,7 +240,7 @@ class LaneElection:
 
     @inline
     def collect_votes(self, rivals: int) -> None:
-        """Find the leader, and when it has a quorum. At most one candidate can have a majority."""
+        """Find the winner and the time of its quorum. At most one candidate can get a majority."""
         self.won_at = every(LATE)
         for rival in range(rivals):
             self.votes.send_responses(PACKET_VOTE_RESPONSE, rivals, rival)
@@ -251,7 +256,7 @@ class LaneElection:
 
     @inline
     def votes_for(self, rival: int, slot: int) -> Mask:
-        """Return whether a server votes for `rival`, whose request then makes it enter the term."""
+        """Return whether a server enters the term by voting for `rival`."""
         return self.votes.asked_at[self.votes.cell(rival, slot)] == self.entered_at[slot]
 
     # The messages and events before the leader is elected.
@@ -265,7 +270,8 @@ class LaneElection:
         is_sent = self.happens(sent_at)
         self.count_broadcast(is_sent)
         self.campaigns += ones(self.happens(campaign_at))
-        # The leader handles its timer and as many votes as it needs, even if more arrive at once.
+        # The winner handles its timer and only the votes that it needs, even if more votes arrive
+        # at the same time.
         self.events += pick(is_leader, self.quorum, 1) + ones(is_sent & (sent_at > campaign_at))
         for slot in range(self.slots):
             if slot != rival:
@@ -292,7 +298,8 @@ class LaneElection:
         """Return whether the leader handles a refusal at `won_at` before the last vote it needs.
 
         Responses that arrive together are handled in the order in which they were sent. Without
-        writes, that is the order in which the requests arrived, and then that of the servers' ids.
+        writes, responses are sent in the order in which the requests arrived, with ties broken by
+        server id.
         """
         asked_at = self.votes.asked_at[self.votes.cell(rival, slot)]
         votes_before = every(0)
@@ -325,8 +332,9 @@ class LaneElection:
                 is_granted = self.pre_votes.is_accepted(rival, slot)
                 self.lost += ones(asked_at == LATE)
                 is_early = asked_at < self.entered_at[slot]
-                # A server in the new term answers otherwise, which matters unless the rival has
-                # entered the term by then. Entering also changes the leases of a server.
+                # A server that has entered the new term responds differently. The difference
+                # matters unless the rival has also entered the term by the time the response
+                # arrives. Entering the term also changes a server's leases.
                 self.is_unsure |= (
                     negated(is_early)
                     & (asked_at < self.won_at)
@@ -349,14 +357,15 @@ class LaneElection:
                     answered_at = pick(is_resent, self.vote_answered_at(slot), answered_at)
                 self.events += ones(self.happens(answered_at))
                 if self.write != NONE and self.writes_block_receiving:
-                    # A response that arrives during the write of the rival waits for its end.
+                    # A response that arrives while the rival is writing waits until the write ends.
                     is_counted = is_candidate & is_granted
                     waits = (answered_at < written_at) & (is_counted | (answered_at > entered_at))
                     self.events += ones(is_busy & waits)
                     is_tied = (answered_at == entered_at) & negated(is_counted)
                     self.is_unsure |= is_busy & (is_tied | (answered_at == written_at))
         if self.write != NONE and self.writes_block_receiving:
-            # The pre-votes that made the quorum were counted above, but did not wait.
+            # Subtract the pre-votes that formed the quorum. They were counted above, but did not
+            # have to wait.
             self.events -= pick(is_busy & is_candidate, self.quorum - 1, 0)
 
     @inline
@@ -370,7 +379,10 @@ class LaneElection:
 
     @inline
     def reply_time(self, slot: int, asked_at: Ints, responds: Mask, is_early: Mask) -> Ints:
-        """Return when a server sends its response. A request `is_early` before its write."""
+        """Return when a server sends its response to a request that arrives at `asked_at`.
+
+        `is_early` is true in the lanes in which the request arrives before the server's write.
+        """
         if self.write == NONE:
             return pick(responds, asked_at, LATE)
         written_at = self.written_at[slot]
@@ -379,7 +391,7 @@ class LaneElection:
 
     @inline
     def count_response(self, asked_at: Ints, replied_at: Ints, way_back: Ints) -> Ints:
-        """Count the arrival of a request and the response to it; return when that arrives."""
+        """Count the arrival of a request and its response. Return when the response arrives."""
         is_sent = self.happens(replied_at)
         # A response that waits for a write is one more event.
         self.events += ones(self.happens(asked_at)) + ones(is_sent & (replied_at > asked_at))
@@ -395,7 +407,7 @@ class LaneElection:
 
     @inline
     def happens(self, at: Ints) -> Mask:
-        """Return whether an event happens before the leader is elected. A tie is unsure."""
+        """Return whether an event precedes the leader's election. A tie marks the lane unsure."""
         self.is_unsure |= at == self.won_at
         return at < self.won_at
 
@@ -403,9 +415,9 @@ class LaneElection:
 
     @inline
     def check_timers(self, rivals: int) -> None:
-        """Check that the timers of the rivals expire, each once, and that no other timer does."""
+        """Check that each rival's timer expires exactly once, and that no other timer expires."""
         began_at = self.servers.due[0]
-        # Every timer that starts after this beginning runs for longer than `longest_ns`.
+        # Every timer that starts after `began_at` runs for longer than `longest_ns`.
         end = began_at + self.longest_ns
         first = earlier(self.won_at, end)
         self.next_rival = every(NONE)
@@ -429,7 +441,7 @@ class LaneElection:
 
     @inline
     def check_retransmissions(self, rivals: int) -> None:
-        """Check that TCP delivers lost messages only in the way that `count_pre_votes` knows."""
+        """Check that TCP delivers lost messages only in the way that `count_pre_votes` models."""
         is_unknown = self.won_at - self.servers.due[0] >= RETRANSMIT_MIN_NS
         is_unknown |= every(rivals) > 1
         if self.pre_vote:

@@ -11,7 +11,7 @@ from .lane_distributions import LaneDistributions
 
 
 class LaneLinks:
-    """Says how long messages take. The arrays have one entry for all links, or one for each."""
+    """Draws message latencies and losses. Each array has one entry in all, or one per link."""
 
     def __init__(self, batch: LaneDistributions, config: LaneConfig) -> None:
         self.batch = batch
@@ -25,7 +25,7 @@ class LaneLinks:
         self.configure(config)
 
     def configure(self, config: LaneConfig) -> None:
-        """Read the latencies and the losses of as many links as before."""
+        """Load the latencies and losses. The number of links must stay the same."""
         for link in range(len(config.loss_ends)):
             self.loss_ends[link] = config.loss_ends[link]
         self.is_lossy = int(max(config.loss_ends) > 0)
@@ -45,31 +45,31 @@ class LaneLinks:
     def address(
         self, i: int, purpose: int, kind: int, senders: Ints, receivers: Ints, ordinals: Ints
     ) -> None:
-        """Describe message `i` of a batch.
+        """Set the key and the ordinal for the random numbers of message `i` of a batch.
 
         `ordinals` is the number of messages of this kind that the sender has sent before.
         """
-        # The key is that of `functions.link_key`.
+        # Compute the same key as `functions.link_key`.
         self.batch.keys[i] = server_keys(purpose, kind + (senders << 4) + (receivers << 14))
         self.batch.ordinals[i] = ordinals
 
     @inline
     def draw_delays(self, count: int) -> None:
-        """Set `batch.times` to how long `count` messages take in ns, or to LATE for lost ones."""
+        """Set `batch.times` to the latencies of `count` messages (ns), or to LATE if lost."""
         self.draw_latencies(count)
         if self.is_lossy:
             self.draw_losses(count)
 
     @inline
     def draw_latencies(self, count: int) -> None:
-        """Do what `draw_delays` does, for messages that cannot be lost."""
+        """Set `batch.times` to the latencies of `count` messages (ns), ignoring loss."""
         if self.per_link:
             self.draw_link_latencies(count)
         else:
             self.batch.sample(self.rows[0], count)
 
     def draw_link_latencies(self, count: int) -> None:
-        """Do what `draw_latencies` does, if each link has a distribution of its own."""
+        """Draw the latencies of `count` messages if each link has its own distribution."""
         for i in range(count):
             links = self.links_of(i)
             if self.are_constant:
@@ -94,7 +94,7 @@ class LaneLinks:
 
     @inline
     def links_of(self, i: int) -> Ints:
-        """Return the place in the arrays of the link that message `i` takes."""
+        """Return the array index of the link that message `i` uses."""
         senders = (self.batch.keys[i] >> 4) & 1023
         receivers = (self.batch.keys[i] >> 14) & 1023
         return to_signed(short_product(senders, self.nodes)) + receivers

@@ -20,7 +20,7 @@ class LaneRng:
         self.base = short_product(every(0), 0)
 
     def start_run(self, seed: uint64, first: int) -> None:
-        """Select the seed, and the trial from which `start_trials` counts."""
+        """Select the seed, and the first trial, to which `start_trials` adds its row numbers."""
         self.first = (self.rng.mix((seed + STEP_ID) & MASK_64) + first * STEP_TRIAL) & MASK_64
 
     @inline
@@ -32,7 +32,7 @@ class LaneRng:
         self.base = x ^ (x >> 31)
 
     def select_lane(self, lane: int) -> None:
-        """Let `rng` draw the numbers of the trial in one lane."""
+        """Set the scalar generator `rng` to the trial of one lane."""
         self.rng.base = word_of(self.base, lane)
 
     @inline

@@ -14,7 +14,7 @@ class LaneServers:
     """The state of the servers until one of them enters a new term.
 
     Each running server has a *slot*, which is its index in the arrays. Servers change slots, so
-    that those who campaign are in the first slots of all lanes. `start` corresponds to
+    that in every lane the campaigning servers occupy the first slots. `start` corresponds to
     `Ensemble.start_trial`, and the timers correspond to timeouts.py and clock.py.
     """
 
@@ -42,14 +42,14 @@ class LaneServers:
 
         self.id: list[Ints] = [0] * LANE_SERVERS
         self.due: list[Ints] = [0] * LANE_SERVERS  # when the server campaigns next
-        self.timeout_ns: list[Ints] = [0] * LANE_SERVERS  # its first timeout
-        self.heard: list[Ints] = [0] * LANE_SERVERS  # when its leases began
-        self.pre_campaigns: list[Ints] = [0] * LANE_SERVERS  # that it has lost
-        self.pre_vote_responses: list[Ints] = [0] * LANE_SERVERS  # that it has sent
-        # When a free-running timer expires too soon after a heartbeat to count, or LATE. These
-        # times stay in their first slots.
+        self.timeout_ns: list[Ints] = [0] * LANE_SERVERS  # the server's first timeout
+        self.heard: list[Ints] = [0] * LANE_SERVERS  # when the server's leases began
+        self.pre_campaigns: list[Ints] = [0] * LANE_SERVERS  # the number of lost pre-campaigns
+        self.pre_vote_responses: list[Ints] = [0] * LANE_SERVERS  # the number of responses sent
+        # The time at which a free-running timer expires too soon after a heartbeat to start a
+        # campaign, or LATE. This array is not reordered when servers change slots.
         self.idle_expiry: list[Ints] = [0] * LANE_SERVERS
-        self.is_unsure = every(0) != 0  # whether the start needs the event loop
+        self.is_unsure = every(0) != 0  # whether only the event loop can simulate the trial's start
 
     @inline
     def start(self) -> None:
@@ -105,7 +105,7 @@ class LaneServers:
 
     @inline
     def draw_timeouts(self, ordinal: int) -> None:
-        """Set `timeout_ns` to a follower's timeout."""
+        """Draw each server's timeout as a follower, and store it in `timeout_ns`."""
         self.set_keys(DRAW_ELECTION, ordinal)
         self.batch.uniform(self.election_low, self.election_span, self.slots)
         for slot in range(self.slots):
@@ -113,14 +113,14 @@ class LaneServers:
 
     @inline
     def in_ns(self, timeout: Ints) -> Ints:
-        """Convert a timeout to ns from its unit, which is ticks if the clock has them."""
+        """Convert a timeout to ns. Timeouts are in ticks if the clock counts ticks."""
         if self.tick_ns > 0:
             return timeout * self.tick_ns
         return timeout
 
     @inline
     def count_from_ticks(self, broadcast: Ints) -> None:
-        """Move `heard` to the last tick before it, from which timeouts and leases count."""
+        """Move `heard` back to the preceding tick, from which timeouts and leases are measured."""
         tick_ns = self.tick_ns
         self.set_keys(DRAW_TICK_PHASE, 0)
         for slot in range(self.slots if self.tick_aligned else 0):
@@ -135,9 +135,10 @@ class LaneServers:
 
     @inline
     def start_free_running(self, slot: int) -> None:
-        """Start a timer that has run for a long time, and pass an expiry that does not count.
+        """Start a free-running timer that has been running since long before the trial.
 
-        `timeout_ns` must be the timeout after that expiry.
+        If the first expiry comes too soon after a heartbeat to start a campaign, it is skipped.
+        `timeout_ns` must hold the timeout that follows the first expiry.
         """
         keys = server_keys(DRAW_JITTER_WINDOW, self.id[slot])
         shortest = self.election_low * 1.0
@@ -156,7 +157,7 @@ class LaneServers:
 
     @inline
     def overdue_at(self, slot: int, timeout_ns: Ints) -> Ints:
-        """Return from when the end of a free-running timeout starts a campaign."""
+        """Return the earliest time at which a free-running timer's expiry starts a campaign."""
         if self.free_running == 1:
             return self.heard[slot] + self.election_low
         return self.heard[slot] + timeout_ns
@@ -172,20 +173,20 @@ class LaneServers:
 
     @inline
     def lose_pre_campaign(self, loses: Mask, due: Ints) -> None:
-        """Let the server in slot 0 wait until `due`, in the lanes in which it `loses`."""
+        """Count a lost pre-campaign of slot 0 and set its timer to `due`, where `loses` is true."""
         self.pre_campaigns[0] += ones(loses)
         self.due[0] = pick(loses, due, self.due[0])
 
     @inline
     def count_pre_vote_response(self, slot: int, responds: Mask) -> None:
-        """Count a response to a lost pre-campaign, in the lanes in which a server `responds`."""
+        """Count a server's response to a lost pre-campaign, where `responds` is true."""
         self.pre_vote_responses[slot] += ones(responds)
 
     @inline
     def refuses_until(self, slot: int, kind: int) -> Ints:
-        """Return from when the old leader no longer makes a server refuse requests of `kind`.
+        """Return until when a server refuses requests of `kind` to protect the old leader.
 
-        A server forgets that leader when its own timer expires.
+        A server forgets the old leader when its own timer expires.
         """
         heard = self.heard[slot]
         forgets_at = pick(self.pre_campaigns[slot] > 0, -LATE, self.due[slot])
@@ -195,19 +196,19 @@ class LaneServers:
 
     @inline
     def move_first_timer_to_front(self) -> None:
-        """Move the server to slot 0 whose timer is due first."""
+        """Move the server whose timer is due first to slot 0."""
         for slot in range(1, self.slots):
             self.swap(self.due[slot] < self.due[0], 0, slot)
 
     @inline
     def move_to_slot(self, server: Ints, to: int) -> None:
-        """Move `server` to the slot `to`, if it is in a later one."""
+        """Move `server` to the slot `to`, if it is currently in a later slot."""
         for slot in range(to + 1, self.slots):
             self.swap(self.id[slot] == server, to, slot)
 
     @inline
     def swap(self, swaps: Mask, a: int, b: int) -> None:
-        """Let the servers in two slots change places, in the lanes of `swaps`."""
+        """Swap the servers in slots `a` and `b`, in the lanes in which `swaps` is true."""
         self.swap_values(self.id, swaps, a, b)
         self.swap_values(self.due, swaps, a, b)
         self.swap_values(self.heard, swaps, a, b)
@@ -218,7 +219,7 @@ class LaneServers:
 
     @inline
     def swap_values(self, values: list[Ints], swaps: Mask, a: int, b: int) -> None:
-        """Do what `swap` does for one array."""
+        """Swap two entries of one array, in the lanes in which `swaps` is true."""
         first = values[a]
         second = values[b]
         values[a] = pick(swaps, second, first)

@@ -1,8 +1,10 @@
-"""Lanes: a shortcut that settles most elections of a run, several at once, in vector registers.
+"""Lanes: a shortcut that computes several elections at once in vector registers.
 
-Each trial is first played with one rival (lane_election.py). If another timer expires during that
-election, the trial is played again with that server as a second rival, and so on. The event loop
-runs the trials that remain. lane_config.py says to which scenarios lanes apply.
+A trial is *settled* if lanes have computed its result, which they can do for most trials. Each
+trial is first computed with one rival, that is, one campaigning server (lane_election.py). If
+another server's timer expires during that election, the trial is computed again with that server as
+a second rival, and so on. The event loop runs the remaining trials. lane_config.py determines which
+scenarios lanes support.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from .lane_servers import LaneServers
 
 
 class Lanes:
-    """Settles the trials of one scenario, and writes their results."""
+    """Computes the trials of one scenario in vector lanes, and writes their results."""
 
     def __init__(self, config: LaneConfig) -> None:
         self.rng = LaneRng()
@@ -32,8 +34,8 @@ class Lanes:
         self.columns = integers(1)
         self.events = integers(1)
         self.stride = 1
-        # The trials of a block that wait for an attempt. Each entry has the row of the trial in its
-        # lower ROW_BITS bits, and above them the rivals that are known besides the first.
+        # The trials of a block that await another attempt. The lower ROW_BITS bits of an entry hold
+        # the trial's row. The higher bits hold the ids of the known rivals, except the first rival.
         self.waiting = integers(LANE_BLOCK + WIDTH)
 
     def reconfigure_network(self, config: LaneConfig) -> None:
@@ -46,9 +48,10 @@ class Lanes:
     ) -> None:
         """Settle as many of the trials first .. first + count - 1 as possible.
 
-        `columns` is as for `Ensemble.run`. `events[i]` becomes the number of events of the trial
-        first + i, or 0 if the trial is not settled; its columns are then undefined. Lanes give up
-        on the remaining trials if they have settled less than half of those before.
+        `columns` has the same layout as in `Ensemble.run`. `events[i]` is set to the number of
+        events of trial first + i. If the trial could not be settled, `events[i]` is 0 and the
+        trial's columns are undefined. Lanes give up on the remaining trials if they have settled
+        fewer than half of the trials so far.
         """
         self.columns = columns
         self.events = events
@@ -65,7 +68,7 @@ class Lanes:
                 self.events[row] = 0
 
     def settle_block(self, start: int, size: int) -> int:
-        """Settle the trials of `size` rows from `start` on; return how many are settled."""
+        """Settle the trials in `size` rows, beginning at `start`. Return the number settled."""
         self.write_constants(start, start + size)
         for i in range(size):
             self.waiting[i] = start + i
@@ -78,7 +81,7 @@ class Lanes:
         return settled
 
     def attempt(self, rivals: int, count: int) -> int:
-        """Play the `count` waiting trials with `rivals`; return how many still wait."""
+        """Try the `count` waiting trials with `rivals` rivals. Return how many need another try."""
         if count == 0:
             return 0
         # The last trial also fills the spare lanes of the last vector.
@@ -89,7 +92,8 @@ class Lanes:
             rows = entries & ROW_MASK
             self.rng.start_trials(rows)
             if rivals == 1:
-                # The constant lets the compiler drop the loops over rivals from the common case.
+                # Pass a constant, so that the compiler can drop the loops over rivals in the common
+                # case.
                 self.election.play(1, entries)
             else:
                 self.election.play(rivals, entries >> ROW_BITS)
@@ -130,7 +134,7 @@ class Lanes:
 
     @inline
     def write_rows(self, rows: Ints, in_order: int) -> None:
-        """Write the results of the election. Rows that are `in_order` follow each other."""
+        """Write the results of the elections. `in_order` is 1 if the rows are consecutive."""
         events = pick(self.election.is_unsure, 0, self.election.events)
         if in_order:
             store_lanes(self.events, lane_of(rows, 0), events)

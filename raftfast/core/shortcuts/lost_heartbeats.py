@@ -1,4 +1,4 @@
-"""Finds lost heartbeats among many, without simulating the others (see quiet_time.py)."""
+"""Finds the lost heartbeats in a long series without simulating the series (see quiet_time.py)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from ..world.network import Network
 
 
 class LostHeartbeats:
-    """Which of a leader's next heartbeats are lost, and which answers to them.
+    """Determines which of a leader's next heartbeats, and which responses to them, are lost.
 
-    The arrays have an entry for each of `size` links on which messages can be lost; the first
-    `running` ones lead to servers that run, and so answer.
+    The arrays have one entry for each of the `size` links that can lose messages. The first
+    `running` links lead to servers that are running and therefore respond.
     """
 
     def __init__(self, network: Network) -> None:
@@ -28,14 +28,14 @@ class LostHeartbeats:
         self.first_answer = integers(nodes)
         self.keys = array("Q", bytes(8 * nodes))
         self.answer_keys = array("Q", bytes(8 * nodes))
-        # A message is lost if its random number is below these.
+        # A message is lost if its random number is below the threshold for its link.
         self.losses = floats(nodes)
         self.answer_losses = floats(nodes)
         self.answers = integers(nodes)
-        self.misses = integers(nodes)  # in a row
+        self.misses = integers(nodes)  # the number of consecutive lost heartbeats or responses
 
     def find_links(self, leader: int) -> None:
-        """Begin with the next heartbeat of `leader`."""
+        """Collect the lossy links of `leader`, and start counting from its next heartbeat."""
         self.size = 0
         self.first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         self.add_links(leader, 1)
@@ -43,7 +43,7 @@ class LostHeartbeats:
         self.add_links(leader, 0)
 
     def add_links(self, leader: int, alive: int) -> None:
-        """Add the links to servers that run, or to those that are down but can restart."""
+        """Add the links to running servers, or if `alive` is 0, to servers that may restart."""
         for i in range(self.network.nodes):
             if i == leader or self.network.alive[i] != alive:
                 continue
@@ -63,10 +63,10 @@ class LostHeartbeats:
                 self.size += 1
 
     def rounds_without(self, rounds: int, misses_max: int) -> int:
-        """Return how many of the next `rounds` heartbeats need no simulation, or 0 or less.
+        """Return how many of the next `rounds` heartbeats can be skipped; 0 or less means none.
 
-        After these, and before a server misses more than `misses_max` heartbeats or answers in a
-        row, there is still one that reaches it and is answered.
+        After the skipped heartbeats, each server still receives and answers a heartbeat before it
+        misses more than `misses_max` consecutive heartbeats or responses.
         """
         for j in range(self.running):
             self.answers[j] = self.first_answer[j]
@@ -89,11 +89,11 @@ class LostHeartbeats:
         return self.count(self.keys[j], self.losses[j], self.first, rounds)
 
     def lost_answers(self, j: int, answers: int) -> int:
-        """Return how many of the next answers of the server at the end of link `j` are lost."""
+        """Return how many of the next `answers` responses on link `j` are lost."""
         return self.count(self.answer_keys[j], self.answer_losses[j], self.first_answer[j], answers)
 
     def count(self, key: int, loss: float, first: int, messages: int) -> int:
-        """Return how many of the `messages` from the ordinal `first` on are lost on a link."""
+        """Return how many of `messages` messages are lost, beginning with the ordinal `first`."""
         lost = 0
         for i in range(first, first + messages):
             lost += self.rng.draw(key, i) < loss

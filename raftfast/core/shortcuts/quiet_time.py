@@ -1,21 +1,24 @@
-"""Quiet time: heartbeats that change nothing are counted, not simulated.
+"""Quiet time: a shortcut that counts uneventful heartbeats instead of simulating them.
 
-A healthy cluster does nothing but exchange heartbeats. Each one replaces what the last one left:
-the followers' timers and leases, and when they answered. So only the last heartbeats before the
-next event matter (a fault, a slow write, the end of the trial). Of the others only the number
-matters, because random numbers depend on their ordinal (rng.py) and not on when they are drawn.
+A healthy cluster does nothing but exchange heartbeats. Each heartbeat overwrites the state that the
+previous heartbeat left: the followers' timers and leases, and the times of their responses.
+Therefore only the last heartbeats before the next event (a fault, a slow write, or the end of the
+trial) need to be simulated. The earlier heartbeats only need to be counted, because random numbers
+depend on their ordinal (rng.py) and not on when they are drawn.
 
-`QuietTime.skip` moves a leader whose heartbeat is due to a later heartbeat, so long before the next
-event that all answers arrive in time. Every result is the same as without it, to the last bit. It
-applies while
+When a leader's heartbeat is due, `QuietTime.skip` advances the leader to a later heartbeat. That
+heartbeat is early enough for all responses to arrive before the next event. All results are
+identical, to the last bit, to the results without the shortcut. The shortcut applies while all of
+these conditions hold:
 
-- all servers that run follow the leader, are idle, and wait for nothing but heartbeats;
-- no message is doubled, or takes longer than a known time;
-- that time and an interval between heartbeats are shorter than every timeout that a heartbeat
-  restarts, and than the time after which the leader would miss the answers. If messages are lost at
-  random, that also holds for the few intervals without one that arrives.
+- All running servers follow the leader, are idle, and wait for nothing but heartbeats.
+- No message is duplicated, and the latency has a known upper bound.
+- That bound plus the heartbeat interval is shorter than every timeout that a heartbeat restarts,
+  and shorter than the time for which the leader can go without responses. If messages are lost at
+  random, the same must hold across a few consecutive intervals in which no heartbeat arrives.
 
-In any other case, and where this file does not know a feature, the event loop does everything.
+In all other cases, and for features that this module does not support, the event loop simulates
+every heartbeat.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ from .lost_heartbeats import LostHeartbeats
 
 
 class QuietTime:
-    """Skips the heartbeats of one ensemble. `enabled` is 0 if that is never possible."""
+    """Skips uneventful heartbeats. `enabled` is 0 if the scenario never allows skipping."""
 
     def __init__(self, disks: Disks, stop: Stop) -> None:
         self.disks = disks
@@ -43,23 +46,23 @@ class QuietTime:
         self.lost = LostHeartbeats(self.network)
         self.nodes = self.disks.nodes
         self.enabled = 0
-        self.events = 0  # skipped in this trial
-        # Of the quiet time that `is_quiet` has just found:
-        self.latency_ns = 0  # no message takes longer
-        self.misses_max = 0  # heartbeats in a row that a server can miss
-        self.followers = 0  # that run
-        self.events_each = 0  # events of a heartbeat and its answers
+        self.events = 0  # the number of events skipped in this trial
+        # Properties of the quiet period that `is_quiet` has just found.
+        self.latency_ns = 0  # the upper bound on the latency of a message
+        self.misses_max = 0  # the number of consecutive heartbeats that a server may miss
+        self.followers = 0  # the number of running followers
+        self.events_each = 0  # the number of events for one heartbeat and its responses
 
     def configure(self, config: EngineConfig) -> None:
-        """Find out whether trials of `config`, an `EngineConfig`, can have quiet time at all."""
+        """Determine whether heartbeats can ever be skipped in trials of `config`."""
         self.enabled = int(
             not config.every_event
             and not self.stop.ends_with_leader
-            # Each heartbeat matters to these.
+            # These features depend on every single heartbeat.
             and not config.detector
             and not (config.timers.jitter_window and config.tick_ns > 0)
             and not config.strategy.kind
-            # Each message takes a random time, or may close a connection.
+            # With these features, handling a message takes a random time or may close a connection.
             and self.server_queue.process < 0
             and config.poll_range[0] == config.poll_range[1]
             and not config.polled_by_loop
@@ -69,9 +72,10 @@ class QuietTime:
         )
 
     def skip(self, leader: int, now: int) -> int:
-        """Postpone the heartbeat that is due at `now` (ns) if nothing else happens until then.
+        """Skip ahead from the heartbeat due at `now` (ns), if nothing else happens meanwhile.
 
-        Returns 0 if the event loop has to handle the expired timer of `leader`, else 1.
+        Returns 1 if heartbeats were skipped, and 0 if the event loop must handle the expired timer
+        of `leader`.
         """
         end = self.queue.next_at if self.queue.next_at < self.stop.until else self.stop.until
         heartbeat_ns = self.timeouts.heartbeat_ns
@@ -84,7 +88,7 @@ class QuietTime:
         period = self.clock.next_heartbeat(leader, heartbeat_ns, 1, now) - now
         if not self.is_quiet(leader, now, period):
             return 0
-        # Less 1: a fault comes before a heartbeat of the same time.
+        # Subtract 1 ns, because a fault is handled before a heartbeat that is due at the same time.
         rounds = (end - now - self.settling_time(period) - 1) // period
         if self.timeouts.free_running or self.disks.interval != NONE or self.lost.size > 0:
             rounds = rounds if rounds < ROUNDS_MAX else ROUNDS_MAX
@@ -105,24 +109,25 @@ class QuietTime:
         return 1
 
     def settling_time(self, period: int) -> int:
-        """Return how long after a heartbeat the state is that of a cluster without skipped ones.
+        """Return how long after a simulated heartbeat the skipping has left no trace, in ns.
 
-        This takes a round trip. If one can be longer than `period`, skipped messages would still be
-        on their way, and could be overtaken. Then there are three steps: the requests before that
-        heartbeat have arrived, so that the answers have the same ordinals again; the answers to
-        earlier requests have arrived; and all servers have received another message. A link that
-        keeps messages in order delays each step by a latency at most.
+        Normally this takes one round trip. If a round trip can be longer than `period`, skipped
+        messages would still be in flight and could be overtaken. The state then settles in three
+        steps. First, the requests sent before the simulated heartbeat arrive, so that responses
+        have the right ordinals again. Second, the responses to those requests arrive. Third, every
+        server receives another message. A link that keeps messages in order delays each step by at
+        most one latency.
         """
         round_trip = 2 * self.latency_ns
         return round_trip if round_trip < period else 2 * round_trip + period
 
-    # When time is quiet.
+    # Detecting quiet time.
 
     def is_quiet(self, leader: int, now: int, period: int) -> int:
         """Return whether `leader` and its followers do nothing but exchange heartbeats."""
         after = now + period
         if (
-            # A heartbeat after a stall is not at a regular time.
+            # The first heartbeat after a stall is off the regular schedule.
             self.clock.next_heartbeat(leader, self.timeouts.heartbeat_ns, 1, after) - after
             != period
             or not self.is_idle(leader, now)
@@ -174,7 +179,7 @@ class QuietTime:
         return self.disks.interval == NONE or not self.disks.idle[server]
 
     def is_reliable(self, sender: int, to: int) -> int:
-        """Return whether no message on a link arrives twice, and note how long one can take."""
+        """Return whether a link delivers no message twice, and update the latency bound."""
         if not self.network.is_reliable(sender, to):
             return 0
         longest = self.network.longest_latency(sender, to)
@@ -208,31 +213,31 @@ class QuietTime:
     def find_misses_max(self, period: int, shortest: int) -> int:
         """Return how many heartbeats in a row can be lost, or -1 if none may be skipped.
 
-        `shortest` is that of the followers' timeouts, in ns.
+        `shortest` is the shortest timeout of any follower, in ns.
         """
         overlaps = 2 * self.latency_ns >= period
         if self.lost.size == 0:
             # `redraw_jitter` needs the heartbeats in order.
             return -1 if self.timeouts.jitter_window and overlaps else 0
-        # `settling_time` and `redraw_jitter` do not know which ones are lost.
+        # `settling_time` and `redraw_jitter` cannot account for lost heartbeats.
         if self.timeouts.jitter_window or overlaps:
             return -1
         if self.network.tcp:
-            # Lost messages are sent again, also to servers that are down: the first loss ends quiet
-            # time.
+            # TCP retransmits lost messages, even to servers that are down, so the first loss ends
+            # the quiet time.
             return -1 if self.lost.size > self.lost.running else 0
         misses = (shortest - self.latency_ns - 1) // period - 1
         return misses if misses < MISSES_MAX else MISSES_MAX
 
     def shortest_timeout(self, server: int) -> int:
-        """Return the least time, in ns, after which a follower can miss its leader."""
+        """Return the shortest time, in ns, after which a follower can suspect its leader."""
         timeout = self.timeouts.election_low[server]
         if not self.timeouts.draw_pending[server] and self.timeouts.timeout[server] < timeout:
-            timeout = self.timeouts.timeout[server]  # the first one after a start can be shorter
+            timeout = self.timeouts.timeout[server]  # the first timeout after a boot can be shorter
         return self.clock.shortest(server, timeout)
 
     def keeps_quorum(self, leader: int, voters: int, now: int, period: int) -> int:
-        """Return whether `leader` always finds that a quorum has answered (check-quorum)."""
+        """Return whether `leader` is certain to pass every quorum check (check-quorum)."""
         next_answer = self.misses_max * period + 2 * self.latency_ns
         window = self.raft.check_quorum_ns[leader]
         since = now + next_answer - window
@@ -245,18 +250,18 @@ class QuietTime:
             and self.raft.has_quorum_responded(leader, since)
         )
 
-    # What the skipped heartbeats leave.
+    # The effects of the skipped heartbeats.
 
     def run_timers(self, leader: int, now: int, period: int, rounds: int) -> int:
-        """Let free-running timers expire, and return how many heartbeats can be skipped.
+        """Advance the free-running timers, and return how many heartbeats can be skipped.
 
-        They run on when a heartbeat arrives, but do not count after one: each draws its next
-        timeout.
+        A heartbeat does not restart a free-running timer. When the timer expires soon after a
+        heartbeat, it starts no campaign and only draws its next timeout.
         """
         end = now + rounds * period
         if self.clock.exact and not self.timeouts.special_draw:
             self.run_timers_on(leader, end, period)
-        seen = 0  # heartbeats before the last expired timer
+        seen = 0  # the number of heartbeats before the timer that expired last
         while True:
             first = leader
             at = end
@@ -273,7 +278,8 @@ class QuietTime:
                     first = i
                     at = due
             heartbeats = (at - now) // period
-            # If a timer expires together with the leader's, the event loop decides on their order.
+            # If a follower's timer expires together with the leader's timer, leave their order to
+            # the event loop.
             if first == leader or heartbeats * period == at - now:
                 break
             if heartbeats >= seen:
@@ -287,11 +293,11 @@ class QuietTime:
         return heartbeats
 
     def run_timers_on(self, leader: int, end: int, period: int) -> None:
-        """Do most of `run_timers` in less time, for one server after the other.
+        """Do most of the work of `run_timers` faster, by advancing one server at a time.
 
-        If two timers expire together, their order depends on when they started. So each one is left
-        to expire once more before `end` (ns), and similar timeouts, which expire together again and
-        again, are left out.
+        If two timers expire together, their order depends on when they were started. This method
+        therefore leaves at least one expiry of each timer before `end` (ns) to `run_timers`. It
+        skips servers with a narrow timeout range, whose timers can expire together repeatedly.
         """
         for i in range(self.nodes):
             span = self.timeouts.election_span[i]
@@ -299,9 +305,10 @@ class QuietTime:
                 self.events += self.timeouts.run_on(i, end - self.timeouts.election_low[i] - span)
 
     def redraw_jitter(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Draw the timeouts that heartbeats draw after a jitter window (MongoDB).
+        """Draw the new timeouts that skipped heartbeats cause after a jitter window (MongoDB).
 
-        The time of each such heartbeat matters, as the next window begins then.
+        The arrival time of each heartbeat that causes a draw matters, because the next window
+        begins at that time.
         """
         first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         for i in range(self.nodes):
@@ -318,12 +325,12 @@ class QuietTime:
                     drawn_at = at
                     draws += 1
                     if window + self.latency_ns <= period and heartbeat < rounds - 1:
-                        # All others draw, too, so only the last one matters.
+                        # All remaining heartbeats also cause a draw, so jump to the last.
                         draws += rounds - heartbeat - 2
                         heartbeat = rounds - 1
                         continue
                 heartbeat += 1
-                # The first one that can arrive after the window.
+                # Jump to the first heartbeat that can arrive after the window.
                 earliest = drawn_at + window - self.latency_ns - now
                 if earliest > heartbeat * period:
                     heartbeat = (earliest + period - 1) // period
@@ -334,7 +341,7 @@ class QuietTime:
                 self.timeouts.draw(i)
 
     def count_checks(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Do what `RaftServers.has_lost_quorum` does at `rounds` heartbeats, the first at `now`."""
+        """Advance the leader's periodic quorum check by `rounds` heartbeats, from `now` on."""
         left = self.raft.heartbeats_left[leader]
         left = left if left > 0 else 1
         if rounds < left:
@@ -346,9 +353,9 @@ class QuietTime:
         self.raft.checked_at[leader] = now + (rounds - since - 1) * period
 
     def append_entries(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Append what clients write until the last of `rounds` heartbeats, the first at `now`.
+        """Append the entries that clients write during `rounds` heartbeats, from `now` on.
 
-        Followers copy the log from the next heartbeat.
+        The followers copy the leader's log when they receive the next heartbeat.
         """
         at = self.disks.pass_entries(now, period, rounds)
         if at != NEVER and self.raft.logs_grow:
@@ -356,28 +363,28 @@ class QuietTime:
             self.raft.append_entry(leader)
 
     def count_heartbeats(self, leader: int, rounds: int) -> None:
-        """Count the messages of `rounds` heartbeats, and the timeouts that they draw."""
-        self.events += rounds * self.events_each - 1  # the event loop counts this one
+        """Count the messages of `rounds` heartbeats, and the timeout draws that they cause."""
+        self.events += rounds * self.events_each - 1  # the event loop counts the current event
         self.network.count_messages(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0), rounds)
         self.network.sent += rounds * (self.nodes - 1)
         self.network.lost += rounds * (self.nodes - 1 - self.followers)
         for i in range(self.nodes):
             if i != leader and self.network.alive[i]:
                 self.count_answers(i, rounds)
-        # TCP: none of them is lost.
+        # With TCP, only heartbeats before the first loss are skipped.
         if self.lost.size > 0 and not self.network.tcp:
             for j in range(self.lost.size):
                 self.count_lost(j, rounds)
 
     def count_answers(self, server: int, heartbeats: int) -> None:
-        """Count heartbeats that reach `server`, and its answers; fewer than 0 are taken back."""
+        """Count heartbeats that reach `server`, and its responses. A negative count subtracts."""
         self.network.count_messages(make_packet(PACKET_APPEND_RESPONSE, server, 0, 0), heartbeats)
         self.network.sent += heartbeats
         if self.timeouts.redraw_on & ON_CONTACT:
             self.timeouts.election_draws[server] = self.timeouts.election_draws[server] + heartbeats
 
     def count_lost(self, link: int, rounds: int) -> None:
-        """Correct the counts for those of `rounds` heartbeats and answers that are lost."""
+        """Correct the counts for the messages lost on `link` during `rounds` heartbeats."""
         requests = self.lost.lost_requests(link, rounds)
         self.events -= requests
         if link < self.lost.running:
@@ -387,9 +394,10 @@ class QuietTime:
             self.count_answers(self.lost.server[link], -requests)
 
     def restart_timers(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Let the leader's timer expire `rounds` heartbeats later, and no other before that.
+        """Postpone the leader's timer by `rounds` heartbeats, and keep other timers behind it.
 
-        The next heartbeat replaces the approximate times that are set here.
+        The times that this method sets for the followers are approximate. The next heartbeat
+        overwrites them.
         """
         last = now + (rounds - 1) * period
         for i in range(self.nodes):

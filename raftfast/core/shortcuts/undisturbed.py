@@ -1,22 +1,25 @@
-"""Undisturbed campaigns: who answers a candidate, and when, without the event queue.
+"""Undisturbed campaigns: a shortcut that computes a campaign without the event queue.
 
-While a campaign runs, most often nothing else happens: no other timer expires, and no message is on
-its way but the requests and their answers. Then it is known at once how the campaign ends. Random
-numbers depend on their key and ordinal (rng.py), not on when they are drawn, so every result is the
-same as with one event after the other, to the last bit.
+Usually nothing else happens during a campaign: no other timer expires, and the only messages in
+flight are the requests and their responses. The outcome of such a campaign can be computed
+directly, which is called *settling* it. Random numbers depend on their key and ordinal (rng.py) and
+not on when they are drawn. All results are therefore identical, to the last bit, to the results of
+the event loop.
 
-`Undisturbed.settle` applies to a campaign
+`Undisturbed.settle` settles a campaign if all of these conditions hold:
 
-- at whose start nothing is in the queue, and whose messages all arrive, once, in any order;
-- during which no server's timer expires, unless the server has voted before and started it anew;
-- that is over before a timer which starts during it can expire;
-- that wins, or loses its pre-vote: who refuses a pre-vote changes nothing, but who refuses a vote
-  may have a new term, and nobody knows who campaigns next;
-- in which no server has a higher term than the candidate;
-- whose end does not coincide with another delivery, if their order would matter.
+- The queue is empty when the campaign starts, and each message of the campaign arrives exactly
+  once, in any order.
+- No server's timer expires during the campaign. A timer that the server restarts in time by voting
+  does not count.
+- The campaign ends before any timer that starts during the campaign can expire.
+- The campaign wins the election or loses its pre-vote. Refusing a pre-vote changes no state. After
+  a lost election, however, voters may be in a new term, and the next candidate is unknown.
+- No server has a higher term than the candidate.
+- The end of the campaign does not coincide with another delivery, if their order would matter.
 
-In any other case it changes nothing, and the event loop does everything. The state machine decides
-about each vote (raft.py), and safety.py checks the leader.
+In all other cases the shortcut changes nothing, and the event loop simulates the campaign. Even
+with the shortcut, the state machine (raft.py) decides each vote, and safety.py checks the leader.
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ from ..world.network import Network
 
 
 class Undisturbed:
-    """Settles the campaigns of one ensemble. `enabled` is 0 if that is never possible."""
+    """Computes undisturbed campaigns directly. `enabled` is 0 if the scenario never allows it."""
 
     def __init__(
         self, timeouts: Timeouts, network: Network, safety: Safety, counters: Counters, stop: Stop
@@ -46,18 +49,20 @@ class Undisturbed:
         self.stop = stop
         self.nodes = self.network.nodes
         self.enabled = 0
-        self.longest_ns = 0  # of a campaign during which no timer can start and expire
-        self.voting_restarts = 0  # a server that votes starts its timer anew
-        self.events = 0  # settled in this trial
-        # Of the present campaign: its term, whether it begins with pre-votes, and until its end the
-        # answers that are sent, all messages that arrive, and the servers that run.
+        self.longest_ns = 0  # the longest campaign during which no timer can both start and expire
+        self.voting_restarts = 0  # 1 if granting a vote restarts the voter's timer
+        self.events = 0  # the number of events settled in this trial
+        # The current campaign: its term, whether it begins with a pre-vote, the numbers of
+        # responses sent and of messages delivered before it ends, and the number of running
+        # servers.
         self.term = 0
         self.has_pre_vote = 0
         self.sent = 0
         self.delivered = 0
         self.running = 0
-        # When each server gets the request for its vote and the candidate its answer, or NEVER; the
-        # same for pre-votes; and the earliest votes that make a quorum.
+        # For each server, the times at which it receives the vote request and at which the
+        # candidate receives its response, or NEVER. The `pre_` arrays hold the same times for the
+        # pre-vote. `votes_at` holds the arrival times of the earliest votes that form a quorum.
         self.asked_at = [0] * SERVERS_SIZE
         self.answered_at = [0] * SERVERS_SIZE
         self.granted = [0] * SERVERS_SIZE
@@ -66,7 +71,7 @@ class Undisturbed:
         self.votes_at = [0] * SERVERS_SIZE
 
     def configure(self, config: EngineConfig, has_optional_features: int) -> None:
-        """Find out which campaigns of `config`, an `EngineConfig`, can be settled."""
+        """Determine whether campaigns of `config` can be settled, and how long they may last."""
         self.enabled = int(
             not config.every_event
             and not has_optional_features
@@ -77,15 +82,16 @@ class Undisturbed:
             and not config.voting.wait_for
             and not config.terms
             and not config.polled_by_loop
-            # A refusal by a longer log then has other effects than those of the paper.
+            # With these options, a voter with a longer log does not behave as in the Raft paper.
             and not (config.logs_can_differ and config.voting.ignores_shorter_logs)
             and not (config.logs_can_differ and config.voting.reports_outdated_log)
-            # They can draw timeouts of any length.
+            # Custom strategies and detectors can produce timeouts of any length.
             and not config.strategy.kind
             and not config.detector
         )
         shortest = min(config.timeout_ranges[0::2] + config.timers.first_ranges[0::2])
-        # By a clock that ticks, a timeout can be shorter, but not by half.
+        # If the clock counts ticks, a timeout can expire early, but not before half of its nominal
+        # length.
         shortest_ns = shortest // 2 * max(config.tick_ns, 1)
         self.longest_ns = int(shortest_ns * (1.0 - 1e-6 * config.drift_ppm))
         restarts = (self.timeouts.redraw_on | self.timeouts.restart_on) & ON_VOTE_GRANTED
@@ -94,7 +100,8 @@ class Undisturbed:
     def settle_first(self) -> int:
         """Settle the first campaign of a trial before it begins, if it decides the trial.
 
-        Returns 0 if that is not possible. The servers stay as they are in both cases.
+        Returns 0 if the campaign cannot be settled. In either case, the state of the servers does
+        not change.
         """
         if self.timeouts.first < 0:
             self.timeouts.find_first()
@@ -107,7 +114,7 @@ class Undisturbed:
     def settle(self, server: int, now: int) -> int:
         """Settle the campaign that `server` began at `now` (ns), whose request is in the outbox.
 
-        Returns 0 if that is not possible, and then changes nothing.
+        If the campaign cannot be settled, this method changes nothing and returns 0.
         """
         if self.queue.next_at != NEVER or not self.is_alone(server, now):
             return 0
@@ -118,7 +125,7 @@ class Undisturbed:
     def is_alone(self, server: int, now: int) -> int:
         """Return whether no other timer expires before the first request can arrive.
 
-        This costs little, and finds most campaigns that are disturbed.
+        This check is cheap, and detects most campaigns that cannot be settled.
         """
         until = now + self.network.shortest_latency
         others = 0
@@ -127,9 +134,10 @@ class Undisturbed:
         return others == (self.timeouts.due[server] <= until)
 
     def decide(self, server: int, now: int, is_first: int) -> int:
-        """Do what `settle` does.
+        """Compute the outcome of a campaign, and return whether the campaign was settled.
 
-        If the campaign `is_first`, nothing is counted yet, and only a leader settles it.
+        `is_first` is 1 for a call from `settle_first`. The campaign has then not been counted yet,
+        and is settled only if it elects a leader.
         """
         votes_at = now
         if self.has_pre_vote:
@@ -194,9 +202,9 @@ class Undisturbed:
         )
 
     def win(self, server: int, began_at: int, now: int, is_first: int) -> int:
-        """Let `server` win the votes that it requests at `now`, if nothing disturbs its campaign.
+        """Make `server` win the election that it starts at `now`, if nothing disturbs it.
 
-        That began at `began_at`: earlier than `now` if there were pre-votes.
+        The campaign began at `began_at`, which is earlier than `now` if it included a pre-vote.
         """
         won_at = self.ask(PACKET_VOTE_REQUEST, server, now)
         if won_at < 0 or won_at - began_at > self.longest_ns or won_at >= self.stop.until:
@@ -225,12 +233,13 @@ class Undisturbed:
         return 1
 
     def count_votes(self, won_at: int) -> int:
-        """Return how many have voted for the candidate when it wins; also count the messages.
+        """Count the election's messages, and return the votes cast before the candidate wins.
 
-        Returns 0 if that is not certain, as a timer expires, or something else happens at `won_at`.
+        Returns 0 if the number is uncertain, because a timer expires during the election or another
+        event happens exactly at `won_at`.
         """
-        # Of the last answers, which arrive together if latencies are constant, those in order count
-        # until there is a quorum.
+        # With constant latencies, the last responses arrive together. Count them in order until the
+        # candidate has a quorum.
         last_votes = 0
         for i in range(self.raft.quorum - 1):
             last_votes += self.votes_at[i] == won_at
@@ -266,7 +275,8 @@ class Undisturbed:
     def count_pre_vote(self, won_at: int) -> int:
         """Count the messages of the pre-vote that arrive before `won_at`.
 
-        Returns 0 if one arrives then, or may get another answer because the server has voted.
+        Returns 0 if a message arrives exactly at `won_at`, or if a request might get a different
+        response because the server has already voted.
         """
         for i in range(self.nodes):
             asked_at = self.pre_asked_at[i]
@@ -282,7 +292,7 @@ class Undisturbed:
         return 1
 
     def lose_pre_vote(self, server: int) -> int:
-        """Count the messages of a pre-vote without a quorum, if it ends before the next timer."""
+        """Settle a pre-vote that fails to reach a quorum, if it ends before any timer expires."""
         refusals = 0
         end = 0
         for i in range(self.nodes):
@@ -291,7 +301,8 @@ class Undisturbed:
                 refusals += answered_at != NEVER and not self.granted[i]
                 last = self.asked_at[i] if answered_at == NEVER else answered_at
                 end = last if last > end else end
-        # A candidate that knows that it has lost may do something about it.
+        # Leave the campaign to the event loop if the candidate learns that it has lost, because it
+        # may react to the loss.
         if self.raft.counts_refusals and refusals > self.raft.voters - self.raft.quorum:
             return 0
         if end >= self.stop.until:

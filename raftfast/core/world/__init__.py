@@ -1,1 +1,1 @@
-"""The simulated world around the servers: clocks, network, disks, faults and chance."""
+"""The simulated environment of the servers: clocks, network, disks, faults and randomness."""

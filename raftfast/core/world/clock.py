@@ -1,7 +1,7 @@
-"""Server clocks: ticks, drift, and timers that are only polled.
+"""Server clocks: ticks, drift, and timers that are only checked at intervals (polled).
 
 Simulated time is exact and in ns. A `Clock` converts a timeout, as a server measures it, to the
-simulated time at which the server notices that it is over.
+simulated time at which the server notices that the timeout has expired.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from .rng import Rng
 class Clock:
     """The clocks of all servers. Timeouts are in ticks if `tick_ns` is above 0, else in ns.
 
-    `exact` is 1 if no clock ticks, drifts or is polled. Timers can then do without this class.
+    `exact` is 1 if no clock ticks, drifts or is polled. In that case, timers do not need this
+    class.
     """
 
     def __init__(self, rng: Rng, nodes: int) -> None:
@@ -33,24 +34,26 @@ class Clock:
         self.poll_step = 1
         self.has_loop = 0
         self.end_ns = NEVER
-        self.tick = integers(nodes)  # its length with drift, in ns
-        self.phase = integers(nodes)  # when one of the ticks is
-        self.last_tick = integers(nodes)  # at or before `looked_at`
+        self.tick = integers(nodes)  # the length of each server's tick, including drift, in ns
+        self.phase = integers(nodes)  # the time of one of the server's ticks
+        self.last_tick = integers(nodes)  # the last tick at or before `looked_at`
         self.looked_at = integers(nodes)
-        self.rate = floats([1.0] * nodes)  # ns that pass while the server's clock advances by one
-        self.stalled_from = integers(nodes)  # the last stall: see `stall`
+        self.rate = floats([1.0] * nodes)  # the real ns that pass per ns on the server's clock
+        self.stalled_from = integers(nodes)  # the start of the last stall; see `stall`
         self.stalled_until = integers(nodes)
         self.next_poll_at = integers(nodes)
         self.poll_count = integers(nodes)
 
     def configure(self, config: EngineConfig) -> None:
-        """Apply the settings of a scenario, without which all clocks are exact.
+        """Apply the settings of a scenario. Until this method is called, all clocks are exact.
 
-        With `aligned`, the ticks of all servers coincide but for drift, and so do their polls. Each
-        clock is fast or slow by up to `drift`, at random. Servers look at their timers only at
-        intervals in [poll_low, poll_high); 0, 0: always. With `has_loop`, one loop looks at the
-        timers of all servers in each pass, and its intervals differ by multiples of `poll_step`.
-        A trial ends at `end_ns` at the latest.
+        - If `aligned` is set, the ticks and polls of all servers coincide, apart from drift.
+        - Each clock runs fast or slow by a random fraction of up to `drift`.
+        - Servers check their timers only at intervals from the range [poll_low, poll_high). If both
+          bounds are 0, servers notice an expired timer at once.
+        - If `has_loop` is set, a single loop checks the timers of all servers in each pass. The
+          intervals between its passes differ by multiples of `poll_step`.
+        - A trial ends at `end_ns` at the latest.
         """
         self.tick_ns = config.tick_ns
         self.aligned = config.tick_aligned or config.polled_by_loop
@@ -64,8 +67,8 @@ class Clock:
     def start(self, broadcast_ns: int) -> None:
         """Begin a trial: draw the drift, the tick phase and the first poll of every server.
 
-        `broadcast_ns` <= 0 is when a leader sent its last heartbeat before the trial, 0 without
-        one.
+        `broadcast_ns` is the time at which the leader sent its last heartbeat before the trial, so
+        it is at most 0. It is 0 if the trial starts without a leader.
         """
         for i in range(self.nodes):
             phase_of = 0 if self.aligned else i
@@ -76,8 +79,8 @@ class Clock:
             if self.tick_ns > 0:
                 self.tick[i] = self.drifted(i, self.tick_ns)
                 offset = self.rng.below(random_key(DRAW_TICK_PHASE, phase_of), 0, self.tick[i])
-                # A tick before any timer starts, so that `expires_at` divides no negative numbers:
-                # C and Python round these differently.
+                # Choose a tick before the start of any timer, so that `expires_at` never divides a
+                # negative number.
                 self.phase[i] = broadcast_ns + offset - self.tick[i]
                 self.looked_at[i] = NEVER
             if self.poll_high > 0:
@@ -94,14 +97,15 @@ class Clock:
         return self.last_pass() + self.current_sleep()
 
     def last_pass(self) -> int:
-        """Return the time of the loop's last pass before a trial that starts with a leader."""
+        """Return when the polling loop last ran before a trial that starts with a leader."""
         return -1 - self.rng.below(random_key(DRAW_POLL_PHASE, 0), 0, self.current_sleep())
 
     def current_sleep(self) -> int:
-        """Return the length of the loop's interval that contains time 0, in ns.
+        """Return the length of the polling interval that contains time 0, in ns.
 
-        A random moment is more likely to be in a long interval. Intervals are therefore drawn until
-        one is accepted, with a probability in proportion to its length.
+        A random moment is more likely to fall in a long interval than in a short interval. This
+        method therefore uses rejection sampling, and accepts an interval with a probability that is
+        proportional to its length.
         """
         key = random_key(DRAW_POLL_PHASE, 1)
         ordinal = 0
@@ -118,7 +122,7 @@ class Clock:
         return self.poll_low + self.poll_step * self.rng.below(key, ordinal, steps)
 
     def align_ticks(self, server: int, at: int) -> None:
-        """Shift all ticks alike, so that `server` has one at `at`, when it sent a heartbeat."""
+        """Shift all ticks equally, so that `server` ticks at `at`, when it sent a heartbeat."""
         shift = at - self.phase[server]
         for i in range(self.nodes):
             self.phase[i] += shift
@@ -127,17 +131,20 @@ class Clock:
             self.looked_at[i] = NEVER
 
     def stall(self, server: int, start: int, end: int) -> None:
-        """Let `server` miss its ticks after `start` and up to `end`, when it makes up for one.
+        """Make `server` miss its ticks between `start` and `end`, except for one late tick.
 
-        A Go ticker, for instance, holds one tick for a receiver that is late, and drops the others.
+        The late tick is delivered at `end`. A Go ticker behaves in this way: it buffers one tick
+        for a slow receiver and drops the other ticks.
         """
         if start > self.stalled_until[server]:
             self.stalled_from[server] = start
         self.stalled_until[server] = end
 
     def after_stall(self, server: int, at: int, since: int) -> int:
-        """Return when a timeout is over that began at `since` and would be over at `at` without the
-        last stall."""
+        """Return when a timeout expires, taking the last stall of `server` into account.
+
+        The timeout began at `since`, and would have expired at `at` without the stall.
+        """
         start = self.stalled_from[server]
         start = since if since > start else start
         end = self.stalled_until[server]
@@ -154,8 +161,8 @@ class Clock:
     def interval(self, key: int, ordinal: int, low: int, high: int) -> int:
         """Return the length of the interval, in ns, that contains a random moment.
 
-        The intervals follow each other and are uniform over [low, high). A moment is more likely to
-        be in a long one, in proportion to its length.
+        The intervals are consecutive, and their lengths are uniform over [low, high). The
+        probability that the moment falls in an interval is proportional to the interval's length.
         """
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
         shortest = low * 1.0
@@ -163,27 +170,29 @@ class Clock:
         return to_int(sqrt(shortest * shortest + u * (longest * longest - shortest * shortest)))
 
     def residual(self, key: int, low: int, high: int) -> int:
-        """Return how much of that interval is left after the moment, in ns."""
+        """Return the time from a random moment to the end of its interval (see `interval`)."""
         return self.rng.below(key, 1, self.interval(key, 0, low, high))
 
     def expiry_seen_at(self, server: int, timeout: int, expired: int, now: int) -> int:
         """Return when `server` notices the end of a timeout that starts at `now`.
 
-        The arguments are those of `expires_at`.
+        The arguments are the same as for `expires_at`.
         """
         return self.next_poll(server, self.expires_at(server, timeout, expired, now), now)
 
     def expires_at(self, server: int, timeout: int, expired: int, now: int) -> int:
-        """Return when a timeout that starts at `now` is over, in ns.
+        """Return when a timeout that starts at `now` expires, in ns.
 
-        A timeout of k ticks ends at the k-th tick. A tick at `now` counts as the first, since a
-        message that arrives with a tick is handled before it. It does not count if the timer
-        expired at this tick and starts again (`expired`).
+        A timeout of k ticks expires at the k-th tick. A tick at `now` counts as the first tick,
+        because a message that arrives together with a tick is handled before the tick. The tick at
+        `now` does not count if the timer is being restarted because it expired at that tick
+        (`expired`).
         """
         if self.tick_ns == 0:
             return now + self.drifted(server, timeout)
         tick = self.tick[server]
-        # Several timeouts often start at once, and a division takes as long as all the rest.
+        # Cache the last tick. Several timeouts often start at the same time, and the division takes
+        # as long as the rest of this method.
         if now != self.looked_at[server]:
             self.looked_at[server] = now
             phase = self.phase[server]
@@ -197,16 +206,17 @@ class Clock:
         return at
 
     def shortest(self, server: int, timeout: int) -> int:
-        """Return the least time, in ns, after which a timeout of `server` can be over."""
+        """Return the shortest real time, in ns, in which a timeout of `server` can expire."""
         if self.tick_ns > 0:
             return (timeout - 1) * self.tick[server]
         return self.drifted(server, timeout)
 
     def drifted(self, server: int, wait_ns: int) -> int:
-        """Return how long `wait_ns` by the clock of `server` takes, in ns."""
+        """Return the real time, in ns, that passes while the server's clock counts `wait_ns`."""
         if self.drift == 0.0:
             return wait_ns
-        # Never 0: ticks of 0 ns would divide by zero, and heartbeats 0 ns apart would never end.
+        # Never return 0. Ticks of 0 ns would cause a division by zero, and heartbeats that are 0 ns
+        # apart would never end.
         duration = to_int(wait_ns * self.rate[server])
         return 1 if duration == 0 and wait_ns > 0 else duration
 
@@ -220,7 +230,7 @@ class Clock:
         return self.next_poll(server, now + self.drifted(server, wait_ns), now)
 
     def next_poll(self, server: int, at: int, now: int) -> int:
-        """Return when `server` first looks at its timers at `at` or later."""
+        """Return the first time, at or after `at`, at which `server` checks its timers."""
         if self.poll_high == 0:
             return at
         phase_of = 0 if self.aligned else server
@@ -235,7 +245,7 @@ class Clock:
         while poll < at:
             poll += self.poll_interval(random_key(DRAW_POLL, phase_of), polls)
             polls += 1
-            # Polls after `now` are not stored: the next call draws the same ones again.
+            # Do not store polls after `now`. The next call draws the same polls again.
             if poll <= now:
                 self.next_poll_at[server] = poll
                 self.poll_count[server] = polls

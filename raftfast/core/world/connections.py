@@ -1,4 +1,4 @@
-"""TCP connections: lost messages arrive late, and a link that was cut stays silent for longer."""
+"""TCP connections, which deliver lost messages late and recover slowly after a link was cut."""
 
 from __future__ import annotations
 
@@ -9,27 +9,30 @@ from ..primitives.arrays import integers
 class Connections:
     """The TCP connection of every directed link, indexed by sender * nodes + receiver.
 
-    A message that is lost waits to be sent again: at first for RETRANSMIT_MIN_NS and a round trip,
-    then for twice as long each time (RFC 6298, Linux). If it is the only one, the first attempt is
-    a tail loss probe, which does not count (RFC 8985). Until an attempt that counts has failed, a
-    later message can get through, and the lost ones arrive with it. Afterwards, all messages wait
-    for the next attempt, even if the link works again. The last attempt is RECONNECT_NS after the
-    first loss. If it fails, the connection is closed and its messages are lost; then messages are
-    not repeated until one gets through.
+    A lost message is retransmitted. The first wait is RETRANSMIT_MIN_NS plus a round trip, and each
+    further wait is twice as long (RFC 6298, Linux). If only one message is outstanding, the first
+    attempt is a tail loss probe, which does not count as a retransmission (RFC 8985).
 
-    If clients write (`has_entries`), entries have a connection of their own, on which only one is
-    on its way. Its attempts are earlier, because the first one is a probe, and they decide when the
-    receiver hears from the sender again (etcd, rafthttp and tracker/inflights.go).
+    Until a retransmission has failed, a later message can get through, and the lost messages arrive
+    together with it. After a failed retransmission, all messages wait for the next attempt, even if
+    the link works again. The last attempt is made RECONNECT_NS after the first loss. If the last
+    attempt fails, the connection is closed and its messages are lost. After that, no message is
+    retransmitted until a message gets through.
+
+    If clients write (`has_entries`), log entries use a separate connection, on which only one entry
+    is in flight at a time. The first attempt on that connection is always a probe, so its attempts
+    come earlier. They therefore determine when the receiver hears from the sender again (etcd,
+    rafthttp and tracker/inflights.go).
     """
 
     def __init__(self, links: int, has_entries: int) -> None:
         self.links = links
         self.has_entries = has_entries
-        self.failing_since = integers(links)  # the first loss, or NEVER
-        self.wait = integers(links)  # between the last attempt and the next one
-        self.attempt_at = integers(links)  # the next one
-        self.is_probe = integers(links)  # whether that is a tail loss probe
-        self.has_failed = integers(links)  # whether an attempt that counts has failed
+        self.failing_since = integers(links)  # the time of the first loss, or NEVER
+        self.wait = integers(links)  # the time between the last attempt and the next attempt
+        self.attempt_at = integers(links)  # the time of the next attempt
+        self.is_probe = integers(links)  # whether the next attempt is a tail loss probe
+        self.has_failed = integers(links)  # whether a retransmission (not a probe) has failed
         self.closed = integers(links)
 
     def clear(self) -> None:
@@ -45,7 +48,7 @@ class Connections:
         self.closed[link] = 0
 
     def restart(self, server: int, nodes: int) -> None:
-        """Open all connections of a crashed server to others anew."""
+        """Reopen all connections from a crashed server to other servers."""
         for link in range(server * nodes, (server + 1) * nodes):
             self.restore(link)
 
@@ -54,7 +57,7 @@ class Connections:
         return self.has_failed[link] and self.attempt_at[link] > now
 
     def record_loss(self, link: int, round_trip_ns: int, now: int) -> int:
-        """Return when a message that was lost at `now` is sent again, or NEVER."""
+        """Record a loss at `now`, and return when the message is retransmitted, or NEVER."""
         if self.closed[link]:
             return NEVER
         if self.attempt_at[link] > now:

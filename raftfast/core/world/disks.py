@@ -1,4 +1,4 @@
-"""Disks: the writes of clients' entries, and what a slow write holds up."""
+"""Disks: the writes that store clients' entries, and the activities that a slow write blocks."""
 
 from __future__ import annotations
 
@@ -13,19 +13,21 @@ from .server_queue import ServerQueue
 
 
 class Disks:
-    """The disk of every server. Clients write at random times, and every server stores the entries.
+    """The disks of all servers. Clients write at random times, and every server stores the entries.
 
-    Only slow writes are simulated: `slow_interval` and `slow_write` are rows of `distributions` for
-    the time between them and for their duration, or NONE. `interval` is the row for the time
-    between all writes, or NONE if clients do not write. A write that would begin during another is
-    part of it. As all intervals are exponential, the next one can begin when the write is done.
+    Only slow writes are simulated. `slow_interval` and `slow_write` are the rows of `distributions`
+    for the time between slow writes and for their duration, or NONE. `interval` is the row for the
+    time between any two writes, or NONE if clients do not write. A write that would begin during
+    another write is merged into it. Because all intervals are exponentially distributed, the
+    interval to the next write can start when the current write ends.
 
-    `ServerQueue.writes_block` says what a write holds up:
+    `ServerQueue.writes_block` selects what a write blocks:
 
-    - WRITES_BLOCK_EVERYTHING: the server does nothing else
-    - WRITES_BLOCK_SENDING: it receives messages, but sends nothing, and its ticks stop (etcd, whose
-      loop for both also writes)
-    - WRITES_BLOCK_NOTHING: nothing but other writes; those of terms and votes block everything
+    - WRITES_BLOCK_EVERYTHING: The server does nothing else during the write.
+    - WRITES_BLOCK_SENDING: The server receives messages, but sends nothing, and its ticks stop. In
+      etcd, a single loop sends, ticks and writes.
+    - WRITES_BLOCK_NOTHING: A write of entries blocks only other writes. A write of a term or vote
+      still blocks everything.
     """
 
     def __init__(
@@ -49,12 +51,12 @@ class Disks:
         self.interval = config.writes.interval
         self.slow_interval = config.writes.slow_interval
         self.slow_write = config.writes.slow_write
-        self.next_entry_at = 0  # when clients write the first entry that no leader has yet
-        self.entries = 0  # so far, but for those that were written together with another
+        self.next_entry_at = 0  # when clients write the next entry that no leader has received yet
+        self.entries = 0  # the number of batches of entries so far
         self.period = 0
         self.within = integers(4)  # see `set_period`
-        self.writes = integers(self.nodes)  # scheduled so far; only the last counts
-        self.idle = integers(self.nodes)  # whether none is scheduled
+        self.writes = integers(self.nodes)  # the number of writes scheduled; only the last is valid
+        self.idle = integers(self.nodes)  # whether the server has no write scheduled
         self.stall_ns = integers(self.nodes)  # how long the next write takes, or 0
 
     def start(self) -> None:
@@ -78,9 +80,9 @@ class Disks:
         return 1
 
     def pass_entries(self, now: int, period: int, rounds: int) -> int:
-        """Do what `has_new_entries` does at `rounds` times, one `period` apart, the first at `now`.
+        """Have the effect of `rounds` calls of `has_new_entries`, `period` apart, from `now` on.
 
-        Returns the last of these times at which there were new entries, or NEVER.
+        Returns the time of the last call that found new entries, or NEVER.
         """
         last = now + (rounds - 1) * period
         newest = NEVER
@@ -110,20 +112,21 @@ class Disks:
         return newest
 
     def forget_period(self) -> None:
-        """Forget what `set_period` found, because `distributions` have changed."""
+        """Discard the results of `set_period`, because `distributions` has changed."""
         self.period = 0
 
     def set_period(self, period: int) -> None:
-        """Find out which random numbers let clients write within one to four times `period` ns.
+        """Find the largest random numbers that make clients write within 1, 2, 3 and 4 periods.
 
-        `pass_entries` compares them: that takes a tenth of the time of a logarithm.
+        `period` is in ns. `pass_entries` compares its random numbers with these four limits, which
+        is ten times as fast as computing a logarithm.
         """
         self.period = period
         for i in range(4):
             self.within[i] = self.distributions.last_within(self.interval, (i + 1) * period)
 
     def schedule_write(self, server: int, after: int) -> None:
-        """Schedule the first write of `server` after `after` (ns) that is slow, or that stalls."""
+        """Schedule the next slow or stalled write of `server` after the time `after` (ns)."""
         self.writes[server] += 1
         interval = self.interval if self.stall_ns[server] > 0 else self.slow_interval
         if interval >= 0:
@@ -137,9 +140,10 @@ class Disks:
         self.schedule_write(server, now)
 
     def is_write_due(self, server: int, number: int, now: int) -> int:
-        """Return whether `server` begins its write `number` now. If not, schedule the next one.
+        """Return whether `server` begins its write with this `number` now.
 
-        A server without a leader, or that is paused, has nothing to write until `resume`.
+        If another write is still in progress, the next write is scheduled instead. A server that is
+        paused or has no leader writes nothing until `resume` is called.
         """
         if number != self.writes[server]:
             return 0
@@ -168,7 +172,7 @@ class Disks:
             self.schedule_write(server, now)
 
     def write(self, server: int, now: int) -> None:
-        """Begin a slow write, or one that a fault stalls, and schedule the next one."""
+        """Begin a slow write or a write that a fault stalls, and schedule the next write."""
         duration = self.stall_ns[server]
         self.stall_ns[server] = 0
         if duration == 0:
@@ -181,10 +185,11 @@ class Disks:
         self.schedule_write(server, self.server_queue.writing_until[server])
 
     def wait_for_write(self, server: int, end: int, now: int) -> None:
-        """Hold up `server` from `now` until `end`, when its disk has finished a write."""
+        """Block `server` from `now` until `end`, when its disk finishes a write."""
         if end <= self.server_queue.writing_until[server]:
             return
-        # The ticks of a write that is going on have been missed already.
+        # If a write is already in progress, the ticks that it blocks have already been accounted
+        # for.
         since = max(now, self.server_queue.writing_until[server])
         self.server_queue.writing_until[server] = end
         if self.server_queue.writes_block != WRITES_BLOCK_SENDING:

@@ -1,8 +1,9 @@
 """Random times from the distributions of a scenario: latency, processing, writes, faults.
 
 Values are drawn by inversion: a larger random number gives a longer time. Under one seed, two
-scenarios with different distributions therefore get correlated times, and their difference is
-precise. DIST_MIXTURE and DIST_SAMPLES are exceptions: their values are in no such order.
+scenarios with different distributions therefore get correlated times, so the difference between
+them can be estimated precisely. DIST_MIXTURE and DIST_SAMPLES are exceptions: their values do not
+grow with the random number.
 
 Only log, exp and sqrt come from the platform's C library. All other steps are IEEE arithmetic in a
 fixed order, so that they give the same result on every platform.
@@ -20,9 +21,9 @@ from .rng import Rng
 
 
 class Distributions:
-    """A table of distributions: row `r` of the columns turns random numbers into nanoseconds.
+    """A table of distributions, in which each row turns random numbers into nanoseconds.
 
-    The kind of a row says what its other columns mean:
+    The kind of a row determines the meaning of its other columns:
 
         DIST_CONSTANT     `base`
         DIST_UNIFORM      over [a, a + b)
@@ -74,7 +75,8 @@ class Distributions:
     def find_longest(self, row: int) -> int:
         """Return a time in ns that no value of a distribution exceeds.
 
-        Also unbounded ones have a largest value, as a random number has 53 bits.
+        Even an unbounded distribution has a largest value, because a random number has only 53
+        bits.
         """
         kind = self.kind[row]
         longest = 0
@@ -87,15 +89,17 @@ class Distributions:
             for i in range(self.start[row], self.start[row] + self.count[row]):
                 longest = max(longest, to_int(self.pool[i]))
         elif self.c[row] > 0.0:
-            longest = DURATION_MAX_NS  # only of writes; `quantile` could round 1 - u to 0
+            # Use the general limit, because `quantile` could round 1 - u to 0.
+            longest = DURATION_MAX_NS
         elif kind != DIST_CONSTANT:
             x = self.quantile(row, kind, (1 << 53) - 1)
-            # Rounding may make a value slightly longer than that of the largest random number.
+            # Add a margin, because rounding can make some value slightly exceed the value for the
+            # largest random number.
             longest = to_int(min(x * (1.0 + 1e-9) + 1.0, 1.0 * DURATION_MAX_NS))
         return self.base[row] + longest
 
     def is_uniform(self, row: int) -> int:
-        """Return whether a row is uniform or constant, the kinds of `low_of` and `span_of`."""
+        """Return whether a row is uniform or constant, as `low_of` and `span_of` require."""
         return self.kind[row] in (DIST_CONSTANT, DIST_UNIFORM)
 
     @inline
@@ -123,7 +127,8 @@ class Distributions:
             while i < last and u >= self.pool[i]:
                 i += 1
             row = self.first[row] + i - self.start[row]
-            # Without a new key, a mixture within this one would choose by the same number.
+            # Change the key. Otherwise a nested mixture would choose its component with the same
+            # random number.
             key += 2 * NESTED
         base += self.base[row]
         kind = self.kind[row]
@@ -142,14 +147,16 @@ class Distributions:
     def interval(self, row: int, key: int, ordinal: int) -> int:
         """Return a random time in ns from an exponential distribution, at most DELAY_MAX.
 
-        What happens once in years needs longer times than `sample` returns.
+        Events that happen once in several years need longer intervals than `sample` can return.
         """
         x = self.quantile(row, DIST_EXPONENTIAL, self.rng.draw(key, ordinal))
         return self.base[row] + (to_int(x) if x < DELAY_MAX else DELAY_MAX)
 
     def last_within(self, row: int, limit: int) -> int:
-        """Return the largest random number that an unbounded distribution turns into `limit` ns or
-        less, or -1 if there is none."""
+        """Return the largest random number that gives a time of at most `limit` ns, or -1.
+
+        The distribution in `row` must be unbounded. The result is -1 if every time exceeds `limit`.
+        """
         low = -1
         high = 1 << 53
         while high - low > 1:
@@ -162,7 +169,7 @@ class Distributions:
         return low
 
     def quantile(self, row: int, kind: int, draw: int) -> float:
-        """Return the quantile of an unbounded distribution at a `Rng.draw`, in ns, at least 0."""
+        """Return the quantile (ns, at least 0) of an unbounded distribution for a `Rng.draw`."""
         u = ((draw >> 1) + 0.5) * HALF_UNIT_SCALE  # in (0, 1)
         if self.c[row] > 0.0:
             u = self.c[row] + u * (1.0 - self.c[row])

@@ -1,4 +1,4 @@
-"""Faults of `[[scenario.event]]`: of servers, disks and links, and leadership transfers."""
+"""The events of `[[scenario.event]]`: server, disk and link faults, and leadership transfers."""
 
 from __future__ import annotations
 
@@ -13,24 +13,29 @@ from .disks import Disks
 
 
 class Faults:
-    """The faults of a scenario in rows.
+    """The faults of a scenario, stored as the rows of a table.
 
-    The columns of a row are:
+    The payload of a PACKET_FAULT packet is the row number for the start of a fault, and the row
+    number plus `rows` for its end. In the packet for the end, the receiver and the sender are the
+    servers that were chosen for `who` and `to`.
 
-        fault            number of the [[scenario.event]] entry; its rows share their random numbers
-        do               FAULT_CRASH, FAULT_PAUSE, FAULT_PARTITION, ...
-        at_low, at_span  when it happens: uniform over [at_low, at_low + at_span) ns
-        every            if not NONE, it happens repeatedly, at intervals from this distribution
-        who              a server, CURRENT_LEADER or RANDOM_SERVER (also a witness or learner); the
-                         sender of a link; of a partition, a server that is chosen when it begins
-        to               the receiver of a link; for a transfer, the next leader, or RANDOM_SERVER;
-                         for FAULT_PARTITION, the group of `who`. If both ends of a link are random,
-                         they are RANDOM_SERVER and RANDOM_PEER
-        duration         distribution of how long it lasts, or NONE if it does not end by itself
-        amount           the extra delay of "slow" in ns; for a partition, its index in `groups`
-
-    The payload of a PACKET_FAULT packet is the row, or row + `rows` for the end of the fault. Its
-    receiver and sender are then the servers that `who` and `to` stood for.
+    Attributes:
+        fault: The number of the [[scenario.event]] entry. All rows of an entry share their random
+            numbers.
+        do: The kind of fault, such as FAULT_CRASH, FAULT_PAUSE or FAULT_PARTITION.
+        at_low: The earliest time of the fault, in ns.
+        at_span: The width of the range [at_low, at_low + at_span), from which the time of the fault
+            is drawn uniformly.
+        every: The distribution of the intervals at which the fault repeats, or NONE.
+        who: A server id, CURRENT_LEADER, or RANDOM_SERVER, which can also select a witness or
+            learner. For a link fault, this is the sender. For a partition, it is a server that is
+            chosen when the partition begins.
+        to: For a link fault, the receiver. For a transfer, the next leader or RANDOM_SERVER. For a
+            partition, the group of `who`. If both ends of a link are random, they are RANDOM_SERVER
+            and RANDOM_PEER.
+        duration: The distribution of the fault's duration, or NONE if the fault does not end by
+            itself.
+        amount: For FAULT_SLOW, the extra delay in ns. For a partition, its index in `groups`.
     """
 
     def __init__(
@@ -52,7 +57,7 @@ class Faults:
         self.nodes = config.nodes
         rows = config.faults
         self.rows = len(rows)
-        self.has_unknown = 0  # a fault that `apply` does not know was due
+        self.has_unknown = 0  # 1 if `apply` met a fault of an unknown kind
         self.fault = integers([row[0] for row in rows])
         self.do = integers([row[1] for row in rows])
         self.at_low = integers([row[2] for row in rows])
@@ -63,7 +68,8 @@ class Faults:
         self.duration = integers([row[7] for row in rows])
         self.amount = integers([row[8] for row in rows])
         self.groups = integers(config.groups or [0])
-        # Whether only one server is at the other end of a random one: see `target`.
+        # Whether all links of a fault connect the random server with one and the same other server
+        # (see `target`).
         ends: dict[int, set[int]] = {}
         for row in rows:
             ends.setdefault(row[0], set()).update({row[5], row[6]} - {RANDOM_SERVER})
@@ -71,18 +77,23 @@ class Faults:
             [len(ends[row[0]]) == 1 and RANDOM_PEER not in ends[row[0]] for row in rows]
         )
         self.fire_count = integers(self.rows)
-        self.cancelled = integers(2 * self.rows)  # also their ends
+        # One flag for the start and one for the end of each row.
+        self.cancelled = integers(2 * self.rows)
         self.eligible = integers(config.eligible)
         self.paused_at = integers(self.nodes)
         self.loses_state = config.loses_state
 
     def start(self, crashed: int) -> None:
-        """Start a trial: schedule every row. `crashed` is the leader before it, or NONE."""
+        """Start a trial, and schedule the fault in every row.
+
+        `crashed` is the leader that crashes at the start of the trial, or NONE.
+        """
         self.raft.clear_transfers()
         for i in range(self.nodes):
             self.timeouts.forget_suspended(i)
         if crashed != NONE:
-            # If servers lose their term, its term can get a second leader, which must be reported.
+            # Record the crashed leader. If servers lose their term, a second leader can be elected
+            # in the same term, and that violation must be reported.
             self.safety.record_leader(crashed, self.raft.term[crashed])
         for row in range(self.rows):
             self.fire_count[row] = 0
@@ -102,8 +113,9 @@ class Faults:
     def schedule(self, row: int, at: int, now: int) -> None:
         """Schedule a fault for `at` (ns).
 
-        If clients write, followers hear from the leader more often than by heartbeats. That matters
-        only for the last time before a fault, so that append request is simulated, too.
+        If clients write, followers hear from the leader more often than the heartbeats alone would
+        allow. Only the last contact before a fault matters, so the last append request before the
+        fault is also simulated.
         """
         self.queue.schedule(at, make_packet(PACKET_FAULT, 0, 0, row), 0)
         is_first_row = row == 0 or self.fault[row - 1] != self.fault[row]
@@ -114,7 +126,7 @@ class Faults:
                 self.queue.schedule(at - ago, make_packet(PACKET_CLIENT_APPEND, 0, 0, 0), 0)
 
     def fire(self, packet: int, now: int) -> int:
-        """Begin or end a fault. Return the server that may now continue with its queue, or NONE."""
+        """Begin or end a fault. Return the server that may now process its queue, or NONE."""
         row = payload_of(packet)
         if row >= self.rows:
             row -= self.rows
@@ -152,9 +164,10 @@ class Faults:
         return server
 
     def has_effect(self, do: int, server: int, to: int) -> int:
-        """Return whether a fault changes anything. If not, its end is not scheduled either.
+        """Return whether a fault changes anything.
 
-        Otherwise a pause of a server that is already paused would end the first pause early.
+        The end of a fault without effect is not scheduled. Otherwise, pausing a server that is
+        already paused could end the first pause early.
         """
         if do in (FAULT_PARTITION, FAULT_HEAL):
             return 1
@@ -169,10 +182,11 @@ class Faults:
         return 1
 
     def target(self, row: int, who: int, other: int) -> int:
-        """Return the server that `who` of a row stands for now, or NONE.
+        """Resolve the server id or placeholder `who` of a row to a server, or to NONE.
 
-        A random server is never `other`, so that both can be the ends of a link. If there are
-        several others, it can be one of them: it is the same for all links of a fault.
+        A random server is never `other`, so the two can be the ends of a link. If a fault has
+        several links with different other ends, the random server can be one of these ends, because
+        the same random server is used for all links of the fault.
         """
         if who >= NONE:
             return who
@@ -197,8 +211,9 @@ class Faults:
     def is_target(self, server: int, do: int) -> int:
         """Return whether a fault can affect `server` now.
 
-        FAULT_RESTART requires a server that is down, FAULT_RESUME a paused one, and all others a
-        running one. That of FAULT_TRANSFER must be able to lead.
+        FAULT_RESTART requires a server that is down, and FAULT_RESUME requires a paused server. All
+        other faults require a running server. The target of FAULT_TRANSFER must also be able to
+        lead.
         """
         if do == FAULT_RESTART:
             return 1 if self.network.up[server] > self.network.alive[server] else 0
@@ -219,7 +234,7 @@ class Faults:
         return leader
 
     def reverse(self, do: int) -> int:
-        """Return what ends the fault `do`. For links it is the negative of `do`."""
+        """Return the action that ends the fault `do`. For a link fault, the action is `-do`."""
         if do == FAULT_CRASH:
             return FAULT_RESTART
         if do == FAULT_PAUSE:
@@ -244,7 +259,7 @@ class Faults:
             self.change_links(row, do, server, to)
 
     def change_links(self, row: int, do: int, server: int, to: int) -> None:
-        """Apply the fault `do` of links, or undo it if `do` is negative."""
+        """Apply the link fault `do`, or undo it if `do` is negative."""
         by = 1 if do > 0 else -1
         if do == FAULT_HEAL:
             self.network.heal()
@@ -264,9 +279,10 @@ class Faults:
             self.has_unknown = 1
 
     def cancel_ends(self, do: int, link: int) -> None:
-        """Cancel the ends of the faults that FAULT_HEAL, or FAULT_UNBLOCK of `link`, ended early.
+        """Cancel the scheduled ends of faults that FAULT_HEAL or FAULT_UNBLOCK has ended early.
 
-        They would end a later fault, or speed up a link that is no longer slowed.
+        FAULT_UNBLOCK affects only `link`. If a scheduled end were kept, it would end a later fault,
+        or speed up a link that is no longer slowed.
         """
         for row in range(self.rows):
             ended = self.do[row] == FAULT_BLOCK
@@ -291,15 +307,17 @@ class Faults:
             self.raft.new_entries = self.disks.has_new_entries(now)
         self.raft.transfer_leadership(leader, transferee, now)
         self.network.send_outbox(now)
-        # The leader refuses entries until it has lost its office, or gives up after a timeout
-        # (etcd, `abortLeaderTransfer`; hashicorp/raft, `leadershipTransfer`).
+        # The leader refuses entries until it loses its leadership, or until it abandons the
+        # transfer after a timeout (etcd, `abortLeaderTransfer`; hashicorp/raft,
+        # `leadershipTransfer`).
         until = self.timeouts.clock.expires_at(leader, self.timeouts.election_low[leader], 0, now)
         self.queue.schedule(until, make_packet(PACKET_FAULT, 0, leader, row + self.rows), 0)
 
     def partition(self, row: int, server: int, group: int, by: int) -> None:
         """Block (`by` is 1) or unblock (-1) all links between servers of different groups.
 
-        `server` is in `group`, unless it is NONE; `groups` has the groups of all others.
+        Unless `server` is NONE, it belongs to `group`. The array `groups` holds the group of every
+        other server.
         """
         start = self.amount[row]
         for i in range(self.nodes):
@@ -368,6 +386,6 @@ class Faults:
                 self.leases.skip_stall(server, since)
 
     def trace(self, event: int, server: int, now: int) -> None:
-        """Trace what happens to a server, if the trial is traced."""
+        """Record an event of a server in the trace, if the trial is traced."""
         if self.trace_buffer.enabled:
             self.trace_buffer.record(now, event, server, NONE, 0, self.raft.term[server], 0, 0)

@@ -1,4 +1,4 @@
-"""Somebody who holds a lease in the cluster's data, such as a Kubernetes controller."""
+"""The holder of a lease that is stored in the cluster, such as a Kubernetes controller."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from .rng import Rng
 
 
 class LeaseHolder:
-    """Counts how often an outage costs the holder its lease, and for how long its service is away.
+    """Counts how often outages make the holder lose its lease, and how long its service is down.
 
-    Renewals are not simulated: the first one of an outage is due at a random time, and all else
-    follows from when the cluster commits again. Outages that begin before somebody holds the lease
-    again count as one. `config.LeaseConfig` describes the settings.
+    Individual renewals are not simulated. The first renewal during an outage is due at a random
+    time, and everything else follows from the time at which the cluster can commit again. If
+    another outage begins before the lease has a holder again, both outages count as one.
+    `config.LeaseConfig` describes the settings.
     """
 
     def __init__(self, rng: Rng, config: LeaseConfig) -> None:
@@ -40,26 +41,31 @@ class LeaseHolder:
         self.begin_outage(0)
 
     def begin_outage(self, now: int) -> None:
-        """Begin an outage at `now` (ns), which lasts no time so far."""
+        """Begin an outage at `now` (ns), initially with a duration of zero."""
         self.outages += 1
-        self.is_pending = 1  # its cost is not counted yet
+        self.is_pending = 1  # 1 until the effect of the outage has been counted
         self.since = now
         self.until = now
-        self.first_until = NEVER  # the end of its first part, once that is past
-        self.elected_at = NEVER  # the last new leader
-        self.former = self.leader  # NONE once it has crashed
-        self.back_at = NEVER  # from when on that one is in touch with a quorum again
+        self.first_until = NEVER  # when the first part of the outage ended, or NEVER
+        self.elected_at = NEVER  # when the latest new leader was elected
+        self.former = self.leader  # the leader before the outage; NONE once it has crashed
+        self.back_at = NEVER  # when the former leader can reach a quorum again
         key = random_key(DRAW_RENEWAL, 0)
         self.renewal_at = now + self.rng.below(key, self.outages, self.renew_ns)
 
     def update(self, leader: int, term: int, commits_at: int, now: int) -> None:
-        """Record that the leader of `term` can commit from `commits_at` on; NONE, NEVER if none."""
+        """Record that the leader of `term` can commit entries from the time `commits_at` on.
+
+        If no leader can commit, `leader` is NONE and `commits_at` is NEVER.
+        """
         if self.is_pending and now > self.held_at():
             self.count_outage()
         is_new = leader != NONE and term != self.term
         if not self.is_pending and (commits_at > now or (is_new and self.holder == HOLDER_LEADER)):
             self.begin_outage(now)
-        if self.until < now:  # Or every later hiccup would make contenders count anew.
+        # Remember the first recovery. Otherwise every later interruption would make the contenders
+        # measure the age of the lease from zero again.
+        if self.until < now:
             self.first_until = min(self.first_until, self.until)
         if commits_at > now or self.until > now:
             self.until = commits_at
@@ -69,40 +75,41 @@ class LeaseHolder:
             self.elected_at = now
 
     def finish(self, at: int) -> None:
-        """End the trial at `at` (ns), and with it an outage."""
+        """End the trial at `at` (ns). An outage that is still in progress also ends then."""
         if self.former != NONE:
             self.back_at = min(self.back_at, at)
         elif self.until > at:
-            self.elected_at = at  # undisturbed.py reports no leader that ends the trial.
+            self.elected_at = at  # undisturbed.py does not report the leader that ends the trial.
         self.until = min(self.until, at)
         if self.is_pending:
             self.count_outage()
 
     def count_outage(self) -> None:
-        """Count what the last outage has cost."""
+        """Add the last outage to `lost_leases` and `leaseless_ns` if the lease was lost."""
         self.is_pending = 0
         if self.is_lost():
-            # A client works until it gives up; a server of the cluster was gone from the start.
+            # A client keeps working until it gives up renewing. A holder that is a server of the
+            # cluster is unavailable from the start of the outage.
             gives_up_at = self.renewal_at + self.deadline_ns
             away_since = gives_up_at if self.holder == HOLDER_CLIENT else self.since
             self.lost_leases += 1
             self.leaseless_ns += self.held_at() - away_since
 
     def is_lost(self) -> int:
-        """Return whether the outage costs the lease, if nothing else happens."""
+        """Return whether the outage makes the holder lose its lease, if nothing else happens."""
         if self.holder == HOLDER_REPLICA:
             return self.back_at > self.renewal_at + self.deadline_ns
         if self.elected_at != NEVER:
             # PD also resigns after a transfer of leadership (server.go, `campaignLeader`).
             if self.holder == HOLDER_LEADER:
                 return 1
-            # Nobody answers a request that went to the old leader.
+            # A request that was sent to the old leader never gets a response.
             if not self.retries and self.until > self.renewal_at:
                 return 1
         return self.until > self.renewal_at + self.deadline_ns
 
     def held_at(self) -> int:
-        """Return when the outage is over and somebody holds the lease, if nothing else happens."""
+        """Return when the outage is over and the lease has a holder, if nothing else happens."""
         if not self.is_lost():
             return self.until
         free_at = self.renewal_at - self.renew_ns + self.expires_ns
@@ -115,14 +122,14 @@ class LeaseHolder:
         if self.holder == HOLDER_CLIENT:
             free_at = max(free_at, self.renewal_at + self.deadline_ns)
         else:
-            free_at = min(free_at, self.back_at)  # It gives the lease back.
+            free_at = min(free_at, self.back_at)  # The former leader releases the lease.
         return max(free_at, self.until) + self.next_look(0)
 
     def taken_at(self) -> int:
-        """Return when the first contender has watched a lost lease expire, and takes it."""
+        """Return when the first contender sees that the lost lease has expired, and takes it."""
         readable_at = min(self.first_until, self.until)
         gives_up_at = self.renewal_at + self.deadline_ns
-        # The holder starts again, and remembers nothing.
+        # The former holder restarts, and does not remember when the lease was last renewed.
         free_at = max(readable_at, gives_up_at) + self.expires_ns
         first = max(free_at, self.until) + self.next_look(0)
         for other in range(1, self.contenders):
@@ -134,5 +141,8 @@ class LeaseHolder:
         return first
 
     def next_look(self, draw: int) -> int:
-        """Return a time (ns) until somebody looks at the lease; the same for the same `draw`."""
+        """Return a random time (ns) until a client next checks the lease.
+
+        Within one outage, the same `draw` always gives the same time.
+        """
         return self.rng.below(random_key(DRAW_TAKEOVER, draw), self.outages, self.retry_ns)

@@ -1,4 +1,4 @@
-"""The links between servers: latency, loss, duplication, order, and faults of links."""
+"""The links between servers: latency, loss, duplication, message order, and link faults."""
 
 from __future__ import annotations
 
@@ -17,18 +17,20 @@ from .queue import Queue
 class Network:
     """Sends messages over the links between `nodes` servers.
 
-    All links have the same latency, loss and duplication, or each has its own (`per_link`).
-    Latencies are rows of `distributions`. Arrays with an entry for each link are indexed by sender
-    * nodes + receiver. A message is lost with the probability of its link. If it is not, it arrives
-    twice with the probability of duplication, and the copy has its own latency. If `ordered`, no
-    message overtakes another on the same link. With `tcp`, lost messages are sent again: see
-    connections.py.
+    Either all links share the same latency, loss and duplication, or each link has its own values
+    (`per_link`). A latency is a row of `distributions`. Per-link arrays are indexed by sender *
+    nodes + receiver.
 
-    `sent` counts messages, without copies. `lost` counts messages that were dropped. A copy that
-    arrives at a crashed server is counted, too, so that `lost` can exceed `sent`.
+    A message is lost with the loss probability of its link. A message that is not lost arrives
+    twice with the duplication probability, and the copy has its own latency. If `ordered` is set,
+    no message overtakes another on the same link. If `tcp` is set, lost messages are retransmitted
+    (see connections.py).
 
-    `simple` is 1 in trials whose messages need nothing but a uniform or constant latency; `send`
-    then takes a fast path.
+    Attributes:
+        sent: The number of messages sent, not counting copies.
+        lost: The number of messages dropped, not counting packets that are marked as DUPLICATE.
+        simple: 1 if messages need nothing but a uniform or constant latency in this trial. `send`
+            then takes a fast path.
     """
 
     def __init__(
@@ -52,16 +54,16 @@ class Network:
         self.tcp = config.tcp
         has_entries = int(config.writes.interval != NONE)
         self.connections = Connections(nodes * nodes if self.tcp else 0, has_entries)
-        self.idle_timeout_ns = config.idle_timeout_ns  # 0: none
+        self.idle_timeout_ns = config.idle_timeout_ns  # 0 if idle connections are never closed
         self.heard_at = integers(nodes * nodes if self.idle_timeout_ns else 1)
         self.per_link = int(config.link_latencies is not None)
         self.dynamic = int(len(config.faults) > 0)  # servers can crash, and links can change
         self.repoll_denied = config.repoll_denied
         self.set_latency(config.latency, config.probabilities)
-        self.alive = [0] * SERVERS_SIZE  # 1 if a server runs; otherwise it receives nothing
-        # The number of messages of each kind that each server has sent, which is the ordinal of
-        # their random numbers. Counts below `send_counts_base` are left from earlier trials and
-        # mean 0, so that `clear` need not touch them.
+        self.alive = [0] * SERVERS_SIZE  # 1 if a server is running; other servers receive nothing
+        # The number of messages of each kind that each server has sent. This count is the ordinal
+        # of the next message's random numbers. Counts below `send_counts_base` are left over from
+        # earlier trials and mean 0, so that `clear` does not need to reset them.
         self.send_counts = [0] * (16 * SERVERS_SIZE)
         self.send_counts_base = 0
         self.last_arrival = integers(nodes * nodes if self.ordered else 1)
@@ -78,7 +80,10 @@ class Network:
         self.revive()
 
     def set_latency(self, latency: int, probabilities: list[float]) -> None:
-        """Set the latency (a row), and the probabilities of loss and duplication, of all links."""
+        """Set the latency and the probabilities of loss and duplication for all links.
+
+        `latency` is a row of `distributions`.
+        """
         self.latency = latency
         self.loss = probabilities[0]
         self.duplicate = probabilities[1]
@@ -131,21 +136,22 @@ class Network:
                 self.last_arrival[i] = 0
 
     def start_idle(self, leader: int) -> None:
-        """Start a trial in which followers have been in contact with `leader` alone for long."""
+        """Start a trial in which the followers have long exchanged messages only with `leader`."""
         for i in range(self.nodes):
             for j in range(self.nodes):
                 if leader not in (i, j):
                     self.heard_at[i * self.nodes + j] = -NEVER
 
     def revive(self) -> None:
-        """Let all servers run that are `up` at the start of a trial."""
+        """Mark as running all servers that are `up` at the start of a trial."""
         for i in range(self.nodes):
             self.alive[i] = self.up[i]
 
     def can_reach(self, sender: int, to: int) -> int:
         """Return whether a message from `sender` can arrive at `to`.
 
-        It cannot if `to` is down, or if the link is blocked or loses every message.
+        A message cannot arrive if `to` is down, if the link is blocked, or if the link loses every
+        message.
         """
         if not self.alive[to]:
             return 0
@@ -168,7 +174,7 @@ class Network:
             self.send(to, with_receiver(packet, to), self.raft.out_term, at, ordinal)
 
     def next_ordinal(self, packet: int) -> int:
-        """Return how many messages of this kind the sender has sent before, and count this one."""
+        """Count a message, and return how many of its kind its sender has sent before."""
         key = sender_key(packet)
         count = self.send_counts[key]
         count = self.send_counts_base if count < self.send_counts_base else count
@@ -181,7 +187,7 @@ class Network:
         return count if count > 0 else 0
 
     def count_messages(self, packet: int, count: int) -> None:
-        """Count messages of one kind and sender that are not simulated."""
+        """Count `count` skipped messages that have the same kind and sender as `packet`."""
         self.next_ordinal(packet)
         self.send_counts[sender_key(packet)] += count - 1
 
@@ -190,7 +196,7 @@ class Network:
         return self.dynamic and self.up[server]
 
     def is_reliable(self, sender: int, to: int) -> int:
-        """Return whether a message on a link arrives once, if it is not lost at random."""
+        """Return whether a link delivers each message exactly once, apart from random loss."""
         pair = sender * self.nodes + to
         duplicate = self.link_duplicate[pair] if self.per_link else self.duplicate
         return (
@@ -200,9 +206,10 @@ class Network:
         )
 
     def delivers_all(self) -> int:
-        """Return whether every message to a running server arrives once, whatever was sent before.
+        """Return whether every message to a running server arrives exactly once.
 
-        This is so in every trial or in none.
+        The result is 1 only if delivery is also independent of earlier messages. It is the same for
+        all trials of a scenario.
         """
         lossy = self.lossy
         if self.per_link:
@@ -220,7 +227,7 @@ class Network:
         return self.link_latency[pair] if self.per_link else self.latency
 
     def latency_of(self, packet: int, ordinal: int) -> int:
-        """Return how long a message takes now, in ns, if it is not lost."""
+        """Return the current latency of a message, in ns, assuming that it is not lost."""
         if self.simple:
             key = random_key(DRAW_LATENCY, link_key(packet))
             return self.low + self.rng.below_short(key, ordinal, self.span)
@@ -240,7 +247,7 @@ class Network:
         return self.distributions.longest[self.latency_row(pair)] + extra_delay
 
     def send_outbox_later(self, at: int) -> None:
-        """Send the message in the outbox at `at` (ns), over the links as they are then."""
+        """Send the message in the outbox at `at` (ns), over the links as they are at that time."""
         packet = self.raft.out_packet + TO_SEND
         to = self.raft.out_to
         if to < 0:
@@ -282,9 +289,10 @@ class Network:
     def is_in_group(self, group: int, sender: int, to: int) -> int:
         """Return whether `to` is one of a group of receivers.
 
-        HEARTBEAT_DUE are the followers that are due for a heartbeat (Dynatune), and ALL_VOTERS the
-        other voters. UNANSWERED are those of them that have not answered a vote request; with
-        `repoll_denied`, those that refused it, too.
+        - HEARTBEAT_DUE is the group of followers that are due for a heartbeat (Dynatune).
+        - ALL_VOTERS is the group of all voters except the sender.
+        - UNANSWERED is the group of voters that have not responded to the sender's vote request. If
+          `repoll_denied` is set, it also includes the voters that refused.
         """
         if group == HEARTBEAT_DUE:
             return self.dynatune.is_due[sender * self.nodes + to]
@@ -351,9 +359,9 @@ class Network:
             self.schedule_delivery(pair, at + extra_delay + delay, packet | DUPLICATE, term, at)
 
     def is_idle(self, sender: int, to: int, at: int) -> int:
-        """Return whether a connection is idle for too long, and note that it is used at `at` (ns).
+        """Return whether a connection has been idle for too long, and record its use at `at`.
 
-        PySyncObj closes such a connection when it is used next, and loses the message.
+        PySyncObj closes an idle connection the next time it is used, and loses the message.
         """
         back = to * self.nodes + sender
         pair = sender * self.nodes + to
@@ -364,7 +372,7 @@ class Network:
         return idle
 
     def lose(self, pair: int, packet: int, term: int, at: int, ordinal: int) -> None:
-        """Lose a message on its link. With TCP, it is sent again later, if the connection lasts."""
+        """Lose a message on its link. TCP retransmits it later, unless the connection closes."""
         again_at = NEVER
         if self.tcp:
             key = random_key(DRAW_LATENCY, link_key(packet))
@@ -402,8 +410,8 @@ class Network:
     def block_link(self, sender: int, to: int, by: int) -> None:
         """Block a link (`by` is 1), or undo one block (-1).
 
-        Blocks are counted, because faults can overlap. Their number never falls below 0, as
-        `unblock_link` or `heal` may have removed them before.
+        Blocks are counted, because faults can overlap. The count is kept from falling below 0,
+        because `unblock_link` or `heal` may already have removed the block.
         """
         pair = sender * self.nodes + to
         if self.blocked[pair] + by >= 0:
@@ -437,9 +445,9 @@ class Network:
     def past_round_trip(self, leader: int, to: int, ago: int, process: int) -> int:
         """Return the round-trip time in ns of a heartbeat that was sent before the trial.
 
-        Returns UNANSWERED if the heartbeat was lost, and NONE if its response was. `ago` counts
-        back from the last heartbeat, which is 0 and is never lost. `process` is the distribution of
-        the processing time, or NONE.
+        Returns UNANSWERED if the heartbeat was lost, and NONE if its response was lost. `ago`
+        counts backwards from the last heartbeat, which has the number 0 and is never lost.
+        `process` is the distribution of the processing time, or NONE.
         """
         round_trip = 0
         for is_response in range(2):

@@ -10,16 +10,18 @@ from ..primitives.functions import *
 
 
 class Queue:
-    """Deliveries, earliest first; those of the same time in the order of `push`.
+    """A priority queue of deliveries, ordered by time. Ties are delivered in the order of `push`.
 
-    `next_at` is the time of the next delivery in ns, or NEVER if the queue is empty. A delivery is
-    three integers: its time, its packet (functions.py), and a tag, which holds its sequence number
-    and the term of the message (sequence * TERM_LIMIT + term).
+    `next_at` is the time of the next delivery in ns, or NEVER if the queue is empty. A delivery
+    consists of three integers: its time, its packet (primitives/functions.py), and a tag. The tag
+    combines the delivery's sequence number with the term of the message (sequence * TERM_LIMIT +
+    term).
 
-    Up to WINDOW deliveries are kept unsorted in the window. `pop` scans them without a branch on
-    their times, because a mispredicted branch costs more than the scan. The push that exceeds
-    WINDOW moves all of them to a binary heap, which is then used until it is empty. The heap holds
-    `capacity` deliveries. A push beyond that is ignored and sets `overflowed`.
+    Up to WINDOW deliveries are kept in an unsorted array, called the window. `pop` scans the window
+    without branching on the times, because a mispredicted branch costs more than the scan. When a
+    push would exceed WINDOW, all deliveries move to a binary heap, which is then used until it is
+    empty. The heap holds `capacity` deliveries. A push to a full heap is ignored and sets
+    `overflowed`.
     """
 
     def __init__(self, capacity: int) -> None:
@@ -61,13 +63,13 @@ class Queue:
         self.next_at = at if at < earliest else earliest
 
     def schedule(self, at: int, packet: int, term: int) -> None:
-        """`push` for what is rare, where it need not be inlined."""
+        """Add a delivery like `push`, but without being inlined. Use this for rare events."""
         self.push(at, packet, term)
 
     def pop(self) -> int:
         """Remove the next delivery and return its packet. The queue must not be empty.
 
-        `term` is the term of this delivery until the next `pop`.
+        The attribute `term` holds the term of this delivery until the next call of `pop`.
         """
         if self.size > 0:
             return self.pop_heap()
@@ -84,7 +86,7 @@ class Queue:
 
     @inline
     def find_in_window(self) -> None:
-        """Find the next delivery of the window."""
+        """Find the earliest delivery in the window."""
         first = 0
         earliest = NEVER
         for i in range(self.window_size):
@@ -97,8 +99,11 @@ class Queue:
         self.next_at = earliest
 
     def remove(self, server: int, cancelled: array[int], link: int) -> None:
-        """Remove the work in progress of a crashed server, or, if `server` is NONE, the faults
-        whose rows are 1 in `cancelled`: all, or those of `link` (`link_of`)."""
+        """Remove the work in progress of a crashed server, or remove cancelled faults.
+
+        If `server` is NONE, this method removes the faults whose rows are 1 in `cancelled`. Unless
+        `link` is also NONE, it removes only the faults of that link (see `link_of`).
+        """
         kept = 0
         for i in range(self.window_size):
             if not self.is_removed(self.window_packet[i], server, cancelled, link):
@@ -122,9 +127,9 @@ class Queue:
         self.find_in_window()
 
     def deliver_waiting(self, link: int, at: int) -> None:
-        """Deliver at `at` the lost messages of a link that wait to be sent again.
+        """Deliver, at time `at`, all lost messages of a link that await retransmission.
 
-        `link` is the sender and receiver of a packet: `link_of`.
+        `link` identifies the sender and the receiver, as returned by `link_of`.
         """
         for i in range(self.window_size):
             packet = self.window_packet[i]
@@ -145,7 +150,7 @@ class Queue:
     def is_removed(self, packet: int, server: int, cancelled: array[int], link: int) -> int:
         """Return whether `remove` removes a packet.
 
-        Messages on their way to `server` are not work in progress: they can arrive after it has
+        Messages in flight to `server` are not removed, because they can arrive after the server has
         restarted.
         """
         if server == NONE:
@@ -159,7 +164,7 @@ class Queue:
         return packet & PROCESSED != 0 or kind_of(packet) == PACKET_LEADER_READY
 
     def has_messages(self) -> int:
-        """Return whether anything is on its way but faults, and what clients write."""
+        """Return whether the queue holds anything other than faults and client writes."""
         for i in range(self.window_size):
             if self.is_message(self.window_packet[i]):
                 return 1
@@ -169,7 +174,7 @@ class Queue:
         return 0
 
     def is_message(self, packet: int) -> int:
-        """Return whether `has_messages` is about a packet."""
+        """Return whether a packet is something other than a fault or a client write."""
         kind = kind_of(packet)
         return kind != PACKET_FAULT and kind != PACKET_WRITE and kind != PACKET_CLIENT_APPEND
 

@@ -1,14 +1,15 @@
-"""Random numbers that depend on their key alone. The generator has no state.
+"""A stateless random number generator, whose numbers depend only on their key.
 
-A number is a function of the seed, the trial, a key and an ordinal. The key holds what the number
-is for and the server or link that it belongs to (`random_key`); the ordinal counts the numbers of
-one key. Two scenarios that differ in one setting therefore get the same random numbers for
-everything else, which makes their difference precise. No trial depends on the trials before it.
+A random number is a function of the seed, the trial, a key and an ordinal. The key encodes the
+number's purpose and the server or link that it belongs to (`random_key`). The ordinal counts the
+numbers that are drawn with one key. Two scenarios that differ in one setting therefore get the same
+random numbers for everything else, so the difference between them can be estimated precisely. No
+trial depends on earlier trials.
 
-The function is wyrand's output (Wang Yi 2020, wyhash final version 4): for x = base + key * STEP_ID
-+ ordinal * STEP_ORDINAL, the 128-bit product of x and x ^ MIX_1 is folded to 64 bits. The base is
-two rounds of SplitMix64's finaliser over the seed and the trial. Any change here changes every
-digest.
+The function is the output function of wyrand (Wang Yi 2020, wyhash final version 4). With x = base
++ key * STEP_ID + ordinal * STEP_ORDINAL, it folds the 128-bit product of x and x ^ MIX_1 to 64
+bits. The base is computed from the seed and the trial by two rounds of SplitMix64's finaliser. Any
+change to this function changes every digest.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from ..primitives.functions import *
 
 
 class Rng:
-    """The random numbers of one trial at a time."""
+    """Generates the random numbers of the currently selected trial."""
 
     def __init__(self) -> None:
         self.base: uint64 = 0

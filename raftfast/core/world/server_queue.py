@@ -1,7 +1,8 @@
 """Busy servers: a server does one thing at a time, and everything else waits in its queue.
 
-Messages and expired timers wait in one first-in-first-out queue for each server. Processing takes
-time before the handler runs. Writing takes time after it, and before its message is sent.
+Each server has one first-in-first-out queue for its messages and expired timers. The processing
+time passes before the handler runs. The write time passes after the handler has run and before its
+message is sent.
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ from .queue import Queue
 class ServerQueue:
     """The queues of all servers, and when each server is free again.
 
-    Processing and write times are rows of `distributions`, or NONE if they take no time. `process`
-    applies before each handler, `write` after each that changes the term or the vote. `candidate`,
-    `term`, `vote` and `lead` are the writes of `[node.persist]`, which replace `write`. If
-    `can_be_busy` is 0, nothing ever waits.
+    Processing times and write times are rows of `distributions`, or NONE for steps that take no
+    time. `process` applies before each handler. `write` applies after each handler that changes the
+    term or the vote. `candidate`, `term`, `vote` and `lead` are the write times of
+    `[node.persist]`, which replace `write`. If `can_be_busy` is 0, nothing ever waits.
 
-    A queue is a linked list of slots, from `head` to `tail`. All queues share `capacity` slots;
-    more waiting deliveries set `overflowed`. `candidacy_numbers[i]` changes whenever a candidacy of
-    server i begins or ends, so that a PACKET_REPOLL packet of an earlier candidacy can be
+    Each queue is a linked list of slots, from `head` to `tail`. All queues share `capacity` slots,
+    and running out of slots sets `overflowed`. `candidacy_numbers[i]` changes whenever a candidacy
+    of server i begins or ends, so that a PACKET_REPOLL packet from an earlier candidacy can be
     recognised.
     """
 
@@ -115,10 +116,10 @@ class ServerQueue:
     def process_next(self, server: int, now: int, timer_start: int) -> None:
         """Start processing the next delivery in the queue of `server`, if the server is idle.
 
-        The packet comes back from the event queue when its processing time is over, marked
-        PROCESSED. Two kinds of packets are dropped instead: a timer that was restarted while it
-        waited (its payload differs from `timer_start`, the number of the last start), and a
-        PACKET_REPOLL of a candidacy that has ended.
+        When the processing time is over, the event queue delivers the packet again, marked as
+        PROCESSED. Two kinds of packet are dropped instead. The first is an expired timer that was
+        restarted while it waited; its payload then differs from `timer_start`, the number of the
+        timer's latest start. The second is a PACKET_REPOLL for a candidacy that has ended.
         """
         while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
             slot = self.dequeue(server)
@@ -141,7 +142,7 @@ class ServerQueue:
             self.queue.push(at, packet | PROCESSED, self.terms[slot])
 
     def clear_server(self, server: int) -> None:
-        """Empty the queue of a crashed server, and end what it was doing."""
+        """Empty the queue of a crashed server, and abort its current work."""
         while self.head[server] != NONE:
             self.dequeue(server)
         self.processing[server] = 0
@@ -154,9 +155,10 @@ class ServerQueue:
         self.processing[server] = 0
 
     def persist(self, server: int, to_persist: int, now: int) -> int:
-        """Write what a handler changed, one write after the other.
+        """Write the state that a handler changed, one write after another.
 
-        Returns when the last write is done, in ns. `Disks.wait_for_write` then holds the server up.
+        Returns the time at which the last write ends, in ns. The caller then blocks the server with
+        `Disks.wait_for_write`.
         """
         at = max(now, self.writing_until[server])
         if self.write >= 0 and to_persist & (PERSIST_CANDIDACY | PERSIST_TERM | PERSIST_VOTE):
@@ -170,7 +172,7 @@ class ServerQueue:
         return at
 
     def persist_lead(self, server: int, to_persist: int, now: int) -> int:
-        """Write what a new leader persists before its first append request.
+        """Write the state that a new leader persists before its first append request.
 
         Returns when the write is done, in ns.
         """

@@ -174,7 +174,8 @@ def main() -> None:
     )
     parser.add_argument("--logs", type=int, default=150, help="for each case (%(default)s)")
     logs = parser.parse_args().logs
-    print("| current timeout, logs | worse | over 2 by advice | over 2 in all | timeout / best |")
+    over = "over 2 after a change | over 2 in total"
+    print(f"| current timeout, period of logs | made worse | {over} | timeout / best |")
     print("|---|---:|---:|---:|---:|")
     for present_ms in PRESENT_MS:
         for days in DAYS:

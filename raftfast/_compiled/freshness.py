@@ -26,6 +26,6 @@ def check() -> None:
 
     if getattr(simulator, "SOURCES", None) != digest():
         raise RaftfastError(
-            "the compiled simulator is not that of raftfast/core: run `pip install -e .`, or set "
-            "RAFTFAST_PURE=1"
+            "the compiled simulator was not built from the current raftfast/core; run "
+            "`pip install -e .`, or set RAFTFAST_PURE=1"
         )

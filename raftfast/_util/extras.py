@@ -7,12 +7,8 @@ from typing import Any
 
 from ..errors import InputError
 
-_EXTRAS = {
-    "matplotlib": "plot",
-    "pyarrow": "parquet",
-    "dask": "dask",
-    "python_calamine": "workbooks",
-}
+_PACKAGES = {"dask": "dask distributed", "python_calamine": "python-calamine"}
+"""The packages to install for a library, if they do not have the name of the library."""
 
 
 def load(module: str, key: str | None = None) -> Any:
@@ -33,5 +29,4 @@ def check(library: str, path: str, key: str) -> None:
 
 
 def _needs(library: str) -> str:
-    package = f"'raftfast[{_EXTRAS[library]}]'" if library in _EXTRAS else library
-    return f"needs {library}: pip install {package}"
+    return f"needs {library}: pip install {_PACKAGES.get(library, library)}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -134,7 +135,8 @@ class EtcdSummary:
     def data(self) -> ClusterData:
         """Return the combined facts about the cluster."""
         version = self._logged("version", "version")
-        version = version or max((page.version or "" for page in self.pages), default="") or None
+        versions = (page.version for page in self.pages if page.version)
+        version = version or max(versions, key=_numbers, default=None)
         pre_vote = self._pre_vote(version)
         heartbeat_ms, election_ms = self._timeouts()
         # Prefer the logged interval, because it determined which heartbeats were logged as late.
@@ -203,7 +205,7 @@ class EtcdSummary:
         # Ignore campaigns after a leadership transfer, because they always skip the pre-vote.
         transfers = {x.term + 1 for log in self.logs for x in log.raft if x.kind == "transfer"}
         if version is not None:
-            return None if self.system else _minor(version) >= (3, 5)
+            return None if self.system else _numbers(version) >= (3, 5)
         if any(log.has_old_format for log in self.logs):
             self.notes.append("The logs have the format of etcd 3.4 or older, without pre-votes.")
             return False
@@ -403,16 +405,17 @@ class EtcdSummary:
         )
 
 
-def _minor(version: str) -> tuple[int, ...]:
-    return tuple(int(part) for part in version.split(".")[:2])
+def _numbers(version: str) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d{1,9}", version)))
 
 
 def _preset(version: str | None, pre_vote: bool | None) -> str:
     """Return the preset for an etcd version. Every cluster without pre-vote gets "etcd-3.4"."""
     if pre_vote is False:
         return "etcd-3.4"
-    name = "etcd-{}.{}".format(*_minor(version)) if version else _ETCD
-    return name if name > _ETCD and name in preset.names() else _ETCD
+    minor = _numbers(version or "")[:2]
+    name = f"etcd-{'.'.join(map(str, minor))}"
+    return name if minor > (3, 5) and name in preset.names() else _ETCD
 
 
 def _share_with(timeouts: Sequence[tuple[float, float]], least_ms: float, logged: Spans) -> float:

@@ -38,7 +38,7 @@ _ALTERNATIVES: tuple[Mapping[str, str], ...] = (
     {"node.persist_ms": "node.persist_ms", **dict.fromkeys(_PERSIST, "node.persist")},
 )
 
-_SWEEPS = "this is a key of a sweep's spec; use raftfast sweep FILE"
+_SWEEPS = "this key belongs in a sweep file; use raftfast sweep FILE"
 _MISPLACED: Mapping[str, str] = {
     **dict.fromkeys(("common_random_numbers", "base", "sweep", "zip", "exclude"), _SWEEPS),
     **dict.fromkeys(("point", "sample", "adaptive"), _SWEEPS),

@@ -120,7 +120,7 @@ def _stalls(per_day: float | None, length_ms: float | tuple[float, float] | None
     if per_day is None or length_ms is None:
         raise InputError("stalls_per_day and stall_ms must be given together")
     if not 0 < per_day < math.inf:
-        raise Origin("stalls_per_day").wrong(per_day, "must be 0 or more")
+        raise Origin("stalls_per_day").wrong(per_day, "must be finite, and 0 or more")
     low_ms, high_ms = (length_ms, length_ms) if isinstance(length_ms, int | float) else length_ms
     if not 0 <= low_ms <= high_ms < math.inf:
         raise Origin("stall_ms").wrong(length_ms, "must be a time, or two ascending times")

@@ -61,7 +61,7 @@ def test_a_result_shows_itself_without_other_packages(
     assert "\n" not in repr(result) and len(repr(result)) < 120
     with pytest.raises(InputError, match="needs pandas: pip install pandas"):
         result.to_pandas()
-    with pytest.raises(InputError, match=r"needs matplotlib: pip install 'raftfast\[plot\]'"):
+    with pytest.raises(InputError, match="needs matplotlib: pip install matplotlib"):
         result.plot()
 
 

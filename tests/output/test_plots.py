@@ -381,7 +381,7 @@ def test_wrong_files_are_refused_before_the_work(
     assert refusal(tmp_path / "a.gif") == "raftfast: --plot: a.gif: must end in .svg, .png, .pdf\n"
     assert refusal(tmp_path / "b" / "a.svg").endswith("a.svg: its directory does not exist\n")
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
-    needed = "raftfast: --plot: a.svg: needs matplotlib: pip install 'raftfast[plot]'\n"
+    needed = "raftfast: --plot: a.svg: needs matplotlib: pip install matplotlib\n"
     assert refusal(tmp_path / "a.svg") == needed
 
 

@@ -1,7 +1,7 @@
-"""A slow and simple simulation of the model in docs/model.md, to check the engine with.
+"""A slow and simple simulation of the model in docs/background/model.md, to check the engine.
 
 It shares neither code nor random numbers with `raftfast`. Times are whole nanoseconds, so that
-simultaneous events have equal times. Where docs/model.md leaves something open, it does as the
+simultaneous events have equal times. Where that document leaves something open, it does as the
 engine does:
 
 - if a message is lost, so is its duplicate;

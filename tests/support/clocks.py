@@ -34,6 +34,7 @@ class Clock:
     now_ns: int = 5_000_000_000
     naps: list[float] = field(default_factory=list)
     interrupt_after_s: float = 1e12
+    slept_s: float = 0.0
 
     def monotonic_ns(self) -> int:
         return self.now_ns
@@ -45,7 +46,8 @@ class Clock:
         assert seconds > 0
         self.naps.append(seconds)
         self.now_ns += round(seconds * 1e9)
-        if sum(self.naps) > self.interrupt_after_s:
+        self.slept_s += seconds
+        if self.slept_s > self.interrupt_after_s:
             raise KeyboardInterrupt
 
 

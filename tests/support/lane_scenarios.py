@@ -2,7 +2,7 @@
 
     python -m tests.support.lane_scenarios SCENARIOS [SEED]
 
-compares as many scenarios as you like; `test_lanes.py` compares a few hundred.
+compares as many scenarios as you like; `test_lanes.py` compares a few dozen.
 """
 
 from __future__ import annotations

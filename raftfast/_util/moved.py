@@ -72,6 +72,8 @@ def _attribute(old: str, name: str) -> Any:
     if path in MODULES:
         return importlib.import_module(f"raftfast.{path}")
     current = importlib.import_module(f"raftfast.{MODULES[old]}")
+    if name == "__all__":  # `import *` does not find the names that `__getattr__` forwards.
+        return getattr(current, name, [public for public in vars(current) if public[0] != "_"])
     return getattr(current, _NAMES.get((old, name), name))
 
 

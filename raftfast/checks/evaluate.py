@@ -190,7 +190,7 @@ def unit_of(metric: str) -> str:
     column, _, statistic = metric.partition(".")
     if column in TIMES and statistic != "count" and metric not in AGAINST:
         return " ms"
-    return " trials/yardstick" if metric == THROUGHPUT else ""
+    return " trials per zlib run" if metric == THROUGHPUT else ""
 
 
 def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:

@@ -130,13 +130,15 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
     versions, notes, problems = [], [], []
     latest = b""
 
-    def load(commit: git.Commit, content: bytes | None = None) -> Baseline:
-        data = next(git.contents(path, [commit])) if content is None else content
-        return Baseline.parse(data, f"{commit.id[:7]}:{commit.path}", whole=content is None)
+    def parse(commit: git.Commit, content: bytes, *, whole: bool) -> Baseline:
+        return Baseline.parse(content, f"{commit.id[:7]}:{commit.path}", whole=whole)
+
+    def load(commit: git.Commit) -> Baseline:
+        return parse(commit, next(git.contents(path, [commit])), whole=True)
 
     for commit, latest in zip(commits, git.contents(path, commits), strict=True):
         try:
-            baseline = load(commit, latest)
+            baseline = parse(commit, latest, whole=False)
         except InputError as error:
             problems.append(error)
             continue

@@ -153,11 +153,11 @@ def _counts(
     explained, unexplained = needless(elections)
     explained = min(late, explained)
     hidden = min(explained, unexplained)
-    reads_ms, pings = _slow_reads(series), _slow_pings(series, late)
-    syncs = _slow_syncs(series, watched)
     return Counts(
-        late, explained, hidden, members, heartbeat_ms, election_ms, reads_ms, pings, syncs
-    )
+        late=late, explained=explained, hidden=hidden, members=members, heartbeat_ms=heartbeat_ms,
+        election_ms=election_ms, reads_ms=_slow_reads(series), pings=_slow_pings(series, late),
+        syncs=_slow_syncs(series, watched),
+    )  # fmt: skip
 
 
 def _grown(steps: Iterable[Step], watched: Spans) -> float:

@@ -196,8 +196,17 @@ def compare_benchmarks(
     for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
         samples = {name: sides[name].sample for name in (reference, *sides)}
         listed = [Side(n, x.size, None, x.size - x.seen, 0, times=x) for n, x in samples.items()]
-        settings = band, correction, len(pairs)
-        compared.append(Compared(reference, (*listed,), (*own_pairs,), *settings, asked=_ASKED))
+        compared.append(
+            Compared(
+                reference,
+                tuple(listed),
+                tuple(own_pairs),
+                band,
+                correction,
+                len(pairs),
+                asked=_ASKED,
+            )
+        )
     return compared
 
 

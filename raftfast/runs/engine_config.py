@@ -12,7 +12,7 @@ from array import array
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from msgspec.structs import astuple, replace
+from msgspec.structs import replace
 
 from .. import engine
 from .._util.limits import ns
@@ -428,7 +428,9 @@ def _writes(
 
 
 def _node_distributions(node: Node, table: DistributionTable) -> list[int]:
-    writes = (None,) * 4 if node.persist is None else astuple(node.persist)
+    writes: list[Distribution | None] = [None] * 4
+    if (persist := node.persist) is not None:
+        writes = [persist.candidate, persist.term, persist.vote, persist.lead]
     return [
         _row(None if delay is None or delay.is_nothing else delay, table)
         for delay in (node.process_ms, node.persist_ms, *writes)

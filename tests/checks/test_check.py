@@ -165,7 +165,7 @@ def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> Non
     done = here.check("-n", 10)
     words = " ".join(done.out.split())
     assert done.code == 0
-    assert "no threshold is breached, 3 undecided" in words
+    assert "no threshold is breached, but 3 could not be decided" in words
     assert "undecided leader_changes.mean <= 0.033 0 (0 to 0.38415), about 110 more" in words
     assert "no number of trials shows that a mean is 0; use needless_campaigns.max" in words
     assert "p99 needs at least 368 trials" in words
@@ -379,4 +379,4 @@ def test_scenarios_missing_in_the_file_are_reported(here: Folder) -> None:
     from raftfast.cli import main
 
     assert main(["check", "--against", "b.json"]) == 0
-    assert "in b.json, but not in the file of scenarios: wan\n" in here.capsys.readouterr().err
+    assert "in b.json, but not in the check file: wan\n" in here.capsys.readouterr().err

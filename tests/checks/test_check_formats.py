@@ -75,7 +75,7 @@ def test_csv_has_a_row_per_result(here: Folder) -> None:
 def test_without_thresholds_none_is_reported_to_hold(here: Folder) -> None:
     here.save(LAN + "[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json")
-    assert "\nNothing changed: equal digests; there are no thresholds.\n" in done.out
+    assert "\nNothing changed, as the digests are equal; there are no thresholds.\n" in done.out
     here.write(LAN + "node.process_ms = 30\n[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (0, "")

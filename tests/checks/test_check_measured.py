@@ -79,7 +79,7 @@ def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
     assert len(json.loads(Path("both.json").read_text())["measured_ms"]) == 600
     done = here.check("--measured", "before.csv", "--against", "both.json")
     assert done.code == 0
-    assert "1 scenario unchanged: equal digests; " in done.out
+    assert "Nothing changed in 1 scenario, as the digests are equal; " in done.out
     assert "\nlan: nothing changed" in done.out
     assert f"{MEASURED}: 300; 600 in the baseline" in done.out
     done = here.check("--against", "both.json")
@@ -99,7 +99,7 @@ def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
     }
     assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)
     done = here.check("--measured", "lost.csv", "--against", "b.json")
-    assert f"{MEASURED}: 300, of which 50 elected nobody; 300 in the baseline" in done.out
+    assert f"{MEASURED}: 300, of which 50 found no leader; 300 in the baseline" in done.out
 
 
 def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:

@@ -87,7 +87,7 @@ def test_a_check_that_could_only_succeed_is_refused(here: Folder) -> None:
     done = here.check()
     assert done.code == 2
     assert "all thresholds are relative to a baseline" in done.err
-    assert done.err.endswith("use --save baseline.json, later --against it\n")
+    assert done.err.endswith("use --save baseline.json, and later --against baseline.json\n")
     here.write("{}", "baseline.json")
     assert here.check().err.endswith("; use --against baseline.json\n")
 
@@ -106,13 +106,16 @@ BAD_OPTIONS: dict[str, tuple[tuple[str, ...], str]] = {
     "save": (("--save", "no/b.json"), "no/b.json: --save: its directory does not exist"),
     "save to a folder": (("--save", "."), ".: --save: is a directory"),
     "junit": (("--save", "b.json", "--junit", "no/j.xml"), "no/j.xml: --junit: its directory does"),
-    "save over the scenarios": (("--save", "./raftfast.toml"), "--save: is the file of scenarios"),
-    "junit over them": (("--junit", "raftfast.toml"), "--junit: is the file of scenarios; must be"),
+    "save over the scenarios": (("--save", "./raftfast.toml"), "--save: is the check file"),
+    "junit over them": (("--junit", "raftfast.toml"), "--junit: is the check file; must be"),
     "junit over the baseline": (
         ("--against", "b.json", "--junit", "./b.json"),
         "./b.json: --junit: is the baseline; must be another file",
     ),
-    "two in one": (("--save", "b.json", "--junit", "b.json"), "--junit: is the file of --save"),
+    "two in one": (
+        ("--save", "b.json", "--junit", "b.json"),
+        "--junit: is the file given to --save",
+    ),
     "format": (("--save", "b.json", "--format", "xml"), "xml"),
     "trials": (("--save", "b.json", "-n", "0"), "'0' must be a whole number"),
     "against a folder": (("--against", "."), "raftfast: .: is a directory; must be a baseline"),

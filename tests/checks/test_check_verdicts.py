@@ -43,7 +43,7 @@ def test_elections_without_a_leader_decide_and_come_first(tmp_path):
     for name, times_ms in (("a.csv", BEFORE), ("b.csv", AFTER)):
         (tmp_path / name).write_text("\n".join(map(str, times_ms)))
     shown = command("compare", "a.csv", "b.csv", cwd=tmp_path).stdout
-    assert "\nb.csv elects no leader more often than a.csv: 8 of 100 against 0" in shown
+    assert "\nb.csv fails to elect a leader more often than a.csv: 8 of 100 against 0" in shown
 
 
 def test_a_check_that_cannot_fail_is_refused():

@@ -76,8 +76,8 @@ def test_help_lists_every_command() -> None:
 
 def test_help_says_how_similar_scenarios_differ() -> None:
     words = " ".join(raftfast("run", "--help").stdout.split())
-    assert "rolling-upgrade Like rolling-restart, but the leader is last" in words
-    assert "for a fifth of a timeout. Nobody crashes." in words
+    assert "rolling-upgrade Like rolling-restart, but the leader restarts last" in words
+    assert "for a fifth of a timeout. No server crashes." in words
 
 
 def test_version_is_the_packages() -> None:
@@ -94,7 +94,7 @@ BAD_INPUT = {
     "space": (["run", "-p", "cluster.nodes", "7"], "must be KEY=VALUE without spaces"),
     "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
     "preset as a file": (["run", "etcd-3,5"], "no such file; did you mean --preset etcd-3.5"),
-    "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "spec; use raft"),
+    "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "sweep file; use raft"),
     "checks": (["run", str(ROOT / "raftfast/checks/checklist.toml")], "raftfast check FILE"),
     "trace": (["trace", "--trial", "0", "-p", "network.loss=x"], "network.loss"),
     "live": (["live", "--for", "1", "-p", "timeouts.tick_ms=10"], "timeouts.tick_ms"),

@@ -197,9 +197,8 @@ def test_the_number_of_corrected_rows(here, capsys):
     assert least["p_corrected"] == pytest.approx((found["tests"] - before) * least["p"])
     assert 1 < found["tests"] < len(rows)
     said = " ".join(compare(capsys, *words).split())
-    over = f"over the {found['tests']} of {len(rows)} rows where trials differ"
-    assert f"p is corrected (Holm) {over}" in said
-    assert f"(Benjamini-Hochberg) {over}" in " ".join(
+    assert f"corrected for {found['tests']} tests (Holm)" in said
+    assert f"{found['tests']} tests (Benjamini-Hochberg)" in " ".join(
         compare(capsys, *words, "--correction", "bh").split()
     )
 
@@ -209,7 +208,7 @@ def test_equal_scenarios_need_no_correction(here, capsys):
     words = ["before.toml", "again.toml"]
     assert document(capsys, *words)["tests"] == 0
     said = " ".join(compare(capsys, *words).split())
-    assert "p is 1 in all rows, as no trials differ; rates are" in said
+    assert "All p-values are 1, because no trials differ. Rates are" in said
 
 
 def test_until_decided_adds_trials(here, capsys):
@@ -221,7 +220,7 @@ def test_until_decided_adds_trials(here, capsys):
     assert found["trials"] == 300 * 2 ** (found["looks"]["done"] - 1)
     assert found["comparisons"][0]["verdict"] == "higher"
     out = compare(capsys, *words, "--until", "decided", "--max-trials", "1e5")
-    assert "p and intervals are widened" in out.replace("\n", " ")
+    assert "allow for the repeated testing" in out.replace("\n", " ")
     assert "-n 300 -s 5" in out
 
 
@@ -246,7 +245,7 @@ def test_points_of_a_sweep(here, capsys, results):
     assert rows[0].startswith("timeouts.timer,name,metric,reference,")
     assert len(rows) == 1 + len(groups)
     out = compare(capsys, results, "--by", "network.loss")
-    assert "unpaired, from stored distributions" in out
+    assert "unpaired; for a paired comparison" in out
     assert "in 2 groups of points that differ only in this key" in " ".join(out.split())
     assert all(len(line) <= 80 for line in out.splitlines() if results not in line)
     assert "timeouts.timer = keep" in compare(
@@ -305,12 +304,9 @@ def two_files(here: Path) -> list[str]:
 
 def test_two_files_of_measured_elections(two_files, capsys):
     out = compare(capsys, *two_files)
-    assert re.search(
-        r"^after.csv is \d+ % slower than before.csv \(\d+ to \d+ %\), p99 .* %( faster)?\.$",
-        out,
-        re.M,
-    )
-    assert "\nNo more elections are needed to know that.\n" in out
+    words = " ".join(out.split())
+    assert re.search(r"after.csv is \d+ % slower than before.csv \(95 % interval: \d+ to", words)
+    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. These are enough elections", words)
     assert "█" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     assert compare(capsys, "--measured", *two_files).partition("To repeat")[0] in out
@@ -439,7 +435,7 @@ def test_bad_keys_of_a_sweep(here, capsys, results):
 @pytest.mark.parametrize("text", ["x", "-1", "nan", "inf", "1001"])
 def test_a_band_is_a_percentage(text, capsys):
     assert main(["compare", "paper", "consul", "--band", text]) == 2
-    assert "must be per cent of the reference" in capsys.readouterr().err
+    assert "must be a percentage of the reference" in capsys.readouterr().err
 
 
 def test_a_violation_on_any_side_exits_1(here, capsys):

@@ -64,7 +64,7 @@ def test_a_preset_as_json_csv_and_markdown() -> None:
     assert tomllib.loads(shown["toml"])["name"] == shown["name"] == "paper"
     assert shown["description"].endswith("a leader that crashes.")
     assert shown["source"].startswith("Ongaro and Ousterhout, ")
-    assert shown["left_out"].startswith("the measures that provoke split votes")
+    assert shown["left_out"].startswith("the measures with which the paper provokes")
     assert _csv("presets", "paper") == [{**shown, "note": "", "newer": ""}]
     text = raftfast("presets", "paper", "--format", "md").stdout
     headings = [line for line in text.splitlines() if line.startswith("##")]

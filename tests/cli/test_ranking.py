@@ -51,7 +51,7 @@ def test_a_line_per_point_if_that_fits():
     assert lines[2].split() == ["protocol", "election_ms", "messages"]
     assert lines[3].split() == ["point", "key_0", "p99", "95", "%", "interval", "mean"]
     assert [line.split()[0] for line in lines[4:7]] == ["0", "~1", "2"]
-    assert lines[-1].startswith("~ this interval overlaps the best point's")
+    assert lines[-1].startswith("~ marks points that may be as good as the best")
 
 
 def test_what_all_points_simulate():
@@ -172,7 +172,7 @@ def test_only_points_that_meet_every_condition(swept: str) -> None:
     assert 0 < len(found) < 9
     shown = raftfast("top", swept, "-n", "1", *conditions).stdout.splitlines()
     assert shown[0] == f"The 1 of {len(found)} points with the smallest election_ms.p99"
-    assert shown[1] == f"of those with rate.split_first_term <= 5% and messages<{limit}"
+    assert shown[1] == f"among the points with rate.split_first_term <= 5% and messages<{limit}"
     nothing = raftfast("top", swept, "--where", "cluster.nodes>11")
     assert (nothing.returncode, nothing.stdout) == (0, "No finished point has cluster.nodes>11.\n")
 
@@ -195,18 +195,18 @@ def test_points_with_a_value(swept: str, condition: str, points: int) -> None:
 def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path) -> None:
     where = ("--where", "cluster.nodes=3", "--where", "election_ms.p99<1e9")
     found = raftfast("top", swept, "--importance", *where).stdout
-    assert "cluster.nodes: has one value only" in found
+    assert "cluster.nodes has one value only" in found
     page = tmp_path / "page.html"
     assert raftfast("top", swept, *where, "--report", str(page)).returncode == 0
-    assert "of those with cluster.nodes=3 and election_ms.p99&lt;1e9" in page.read_text(
+    assert "among the points with cluster.nodes=3 and election_ms.p99&lt;1e9" in page.read_text(
         encoding="utf-8"
     )
 
 
 def test_which_keys_matter(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
-    assert lines[0].startswith("timeouts.election_ms matters most for election_ms.mean: ")
-    keys = [line.split()[0].lstrip("~") for line in lines[4:7]]
+    assert lines[0].startswith("timeouts.election_ms has the largest effect on election_ms.mean. ")
+    keys = [line.split()[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
     assert sorted(keys) == ["cluster.nodes", "network.loss", "timeouts.election_ms"]
     assert max(map(len, lines)) <= WIDTH
     found = json.loads(raftfast("top", swept, "--importance", "--format", "json").stdout)
@@ -237,7 +237,7 @@ def test_which_keys_matter(swept: str) -> None:
         ("election_ms.p99<nan", "must be compared with a time"),
         ("election_ms.p98<5", "unknown column; did you mean election_ms.p9"),
         ("election_ms.p99<5%", "must be compared with a time"),
-        ("rate.censored<5", "a rate is from 0 to 1, or in per cent"),
+        ("rate.censored<5", "a rate is from 0 to 1; for a percentage"),
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),
     ],
 )

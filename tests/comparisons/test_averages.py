@@ -46,8 +46,8 @@ def test_a_difference_is_the_mean_over_all_groups(compared: tuple[Path, Compared
 def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) -> None:
     path, found = compared
     lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
-    text = "All groups together, election_ms=[100, 130] against election_ms=[150, 300]:"
-    assert any(line.startswith(text[:70]) for line in lines)
+    text = "Averaged over all groups, election_ms=[100, 130] against election_ms=[150, 300]:"
+    assert text in " ".join(lines[:10])
     assert max(map(len, lines)) <= 80
     document = json.loads(raftfast("compare", str(path), "--by", KEY, "--format", "json").stdout)
     means = document.pop("averages")
@@ -61,7 +61,7 @@ def test_many_groups_have_only_their_averages() -> None:
     with sweep({**SPEC, "trials": 20, "sweep": keys}, jobs=1, executor="threads") as result:
         report = ComparisonReport(compare_points(result, KEY), "small")
     lines = table.text(report).splitlines()
-    assert "Each of the 15 groups: --format csv or json" in lines
+    assert "To see each of the 15 groups, use --format csv or json." in lines
     assert len(lines) < 50
 
 

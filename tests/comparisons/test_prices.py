@@ -104,7 +104,7 @@ def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
         "--stall-ms", "200..2000", "-n", "100", "--plot", str(picture),
     )  # fmt: skip
     assert done.returncode == 0
-    assert "Worth considering: etcd-3.5 and raft-rs" in done.stdout
+    assert "the best are etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
     (beaten,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
     assert beaten.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000
@@ -115,4 +115,4 @@ def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
     ):
         refused = run_command("compare", "etcd-3.5", "etcd-3.4", *options)
         assert refused.returncode == 2
-        assert "need each other" in refused.stderr
+        assert "must be given together" in refused.stderr

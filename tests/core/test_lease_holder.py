@@ -224,7 +224,7 @@ STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-inte
 def test_tune_keeps_lost_leases_rare():
     command = ["tune", "--preset", "etcd-3.5", "-p", "election-timeout=7500", *STALLS]
     shown = " ".join(run_command(*command, "--clients", "kubernetes").stdout.split())
-    assert "loses far fewer; to limit them, add --lost-leases 1/year" in shown
+    assert "would lose far fewer leases; try --lost-leases 1/year" in shown
     rare = json.loads(run_command(*command, "--lost-leases", "1/year", "--format", "json").stdout)
     assert rare["recommended"]["lost_leases_per_month"] <= 1 / 12
     # A shorter timeout replaces a stalled leader before the client gives up.
@@ -251,7 +251,7 @@ def test_run_says_what_outages_cost_a_client():
     [
         (["-p", 'scenario.event=[{do="pause", who="leader", every_ms=1e8}]'], "% of crashes"),
         (["-p", "scenario.kind=steady", "-p", 'scenario.event=[{do="pause", who=0, every_ms=1e8}]'],
-         "This is without crashes"),
+         "This excludes crashes"),
         (["-p", "stop.limit_ms=9000"], "raise stop.limit_ms"),
         (["-p", "clients.lease=pd"], "--preset pd"),
     ],
@@ -265,7 +265,7 @@ def test_run_says_what_its_leases_are_of(options, says):
 @pytest.mark.parametrize(("name", "warns"), [("member-down", True), ("leader-crash", False)])
 def test_a_comparison_says_if_faults_grow_with_the_timeout(name, warns):
     command = ["compare", "etcd-3.5", "-L", "election-timeout=1000,5000", "-n", "2"]
-    assert ("last longer where" in run_command(*command, "--scenario", name).stderr) == warns
+    assert ("last longer if" in run_command(*command, "--scenario", name).stderr) == warns
 
 
 def test_comparisons_show_lost_leases_if_there_are_any():

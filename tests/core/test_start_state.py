@@ -81,7 +81,7 @@ def test_a_follower_in_a_higher_term_deposes_the_leader(both):
         ({"leader": 1, "witnesses": [1]}, r"because it is in cluster\.witnesses"),
         ({"leader": 1, "log": [2, 1, 1, 1, 1]}, "another server has a longer log"),
         ({"terms": [1, 2]}, "one term per server, 5 in all"),
-        ({"terms": [1, 1, 1, 1, 2]}, r"need cluster\.leader"),
+        ({"terms": [1, 1, 1, 1, 2]}, r"set cluster\.leader"),
         ({"terms": [0] * 5}, "elected in term 0"),
         ({"terms": [3, 3, 2, 2, 2], "leader": 0}, "elected in term 3"),
     ],

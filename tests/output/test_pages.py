@@ -133,7 +133,7 @@ def test_a_page_of_many_points_has_the_best(
     monkeypatch.setattr(ranking, "_ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     assert "The 2 of 6 points with the smallest election_ms.p99" in text
-    best, matters = text.split("matters most for", 1)
+    best, matters = text.split("has the largest effect on", 1)
     assert best.count("<tr>") == 3
     assert matters.count("<tr>") == 3
 

@@ -263,7 +263,7 @@ def test_keys_have_places_by_importance_or_as_chosen(
             {"x": "network.los"},
             '--x: value "network.los": does not vary; did you mean network.loss',
         ),
-        ({"x": "seed", "y": "seed"}, '--y: value "seed": varies together with that of --x'),
+        ({"x": "seed", "y": "seed"}, '--y: value "seed": varies together with the key of --x'),
         ({"facet": "seed"}, "--facet: needs 3 keys that vary, not 2"),
     ],
 )

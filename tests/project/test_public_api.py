@@ -141,6 +141,7 @@ def test_an_old_path_warns_and_has_the_same_objects(old, monkeypatch):
     current = importlib.import_module(f"raftfast.{moved.MODULES[old]}")
     classes = {name: x for name, x in vars(current).items() if isinstance(x, type)}
     assert all(getattr(module, name) is x for name, x in classes.items() if name != "Interrupted")
+    assert module.__all__ and all(hasattr(module, name) for name in module.__all__)
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

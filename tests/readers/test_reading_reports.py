@@ -164,7 +164,7 @@ def test_workbooks(tmp_path, monkeypatch):
     with pytest.raises(InputError, match="has over 4,000,000 cells"):
         read_measured(tmp_path / "t.xlsx")
     monkeypatch.setitem(sys.modules, "python_calamine", None)
-    with pytest.raises(InputError, match=r"is a workbook; save it as CSV.*raftfast\[workbooks\]"):
+    with pytest.raises(InputError, match=r"is a workbook; save it as CSV.*python-calamine"):
         read_measured(tmp_path / "t.ods")
 
 

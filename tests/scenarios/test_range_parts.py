@@ -145,7 +145,7 @@ def test_ranges_with_units(text, values):
 @pytest.mark.parametrize(
     ("written", "says"),
     [("1..5s", "a unit after every number"), ("1s..5s:1", "a unit after every number"),
-     ("100ms..1s", "needs a step"), ("1%..5%", "a unit that the key does not take")],
+     ("100ms..1s", "needs a step"), ("1%..5%", "a unit that does not suit this key")],
 )  # fmt: skip
 def test_ranges_with_doubtful_units_are_refused(written, says):
     with pytest.raises(InputError, match=says):

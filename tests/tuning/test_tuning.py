@@ -199,7 +199,7 @@ def test_inputs_combine(tmp_path: Path):
     logs = tuned(*FILES, "-p", "election-timeout=800", *stalls, "--save", saved)
     assert logs["present"]["settings"]["election-timeout"] == 800
     assert logs["observed"]["settings"]["election-timeout"] == 800
-    assert f"leader in:\n  raftfast run {saved} -p" in command("tune", saved).stdout
+    assert f":\n  raftfast run {saved} -p" in command("tune", saved).stdout
     # The saved file gives the same answer.
     assert tuned(saved, *stalls[-3:])["recommended"] == logs["recommended"]
     assert tuned(saved, "-p", "election-timeout=900", *stalls)["present"]["settings"] == {
@@ -235,9 +235,9 @@ def test_a_scenario_of_another_system_is_tuned_by_its_own_setting(tmp_path: Path
     ("arguments", "problem"),
     [
         ([], "needs logs and metrics of a cluster, --preset, or --demo"),
-        (["--stalls", "1/day"], "need each other"),
+        (["--stalls", "1/day"], "must be given together"),
         (["--needless", "often"], "must be a rate, such as 1/month"),
-        ([FILES[0], "--stall-ms", "200"], "need each other"),
+        ([FILES[0], "--stall-ms", "200"], "must be given together"),
         ([str(DATA / "nothing")], "nothing"),
     ],
 )

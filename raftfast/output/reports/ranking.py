@@ -122,8 +122,8 @@ def _notes(ranking: Ranking) -> list[str]:
         notes.append(_UNSURE_NOTE)
     if _has_rivals(ranking):
         notes.append(
-            f'"{_RIVALS}" counts the other points whose interval overlaps this interval. Use -n to '
-            "see them, or run more trials to tell them apart."
+            f'"{_RIVALS}" is the number of other points that may be as good as the best, because '
+            "their intervals overlap. Use -n to see them, or add trials to tell them apart."
         )
     if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
         notes.append(

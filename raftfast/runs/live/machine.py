@@ -38,6 +38,11 @@ from .messages import (
     whole,
 )
 
+__all__ = [
+    "AppendRequest", "AppendResponse", "Message", "PreVoteRequest", "PreVoteResponse", "Raft",
+    "Ready", "Role", "VoteRequest", "VoteResponse",
+]  # fmt: skip
+
 NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""
 

@@ -95,8 +95,8 @@ class Term:
             yield f"S{winner.server} wins at {winner.end_ms:.1f} with votes of {votes}"
             yield from (f"S{other.server} gets {_votes(other)}" for other in others)
             return
-        votes = ", ".join(f"S{other.server} {_votes(other)}" for other in others)
-        yield f"{self.failure}: {votes} of {self.needed} needed"
+        votes = ", ".join(f"S{other.server} gets {_votes(other)}" for other in others)
+        yield f"{self.failure}: {votes} of the {counted(self.needed, 'vote')} needed"
         yield from missing_votes(others, self.is_split)
 
     def _failed_pre_campaigns(self) -> Iterator[str]:

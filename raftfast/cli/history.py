@@ -38,7 +38,7 @@ _CHECKS = "raftfast.toml"
 @picture_options
 @format_option(*formats.FORMATS)
 def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
-    """Show how each metric with a threshold changed over time, and where it stepped.
+    """Show how each metric with a threshold changed over time, and where steps occurred.
 
     If you give one baseline (by default baseline.json), all its versions are read from git. If you
     give several baselines or files of measured elections, they are taken in that order.

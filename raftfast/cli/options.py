@@ -441,7 +441,7 @@ def examples(*commands: str) -> str:
 
 stall_ms_option = click.option(
     "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="Shortest and longest length of these stalls. All lengths in between are equally likely.",
+    help="Minimum and maximum duration of the stalls. All values in between are equally likely.",
 )  # fmt: skip
 clients_option = click.option(
     "--clients", type=click.Choice(["kubernetes", "patroni", "pd", "cockroachdb"]),

@@ -56,8 +56,8 @@ from .output import picture_options, show
 @click.option(
     "--goal", type=click.Choice(["failover", "availability"]), default="failover",
     show_default=True,
-    help="What to minimise: the failover time within the limit of --needless, or "
-    "(availability) the total time without a leader.",
+    help="With failover, find the fastest failover that meets --needless. With availability, "
+    "minimise the total time without a leader.",
 )  # fmt: skip
 @click.option(
     "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,

@@ -369,7 +369,7 @@ def _words(
     if hidden := _hidden(measured, simulated, rows[1:2] if p >= SIGNIFICANT else rows[:3]):
         return [hidden]
     if p >= SIGNIFICANT:
-        alike = f"no difference shows in {measured.size} measured values"
+        alike = f"the {measured.size} measured values show no difference from the simulation"
         if low is not None and high is not None:
             alike += f"; the medians are within {_ms(max(-low, high))} of each other"
         return [alike]

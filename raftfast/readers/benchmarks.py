@@ -28,8 +28,8 @@ _LINES_SEEN = 200
 
 _STATISTICS_ONLY = {
     re.compile(r"Value\W+Percentile\W+TotalCount|StartTimestamp\W+Interval_Length"): (
-        "is a table of HdrHistogram, which has percentiles instead of individual times; write the "
-        "time of each election to a file"
+        "is an HdrHistogram table, which holds percentiles instead of individual times; use a "
+        "file that lists the time of each election"
     ),
     re.compile(r'time:\s+\[[\d.]+ \S+ [\d.]+ \S+ [\d.]+ \S+\]|"point_estimate"'): (
         "has only the estimates of criterion; give its sample.json or raw.csv"

@@ -125,8 +125,8 @@ def _pooled(samples: Samples) -> list[str]:
         is_regular = sum(1 for _ in groupby(cells)) == count or cells[count:] == cells[:-count]
         if is_regular or _OF_SETTINGS.search(name):
             if _differ(cells, samples.times_ms):
-                problem = f"seems to mix {count} settings, because the times depend on {name}"
-                remedy = f"compare each with --per {name}, or pool them with --per {POOLED}"
+                problem = f"seems to mix {count} settings, as the times vary with column {name}"
+                remedy = f"use --per {name} to separate them, or --per {POOLED} to pool them"
                 raise samples.file.fail(f"{problem}; {remedy}")
             notes.append(name)
     return [f"all values of {joined(notes)} are pooled (separate them with --per)"] if notes else []
@@ -173,7 +173,7 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     if failures == len(times_ms):
         raise output.file.fail(f"every run of {', '.join(series)[:200]} failed")
     what = chosen[0].name if len(chosen) == 1 else counted(len(chosen), "benchmark")
-    notes = [f"{what or 'a benchmark'} of {output.tool}"]
+    notes = [f"{what or 'a benchmark'}, measured by {output.tool}"]
     notes += [f"{counted(failures, 'more run')} failed"] if failures else []
     if any(benchmark.are_means for benchmark in chosen):
         notes.append("times are means of several iterations")

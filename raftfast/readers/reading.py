@@ -38,10 +38,10 @@ class Reading(NamedTuple):
         text = ", ".join(counted(count, noun) for noun, count in self.used.items()) or "nothing"
         text += f" from column {self.column}" if self.column else ""
         text += f", in {self.unit}" if self.unit else ""
-        parts = [f"{self.file}: {text}", *self.notes]
+        parts = [f"{self.file}: read {text}", *self.notes]
         for noun, labels in self.left_out.items():
             examples = f" ({', '.join(shown)})" if (shown := _examples(labels)) else ""
-            parts += [f"{counted(len(labels), noun)} left out{examples}"] if labels else []
+            parts += [f"skipped {counted(len(labels), noun)}{examples}"] if labels else []
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:

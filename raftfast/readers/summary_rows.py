@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from statistics import median
 
+from .._util.wording import counted
 from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
 from .headings import ChosenColumn
 from .tables import Row, TextTable, counts_up
@@ -49,7 +50,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     for row in wide:
         # Accept extra cells from a comma in a trailing remark, because they shift no number.
         if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
-            problem = f"has {len(row.cells)} cells for {width} heading(s)"
+            problem = f"has {len(row.cells)} cells for {counted(width, 'heading')}"
             remedy = "name every column, and put numbers that have a comma in quotes"
             raise table.file.fail(f"{problem}; {remedy}", row.line)
 

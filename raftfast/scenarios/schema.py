@@ -264,9 +264,9 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     catch_up_ms: A new leader first waits for a response from the old leader, but stops waiting once
         it has not heard from the old leader for this long. A crashed leader causes no wait, because
         its host refuses the connection at once.
-    sticky: How long a server refuses votes after hearing from a leader: the `"min"` or `"max"` of
-        the election timeout, `"until-own-timer"` expires, or a number of milliseconds. `"off"`
-        disables this rule.
+    sticky: How long a server refuses votes after hearing from a leader, in milliseconds. `"min"`
+        and `"max"` stand for the shortest and the longest election timeout. With
+        `"until-own-timer"`, it refuses until its own timer expires. `"off"` disables this rule.
     refusals: With `"silent"`, a server does not respond to a request that `sticky` refuses, or to a
         vote request from an older term. With `"explicit"`, it responds with a refusal.
     repoll_ms: Interval at which a candidate repeats its request to voters that have not responded.

@@ -93,15 +93,15 @@ def new_figure(
     """Return a figure with a title and a caption, but without axes.
 
     Args:
-        title: The main finding. If it is too long, clauses after its semicolons are dropped.
+        title: The main finding. If it is too long, its last sentences are dropped.
         facts: A description of what was simulated, for the caption.
         held: A sentence to append to the title. It is never dropped.
         made: The first word of the caption.
     """
     from matplotlib.figure import Figure
 
-    while len(title) > _TITLE_MAX and "; " in title:
-        title = f"{title.rpartition('; ')[0]}."
+    while len(title) > _TITLE_MAX and (end := max(map(title.rfind, ("; ", ". ")))) > 0:
+        title = f"{title[:end]}."
     # A number stays on one line with its unit, and a key with its value.
     title = shorten(title, 2 * _TITLE_MAX)
     title += f" {shorten(held, _TITLE_MAX)}" if held else ""

@@ -118,12 +118,14 @@ class ComparisonReport(Report):
         return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
 
     def _against(self, pair: PairwiseResult) -> str:
-        return f"{self._label(pair.name)} against {self._label(self.compared.reference)}"
+        return f"{self._label(pair.name)} compared with {self._label(self.compared.reference)}"
 
     def _finding(self, pair: PairwiseResult) -> str:
-        """Return a sentence with the verdicts on a pair of scenarios."""
-        sentence = metrics.sentence(self.compared.shown_rows(pair))
-        return f"{self._against(pair)}{': ' * bool(sentence)}{sentence}."
+        """Return sentences with the verdicts on a pair of scenarios."""
+        first, *others = metrics.verdicts(self.compared.shown_rows(pair))
+        name, reference = map(self._label, (pair.name, self.compared.reference))
+        rest = "".join(f" {clause[0].upper()}{clause[1:]}." for clause in others)
+        return f"With {name} instead of {reference}, {first}.{rest}"
 
     def _largest(self, means: Pairs) -> str:
         """Return a sentence with the verdicts on the value that has the largest effect."""
@@ -179,14 +181,16 @@ class ComparisonReport(Report):
         others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
         many = f"{len(groups):,} groups of points" if len(groups) > 1 else "points"
         means = self._averages
-        what = f"{compared.by}: {others} against {compared.reference}, in {many} that differ only "
+        what = f"This compares {compared.by} = {others} with {compared.reference}"
         sections: list[Section] = [
-            [*([] if width else [Strong(self._largest(means))]), Strong(f"{what}in this key.")]
+            [
+                *([] if width else [Strong(self._largest(means))]),
+                Strong(f"{what}, in {many} that differ only in this key."),
+            ]
         ]
         if len(groups) > 1:
-            texts = [
-                f"Averaged over all groups, {self._finding(mean)}" for mean in means[:_GROUPS_MAX]
-            ]
+            findings = map(self._finding, means[:_GROUPS_MAX])
+            texts = [f"{finding} This is the average over all groups." for finding in findings]
             if len(means) <= _DETAILED_MAX:
                 tables = (metrics.details(compared.shown_rows(mean), width) for mean in means)
                 sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]

@@ -86,8 +86,8 @@ class HistoryReport(Report):
         if not moved:
             if stepped := [trend for trend in trends if trend.steps]:
                 where = self.history.versions[stepped[0].steps[0].version].name
-                return f"{stepped[0].metric} of {stepped[0].name} stepped at {where}."
-            return "No metric stepped to another level."
+                return f"{stepped[0].metric} of {stepped[0].name} changed abruptly at {where}."
+            return "No metric shows a lasting change."
         trend = max(moved, key=_size)
         first, last = trend.points[0].value, trend.points[-1].value
         size = f"by {abs(100 * (last / first - 1)):.0f} %" if first else f"to {number_text(last)}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -113,18 +114,20 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     if len(known) > 1 and has_intervals and not interactions:
         notes.append("There is no clear interaction between keys.")
     if any(map(_may_be_chance, known)):
-        notes.append(f"{_UNSURE} marks effects that may be due to chance; a larger -n would tell.")
+        notes.append(
+            f"{_UNSURE} marks effects that may be due to chance; a larger -n would settle that."
+        )
     notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
     if known and not has_intervals:
         why = "some trials reached their limit" if ranking.limited else "there are too few trials"
-        notes.append(f"The order may be due to chance: there are no intervals, because {why}.")
+        notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
     if ranking.limited:
         notes.append(
             f"In {counted(ranking.limited, 'point')}, {ranking.by} exceeds the time limit of the "
             "trials (stop.limit_ms). The limit is used instead, so the true effects may be larger."
         )
     if ranking.single:
-        notes.append(f"Left out: {counted(ranking.single, 'point')} outside the grid.")
+        notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")
     return notes
 
 
@@ -184,11 +187,14 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
 def _interaction(ranking: Importance, interaction: Interaction) -> str:
     """Return a sentence on how the effect of one key depends on another key."""
     size = _ratio if _is_relative(ranking) else partial(_number, ranking.by)
-    least, most = size(interaction.least), size(interaction.most)
+    least, most = (
+        re.sub("(.*) times", r"a factor of \1", size(x))
+        for x in (interaction.least, interaction.most)
+    )
     what, other = _names(interaction.best), _names(interaction.at_most)
     return (
-        f"The effect of {what} depends on {other}. It is {most} if {other} is "
-        f"{_values(interaction.at_most)}, but {least} if it is {_values(interaction.at_least)}."
+        f"The effect of {what} depends on {other}. The effect is {most} when {other} is "
+        f"{_values(interaction.at_most)}, but {least} when it is {_values(interaction.at_least)}."
     )
 
 

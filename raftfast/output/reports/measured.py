@@ -140,7 +140,7 @@ class FilesReport(Report):
         words = f"{other.path} is {size} than {first}"
         if median.verdict == "same":
             words = f"{other.path} is as fast as {first}: {size}"
-        undecided = "Undecided: " * (median.verdict == "undecided")
+        undecided = "The result is undecided: " * (median.verdict == "undecided")
         tail = ""
         if p99 is not None and p99.ratio is not None:
             tail = f" At p99, it is {_slower(p99.ratio)}."
@@ -154,16 +154,16 @@ class FilesReport(Report):
             texts = ["These are enough elections to be sure of the verdict."]
         elif median is not None and median.more_trials is not None:
             more = median.words.removeprefix("undecided: about ")
-            texts = [f"About {more.replace('trials', 'elections on each side')}."]
+            texts = [f"About {more.replace('trials', 'elections in each file')}."]
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
             # `raftfast check` looks at both.
-            texts.insert(0, f"By its mean, it is {_slower(mean.ratio)}{_range(mean)}.")
+            texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")
         if self.are_means:
             texts.append(
-                "Some times are means of several iterations, so their means are compared. For "
-                "the tails, measure one iteration in each run (Go: -benchtime 1x)."
+                "Some values are averages of several iterations, so means are compared instead of "
+                "medians. To compare percentiles, time one iteration per run (Go: -benchtime 1x)."
             )
         if self.first.without_leader or other.without_leader:
             texts.append("Elections without a leader count as longer than all others.")
@@ -267,7 +267,7 @@ class Fit:
         header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
         distance = (
             f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
-            f"{best.simulated:,} simulated times is {best.statistic:.4f}, p {_p(best)}."
+            f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
         )
         # The headline of a page comes first.
         return [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence
 
-from ..._util.wording import decimals, numbers
+from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
@@ -18,23 +18,25 @@ _CELL = 7
 _SMALL = 0.1
 _PLACES_MAX = 8
 
-_PHRASES = {
-    "election_ms.mean": "{} on average",
-    "election_ms.restricted_mean": "{} on average, up to the limit",
-    "election_ms.p99": "{} at p99",
-    "election_ms.p99.9": "{} at p99.9",
-    "unavailable_ms.mean": "{} unavailable time",
-    "unavailable_ms.restricted_mean": "{} unavailable time",
-    "rate.availability": "availability {}",
-    "rate.split_first_term": "split votes {}",
-    "messages.mean": "{} messages",
-    "messages.restricted_mean": "{} messages",
-    "lost_leases.mean": "{} lost leases",
-    "leader_changes.mean": "{} changes of leader",
-    "needless_campaigns.mean": "{} needless campaigns",
-    "rate.censored": "censored trials {}",
+_ELECTIONS, _THERE_ARE = "elections are", "there are"
+_CLAUSES = {
+    "election_ms.mean": (_ELECTIONS, "{} on average"),
+    "election_ms.restricted_mean": (_ELECTIONS, "{} on average (up to the time limit)"),
+    "election_ms.p99": (_ELECTIONS, "{} at p99"),
+    "election_ms.p99.9": (_ELECTIONS, "{} at p99.9"),
+    "unavailable_ms.mean": ("there is", "{} unavailable time"),
+    "unavailable_ms.restricted_mean": ("there is", "{} unavailable time"),
+    "rate.availability": ("availability is", "{}"),
+    "rate.split_first_term": ("split votes occur", "{}"),
+    "messages.mean": (_THERE_ARE, "{} messages"),
+    "messages.restricted_mean": (_THERE_ARE, "{} messages"),
+    "lost_leases.mean": (_THERE_ARE, "{} lost leases"),
+    "leader_changes.mean": (_THERE_ARE, "{} changes of leader"),
+    "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns"),
+    "rate.censored": ("trials reach the time limit", "{}"),
 }
-"""The wording of the verdict on each main metric. Other metrics appear only in the table."""
+"""The start of the clause about each main metric, and the phrase that holds its verdict. Other
+metrics appear only in the table."""
 
 _NAMES = {
     "election_ms": "election time",
@@ -112,33 +114,34 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
     return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True)
 
 
-def sentence(rows: Sequence[Comparison]) -> str:
-    """Summarise the main verdicts in a sentence: first the differences, then the equal and the
-    undecided metrics."""
-    phrases = {row.metric: row for row in rows if row.metric in _PHRASES}
-    parts = []
-    for metric, row in phrases.items():
+def verdicts(rows: Sequence[Comparison]) -> list[str]:
+    """Return a clause for each kind of difference, and then for equal and undecided metrics."""
+    main = {row.metric: row for row in rows if row.metric in _CLAUSES}
+    phrases: dict[str, list[str]] = {}
+    for metric, row in main.items():
         if row.verdict in ("lower", "higher"):
-            phrase = _PHRASES[metric]
-            if row.value == 0:  # "no split votes" instead of "split votes 100 % less often"
-                parts.append(f"no {phrase.replace('{}', '').strip()}")
-            else:
-                parts.append(phrase.format(row.words))
-    if parts and " on average" in parts[0]:
-        parts[0] = f"elections {parts[0]}"
+            start, phrase = _CLAUSES[metric]
+            words = _words(row)
+            if row.value == 0 and start != _ELECTIONS:  # Avoid "100 % fewer".
+                words = "in no trial" if "often" in words else "no" if phrase != "{}" else "0"
+            phrases.setdefault(start, []).append(phrase.format(words))
+    clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
     # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
-    same = [x for x, row in phrases.items() if row.verdict == "same" and x != "rate.availability"]
-    if same:
-        words = {phrases[metric].words for metric in same}
-        parts.append(f"{max(words, key=len)} in {listed(same)}")
-    if open_ := [metric for metric, row in phrases.items() if row.verdict == "undecided"]:
-        parts.append(f"undecided: {listed(open_)}")
-    # Metrics that are shown only on request have no phrase, so they are named directly.
-    return "; ".join(parts or [f"{row.metric}: {row.words}" for row in rows])
+    if same := [x for x, row in main.items() if row.verdict == "same" and x != "rate.availability"]:
+        words = max((main[metric].words for metric in same), key=len)
+        clauses.append(f"there is {words} in {listed(same, 'or')}")
+    if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:
+        clauses.append(f"the result is undecided for {listed(open_)}")
+    # Metrics that are shown only on request have no clause, so they are named directly.
+    return clauses or [f"the verdict on {row.metric} is {_words(row)!r}" for row in rows]
 
 
-def listed(metrics: Iterable[str]) -> str:
-    """Return metrics by their plain names, as in "election time (mean, p99), messages"."""
+def _words(row: Comparison) -> str:
+    return row.words.replace(" points", " percentage points")
+
+
+def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
+    """Return metrics by their plain names, as in "election time (mean, p99) and messages"."""
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
         column, _, statistic = metric.partition(".")
@@ -147,25 +150,26 @@ def listed(metrics: Iterable[str]) -> str:
         else:
             words = statistic.replace("_", " ")
             statistics.setdefault(_NAMES.get(column, column), []).append(words)
-    return ", ".join(
+    names = [
         name if not any(chosen) or (chosen == ["mean"] and not name.endswith("time"))
         else f"{name} ({', '.join(chosen)})"
         for name, chosen in statistics.items()
-    )  # fmt: skip
+    ]  # fmt: skip
+    return joined(names, conjunction)
 
 
 def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
     """Return a line of advice for each undecided metric, or only for the first if there are
     many."""
     lines = [
-        f"{name}, {row.metric}: {row.words}"
+        f"For {name}, {row.metric} is {row.words}"
         for name, rows in pairs
         for row in rows
         if row.verdict == "undecided"
     ]
     if len(lines) > _UNDECIDED_SHOWN:
         rest = len(lines) - _UNDECIDED_SHOWN + 1
-        lines[_UNDECIDED_SHOWN - 1 :] = [f"and {rest} more are undecided"]
+        lines[_UNDECIDED_SHOWN - 1 :] = [f"{rest} more results are undecided"]
     return lines
 
 
@@ -223,9 +227,9 @@ class SideTable:
         best."""
         if not self.best:
             return ""
-        parts = [f"{name} is best in {listed(metrics)}" for name, metrics in self.best.items()]
-        parts += [f"no scenario is clearly best in {listed(self.unclear)}"] if self.unclear else []
-        return f"{'; '.join(parts)}."
+        parts = [f"{name} is best in {listed(metrics)}." for name, metrics in self.best.items()]
+        parts += [f"None is clearly best in {listed(self.unclear, 'or')}."] if self.unclear else []
+        return " ".join(parts)
 
     def items(self, width: int | None) -> list[Item]:
         """Return the table and the key to its marks."""

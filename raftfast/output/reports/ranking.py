@@ -131,11 +131,15 @@ def _notes(ranking: Ranking) -> list[str]:
             "wider sweep may find a better point."
         )
     if ranking.frontier:
-        notes.append("Points are compared by their estimates, so close points may swap by chance.")
+        notes.append(
+            "The values are estimates, so the order of similar points may be due to chance."
+        )
     if "_ms." in ranking.by and any(row[ranking.by] is None for row in ranking.rows):
         notes.append(_UNKNOWN_NOTE)
     if ranking.without_election:
-        notes.append(f"Left out: {counted(ranking.without_election, 'point')} without an election.")
+        notes.append(
+            f"The table omits {counted(ranking.without_election, 'point')} without an election."
+        )
     return notes
 
 
@@ -311,7 +315,7 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
         head, *rows = ((name, *texts) for name, texts in shown)
         table = Table(head, rows)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
-    note = [f"Left out: {left_out}. {advice}"] if advice and left_out else []
+    note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
     return [title, [table], note, _notes(ranking)]
 
 
@@ -351,7 +355,7 @@ class SweepReport(RankingReport):
     def _next(self) -> list[Item]:
         """Return suggestions for the commands to run next."""
         if self.path is None:
-            return ["Not saved. Use -o results.db to keep the results."]
+            return ["The results were not saved. To keep them, add -o results.db."]
         axes = self.result.spec.parts.axes
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
         keys = [key for effect in self.importance.effects for key in effect.keys]

@@ -47,7 +47,7 @@ _WAITS = {
     "transfer": "A write sent during a handover can be dropped. The client then waits for its "
     "request timeout (5 s in Kubernetes).",
 }
-_LEADERS = {"followed": "leader followed by all", "stable": "stable leader"}
+_LEADERS = {"followed": "a leader that all servers follow", "stable": "a stable leader"}
 _LABEL = max(map(len, _TIMES))
 _CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
 
@@ -132,55 +132,48 @@ class RunReport(Report):
         if self.is_steady:
             return self._steady_headline()
         result, entry, stop = self.result, self.metrics["election_ms"], self.result.scenario.stop
-        leader = _LEADERS.get(stop.on, "leader")
+        limit = duration(stop.horizon_ms / 1000)
+        had = percent(rate(entry["count"], result.trials))[0]
         if entry["p50"] is None:
-            limit = duration(stop.horizon_ms / 1000)
-            if not entry["count"]:
-                return f"No {leader} within {limit} in any of {result.trials:,} trials."
-            had = percent(rate(entry["count"], result.trials))[0]
-            return f"A {leader} within {limit} in only {had} of {result.trials:,} trials."
+            leader, trials = _LEADERS.get(stop.on, "a leader"), counted(result.trials, "trial")
+            share = f"Only {had}" if entry["count"] else "None"
+            return f"{share} of {trials} had {leader} within {limit}."
         places = decimals([entry["ci95"]["p50"]])
         # With "followed", election_ms is still the time until a server became leader.
-        leader = "leader" if stop.on == "followed" else leader
-        return f"A {leader} after {entry['p50']:.{places}f} ms{self._others(places)}."
-
-    def _others(self, places: int) -> str:
-        """Return the part of the headline that follows the median."""
-        result, entry = self.result, self.metrics["election_ms"]
+        election = "election of a stable leader" if stop.on == "stable" else "election"
         if result.trials == 1:
-            return " in a single trial"
-        if entry["count"] < result.trials and not result.censored:
-            had = percent(rate(entry["count"], result.trials))[0]
-            return f" (median) in the {had} of trials that had one"
-        if entry["p99"] is None:
-            limit = duration(result.scenario.stop.horizon_ms / 1000)
-            return (
-                f" (median), none within {limit} in {percent(self.rates['censored'])[0]} of trials"
-            )
+            return f"The {election} took {entry['p50']:.{places}f} ms in a single trial."
+        median = f"The median {election} takes {entry['p50']:.{places}f} ms"
         ends = entry["ci95"]["p99"]
-        if not result.censored and (ends is None or ends[1] is None):
-            return f" (median), within {entry['max']:.{places}f} ms in all {result.trials} trials"
-        return f" (median), 99 % of elections within {entry['p99']:.{decimals([ends])}f} ms"
+        if entry["count"] < result.trials and not result.censored:
+            rest = f"in the {had} of trials that had an election"
+        elif entry["p99"] is None:
+            rest = f"but {percent(self.rates['censored'])[0]} do not finish within {limit}"
+        elif not result.censored and (ends is None or ends[1] is None):
+            rest = f"and all {result.trials} finish within {entry['max']:.{places}f} ms"
+        else:
+            rest = f"and 99 % finish within {entry['p99']:.{decimals([ends])}f} ms"
+        return f"{median}, {rest}."
 
     def _steady_headline(self) -> str:
         """Return a sentence on how often the leader changes, or an upper bound if it never
         changed."""
         lasting_s = self.result.scenario.stop.duration_ms / 1000
-        text = f"Available for {percent(self.rates['availability'])[0]} of the time."
+        text = f"The cluster is available {percent(self.rates['availability'])[0]} of the time."
         changes, needless = (self.metrics[name] for name in _STEADY)
         if changes["mean"]:
             every = duration(lasting_s / changes["mean"])
-            text += f" The leader changed once in {every} on average."
+            text += f" On average, the leader changes every {every}."
         else:
             most = changes["ci95"]["mean"][1]
             text += (
-                f" The leader never changed in {duration(self.result.trials * lasting_s)}: with "
-                f"95 % confidence, it changes at most once in {duration(lasting_s / most)}."
+                f" The leader never changed in {duration(self.result.trials * lasting_s)}. With "
+                f"95 % confidence, it changes at most once every {duration(lasting_s / most)}."
             )
         if needless["mean"]:
             campaign = "pre-vote or campaign" if self.has_pre_votes else "campaign"
             every = duration(lasting_s / needless["mean"])
-            text += f" A needless {campaign} began every {every}."
+            text += f" A needless {campaign} begins every {every}."
         return text
 
     def _worst(self) -> list[Item]:
@@ -211,12 +204,12 @@ class RunReport(Report):
             # An upgrade, for instance, happens once in a trial: its rate would mean nothing.
             each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
             often = f"in {percent(rate(int((lost > 0).sum()), result.trials))[0]} of {each}"
-            worst = f" In the worst trial, that took {duration(away_s.max())}."
+            worst = f" In the worst trial, the gap was {duration(away_s.max())}."
             lasting_ms = scenario.stop.lasting_ms
             if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
-                often, worst = f"once in {duration(lasting_ms / 1000 / lost.mean())}", ""
+                often, worst = f"every {duration(lasting_ms / 1000 / lost.mean())}", ""
             text = (
-                f"{lease.system}: a lease is lost {often}, and then nobody holds it for "
+                f"{lease.system} loses a lease {often}, and then nobody holds it for "
                 f"{duration(away_s.sum() / lost.sum())} on average.{worst}"
             )
         events = scenario.scenario.event if self.is_steady else ()
@@ -304,7 +297,7 @@ class RunReport(Report):
         result, stop = self.result, self.result.scenario.stop
         has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
         if self.is_steady and not has_changes:
-            return "No server stalls or crashes here; [[scenario.event]] adds such faults."
+            return "No server stalls or crashes in this scenario. To add faults, use --scenario."
         if not result.censored:
             return ""
         limit = duration(stop.horizon_ms / 1000)
@@ -312,11 +305,12 @@ class RunReport(Report):
         reason = "reached the limit of" if stop.lasting_ms is None else "had no leader within"
         text = (
             f"{result.censored:,} of {result.trials:,} trials ({share}) {reason} {limit} and are "
-            "censored: quantiles are Kaplan-Meier estimates, and election_ms has no mean"
+            "censored. Percentiles are therefore Kaplan-Meier estimates, and the mean election "
+            "time is unknown"
         )
         area = self.metrics["election_ms"]["restricted_mean"]
         if area is not None and result.censored < result.trials:
-            text += f"; its mean restricted to {limit} is {area:.1f} ms"
+            text += f". If longer elections count as {limit}, the mean is {area:.1f} ms"
         return f"{text}."
 
     def _histogram(self) -> list[Item]:

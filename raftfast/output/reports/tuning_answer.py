@@ -105,7 +105,7 @@ def _longest(advice: Recommendation) -> str:
     """Return a sentence on what even the longest timeout of the search would achieve."""
     bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
-        return f"The search ends at {bound}."
+        return f"No timeout was tried above {bound}."
     return f"Even a timeout of {bound}, would leave {_rate(longest, '')}."
 
 
@@ -127,7 +127,7 @@ def _shorter(advice: Recommendation) -> str:
         f"{_rate(advice.best)}. A crashed leader is then replaced in {best} instead of {now}."
     )
     if advice.is_shortest:
-        text += f" The search ends at {_bound(advice.lowest, is_upper=False)}."
+        text += f" No timeout was tried below {_bound(advice.lowest, is_upper=False)}."
     return text
 
 
@@ -150,7 +150,7 @@ def _round_trips(advice: Recommendation) -> str:
     )
     text += ", and the heartbeat interval at least one." if advice.varied[1:] else "."
     if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
-        text += f" The search ends at {_bound(advice.highest, is_upper=True)}."
+        text += f" No timeout was tried above {_bound(advice.highest, is_upper=True)}."
     return f"{text} {_outcome(advice)}"
 
 
@@ -204,10 +204,7 @@ def _kept(advice: Recommendation) -> str:
 
 
 def _lower_bound(advice: Recommendation) -> str:
-    return (
-        f"{_meets(advice)} A much shorter timeout is not considered: the search ends at "
-        f"{_bound(advice.lowest, is_upper=False)}."
-    )
+    return f"{_meets(advice)} No timeout was tried below {_bound(advice.lowest, is_upper=False)}."
 
 
 def _few_days(advice: Recommendation) -> str:
@@ -285,7 +282,7 @@ def _incident(advice: Recommendation) -> str:
         happened = f"{counted(len(lengths_ms), 'stall')} of {lengths} and {happened}"
     return (
         f"{_keep(advice)} for now. These {recorded(advice)} show {happened}, but one incident does "
-        f"not tell how often that happens. Run this again with at least {VOUCHING_DAYS:g} days of "
+        f"not show how often that happens. Run this again with at least {VOUCHING_DAYS:g} days of "
         f"{_source(advice)}."
     )
 

@@ -54,8 +54,8 @@ def diagnosis(finding: Finding) -> Diagnosis:
     if finding.kind == "member loses leader":
         others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
         return Diagnosis(
-            f"{names} alone loses its leader: that happened about {count} times in "
-            f"{duration(DAY_S * facts['days'])}, and to the other members {others}.",
+            f"Only {names} keeps losing contact with the leader. It did so about {count} times in "
+            f"{duration(DAY_S * facts['days'])}, and the other members did so {others}.",
             "Check its network, its disk and its processor load.",
         )
     share = f"{count} of the {facts['total']:.0f}" if count < facts["total"] else f"All {count}"

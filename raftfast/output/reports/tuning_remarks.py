@@ -67,10 +67,10 @@ def current_settings(advice: Recommendation) -> str:
         why = "which suits the heartbeat interval" if is_derived else origin
         option = shlex.quote(f"{name}={inline(now.settings[name]).replace(' ', '')}")
         return (
-            f"The current {setting} is unknown, so {value} is assumed, {why}. If yours differs, "
-            f"give it with -p, as in -p {option}."
+            f"The current {setting} is unknown, so raftfast assumes {value}, {why}. If yours "
+            f"differs, specify it as in -p {option}."
         )
-    source = "from the logs" if cluster.source == "logs" else "as you gave it"
+    source = "according to the logs" if cluster.source == "logs" else "as you specified"
     text = f"The current {setting} is {value}, {source}."
     if HEARTBEAT in now.settings and HEARTBEAT not in cluster.known:
         text += f" For {HEARTBEAT}, {now.settings[HEARTBEAT]} is assumed."

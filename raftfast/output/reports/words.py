@@ -18,8 +18,8 @@ WIDTH = 80
 _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "steady": "running"}
 _UNTIL = {
     "leader": "",
-    "followed": " until all follow a leader",
-    "stable": " until a leader is stable",
+    "followed": ", measured until all servers follow a leader",
+    "stable": ", measured until a leader is stable",
     "duration": "",
 }
 

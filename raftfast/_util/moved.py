@@ -73,7 +73,8 @@ def _attribute(old: str, name: str) -> Any:
         return importlib.import_module(f"raftfast.{path}")
     current = importlib.import_module(f"raftfast.{MODULES[old]}")
     if name == "__all__":  # `import *` does not find the names that `__getattr__` forwards.
-        return getattr(current, name, [public for public in vars(current) if public[0] != "_"])
+        names = (x for x, value in vars(current).items() if not isinstance(value, ModuleType))
+        return getattr(current, name, [x for x in names if not x.startswith("_")])
     return getattr(current, _NAMES.get((old, name), name))
 
 

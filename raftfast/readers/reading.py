@@ -41,7 +41,7 @@ class Reading(NamedTuple):
         parts = [f"{self.file}: read {text}", *self.notes]
         for noun, labels in self.left_out.items():
             examples = f" ({', '.join(shown)})" if (shown := _examples(labels)) else ""
-            parts += [f"skipped {counted(len(labels), noun)}{examples}"] if labels else []
+            parts += [f"left out {counted(len(labels), noun)}{examples}"] if labels else []
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:

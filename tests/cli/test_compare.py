@@ -40,7 +40,7 @@ def compare(capsys: pytest.CaptureFixture[str], *words: str, code: int = 0) -> s
     """The stdout of the command; its stderr may only say what was read."""
     assert main(["compare", *words, "--progress", "none"]) == code
     out, err = capsys.readouterr()
-    assert re.sub(r"raftfast: \S+: [\d,]+ (time|place)s\b.*\n", "", without_advice(err)) == ""
+    assert re.sub(r"raftfast: \S+: read [\d,]+ (time|place)s\b.*\n", "", without_advice(err)) == ""
     return out
 
 
@@ -146,7 +146,7 @@ def test_only_the_requested_metrics_are_compared(here, capsys):
 def test_markdown(here, capsys):
     out = compare(capsys, "before.toml", "after.toml", "--format", "md")
     lines = out.splitlines()
-    assert lines[0].startswith("**after.toml against before.toml: elections ")
+    assert lines[0].startswith("**With after.toml instead of before.toml, elections ")
     head = lines.index(
         "|  | reference | value | difference (95 % interval) | ratio | p | verdict |"
     )
@@ -159,7 +159,7 @@ def test_markdown(here, capsys):
     assert "|  | `election_ms.mean` | `election_ms.p99` |" in more
     labels = compare(capsys, "-L", "cluster.nodes=3,5", "-n", "300")
     assert labels.startswith("2 variants of cluster.nodes: cold start, election timeout ")
-    assert "\nnodes=5 against nodes=3" in labels
+    assert "\nnodes=5 compared with nodes=3" in labels
 
 
 @pytest.mark.parametrize(
@@ -327,8 +327,8 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     lines[3] = "3,,timeout"
     Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
-    assert "Undecided: few.csv is " in out
-    assert "more elections on each side would settle it." in out
+    assert "The result is undecided: few.csv is " in out
+    assert "more elections in each file would settle it." in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert "Elections without a leader count as longer than all others." in out
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
@@ -442,7 +442,7 @@ def test_a_violation_on_any_side_exits_1(here, capsys):
     code = main(["compare", "-L", "cluster.quorum=3,2", "-p", "cluster.nodes=4", "-n", "50", "-q"])
     out, err = capsys.readouterr()
     assert code == 1
-    assert "quorum=2 against quorum=3" in out
+    assert "quorum=2 compared with quorum=3" in out
     assert err.startswith("raftfast: cluster.quorum=2: safety violated: ")
     assert "\n  raftfast trace -p cluster.nodes=4 -p cluster.quorum=2 --trial " in err
 
@@ -470,7 +470,7 @@ def test_an_interrupt_keeps_the_rounds_before_it(monkeypatch, capsys):
 def test_progress_of_a_comparison(here):
     done = raftfast("compare", "before.toml", "after.toml", "--progress", "plain", cwd=here)
     assert done.returncode == 0
-    assert "after.toml against before.toml: elections" in done.stdout
+    assert "With after.toml instead of before.toml, elections" in done.stdout
     assert done.stderr.startswith("raftfast: 600 trials in ")
 
 

@@ -114,7 +114,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
     assert "The points with the smallest election_ms.p99" in done.stdout
-    assert "Not saved." in done.stdout
+    assert "were not saved." in done.stdout
 
 
 def test_the_formats_of_a_sweep(tmp_path: Path):
@@ -255,7 +255,7 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     for width in (50, 80, 120, 250):
         monkeypatch.setenv("COLUMNS", str(width))
         text = raftfast("top", swept, "--where", "network.loss<=0").stdout
-        table, _, left_out = text.partition("Left out: ")
+        table, _, left_out = text.partition("These columns are not shown:")
         assert max(map(len, table.splitlines()[3:])) <= width
         heads[width] = next(line for line in table.splitlines() if line.startswith("point")).split()
         assert ("messages.mean" in left_out) == (width < 250)

@@ -84,7 +84,7 @@ def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
 def test_markdown() -> None:
     name = "name='a|b*c d'"
     lines = raftfast("run", "-n", "100", "-p", name, "--format", "md").stdout.splitlines()
-    assert lines[0].startswith("**A leader after ")
+    assert lines[0].startswith("**The median election takes ")
     assert r"a\|b\*c d, 5 servers" in lines[0]
     rows = [line for line in lines if line.startswith("|")]
     assert {len(line.split(" | ")) for line in rows} == {8, 3}
@@ -131,7 +131,9 @@ def test_the_table_has_the_values_of_the_json() -> None:
     out = raftfast("run", "--preset", "paper", "-n", "20_000").stdout
     document = _json("--preset", "paper", "-n", "20_000")
     entry = document["metrics"]["election_ms"]
-    headline = re.search(r"A leader after ([\d.]+) ms \(median\), 99 % .* within ([\d.]+) ms", out)
+    headline = re.search(
+        r"median election takes ([\d.]+) ms, and 99 % finish within ([\d.]+) ms", out
+    )
     assert headline is not None
     assert float(headline[1]) == pytest.approx(entry["p50"], abs=0.051)
     assert float(headline[2]) == pytest.approx(entry["p99"], abs=0.051)
@@ -150,16 +152,16 @@ def test_the_table_explains_censored_trials() -> None:
     out = " ".join(raftfast("run", "-n", "1e4", *LOSSY).stdout.split())
     censored = _json("-n", "1e4", *LOSSY)["censored"]
     assert f"{censored:,} of 10,000 trials (" in out
-    assert "quantiles are Kaplan-Meier estimates, and election_ms has no mean" in out
-    assert f"none within 400 ms in {censored / 100:.2f} % of trials" in out
+    assert "Kaplan-Meier estimates, and the mean election time is unknown" in out
+    assert f"but {censored / 100:.2f} % do not finish within 400 ms" in out
     hopeless = raftfast("run", "-n", "100", *HOPELESS).stdout
-    assert "No leader within 60 s in any of 100 trials." in hopeless
+    assert "Not one of 100 trials had a leader within 60 s." in hopeless
 
 
 def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
     out = raftfast("run", "-n", "1000", *STEADY).stdout
     # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
-    assert "once in 8 min 41 s." in " ".join(out.split())
+    assert "once every 8 min 41 s." in " ".join(out.split())
     rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
     assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
     assert rows["changes of leader"] == rows["needless campaigns"]
@@ -173,7 +175,7 @@ def test_an_unstable_cluster_has_a_frequency() -> None:
     arguments = ("-n", "1000", *STEADY, "-p", "network.loss=0.5")
     every = 2000 / _json(*arguments)["metrics"]["leader_changes"]["mean"]
     out = " ".join(raftfast("run", *arguments).stdout.split())
-    found = re.search(r"The leader changed once in ([\d.]+) (m?s) on average\.", out)
+    found = re.search(r"On average, the leader changes every ([\d.]+) (m?s)\.", out)
     assert found is not None
     assert float(found[1]) * (1000 if found[2] == "s" else 1) == pytest.approx(every, rel=0.05)
 
@@ -406,7 +408,7 @@ def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
     assert code == 130
     # What a run has done is not lost.
     assert out.startswith("101 servers, cold start") if words == ["run"] else not out
-    assert (f"of {total} trials. A leader after" in out) == (words == ["run"])
+    assert (f"of {total} trials. The median election" in out) == (words == ["run"])
     assert seen.endswith("raftfast: interrupted\r\n")
     assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")
 

@@ -66,7 +66,7 @@ def test_a_preset_for_a_scenario_without_one(folder: Path) -> None:
 
 def test_only_the_sweep_of_a_spec_is_saved_without_being_asked(folder: Path) -> None:
     varied = ("-L", "cluster.nodes=3,5", *QUICK)
-    assert "Not saved." in raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout
+    assert "were not saved." in raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout
     assert not (folder / "cluster.db").exists()
     raftfast("sweep", "cluster.toml", *varied, "-o", "ours.db", cwd=folder)
     assert "ours" in raftfast("status", "ours.db", cwd=folder).stdout

@@ -81,8 +81,8 @@ def test_every_file_of_a_folder_is_reported(tmp_path):
         data_of(tmp_path / "a", LOG, b"hello\n", b"etcd\0\1\0" * 99 + LOG)
         lines = [str(reading).removeprefix(f"{tmp_path}/") for reading in readings()]
     assert lines == [
-        "a/0.txt: 8 log lines; 7 lines about stalls or elections",
-        "a: 1 file; 2 other files left out (1.txt, 2.txt)",
+        "a/0.txt: read 8 log lines; 7 lines about stalls or elections",
+        "a: read 1 file; left out 2 other files (1.txt, 2.txt)",
     ]
 
 

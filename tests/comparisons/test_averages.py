@@ -46,8 +46,9 @@ def test_a_difference_is_the_mean_over_all_groups(compared: tuple[Path, Compared
 def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) -> None:
     path, found = compared
     lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
-    text = "Averaged over all groups, election_ms=[100, 130] against election_ms=[150, 300]:"
+    text = "With election_ms=[100, 130] instead of election_ms=[150, 300], elections are"
     assert text in " ".join(lines[:10])
+    assert "This is the average over all groups." in " ".join(lines[:15])
     assert max(map(len, lines)) <= 80
     document = json.loads(raftfast("compare", str(path), "--by", KEY, "--format", "json").stdout)
     means = document.pop("averages")

@@ -114,10 +114,25 @@ def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
         row("rate.availability", words="no difference beyond 1 %", verdict="same"),
         row("campaigns.mean", words="10 % fewer"),
     ]
-    assert metrics.sentence(rows) == (
-        "elections 10 % faster on average; 3 times as long at p99; no difference beyond 1 % in "
-        "messages; undecided: split votes"
-    )
+    assert metrics.verdicts(rows) == [
+        "elections are 10 % faster on average and 3 times as long at p99",
+        "there is no difference beyond 1 % in messages",
+        "the result is undecided for split votes",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("metric", "clause"),
+    [
+        ("rate.split_first_term", "there are no split votes"),
+        ("rate.censored", "there are no censored trials"),
+        ("leader_changes.mean", "there are no changes of leader"),
+        ("messages.restricted_mean", "there are no messages"),
+        ("unavailable_ms.mean", "there is no unavailable time"),
+    ],
+)
+def test_a_metric_that_drops_to_zero_is_not_given_in_per_cent(metric, clause):
+    assert metrics.verdicts([row(metric, value=0.0)]) == [clause]
 
 
 def on_terminal(*items):
@@ -147,6 +162,6 @@ def test_a_wide_table_is_split():
 def test_only_the_first_undecided_rows_are_listed():
     rows = [row(f"x{i}", verdict="undecided", words=f"undecided {i}") for i in range(9)]
     lines = metrics.undecided([("b", rows)])
-    assert lines[0] == "b, x0: undecided 0"
-    assert lines[-1] == "and 4 more are undecided"
+    assert lines[0] == "For b, x0 is undecided 0"
+    assert lines[-1] == "4 more results are undecided"
     assert len(lines) == 6

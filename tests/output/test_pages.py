@@ -120,7 +120,7 @@ def read_values_and_sort(page: Page) -> None:
 
 def test_a_page_has_the_words_the_scenario_and_the_command(tmp_path: Path) -> None:
     text = report(tmp_path, *PAGES["run"]).read_text(encoding="utf-8")
-    assert re.search(r"<h1>A leader after [\d.]+\sms \(median\)", text)
+    assert re.search(r"<h1>The median election takes [\d.]+\sms", text)
     assert "<code>raftfast run &#x27; named.toml&#x27; -n 100 -s 1\n</code>" in text
     assert "preset = &quot;etcd-3.5&quot;" in text or "[timeouts]" in text
     assert NAME not in text

@@ -398,7 +398,7 @@ def test_a_file_is_written_completely_or_not_at_all(
     done = raftfast("run", "-n", "50", "--plot", str(picture))
     assert done.returncode == 2
     assert done.stderr.endswith("a.svg: --plot: cannot be written: No space left on device\n")
-    assert "A leader after" in done.stdout
+    assert "The median election" in done.stdout
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("a.svg", "old")]
 
 

@@ -141,7 +141,9 @@ def test_an_old_path_warns_and_has_the_same_objects(old, monkeypatch):
     current = importlib.import_module(f"raftfast.{moved.MODULES[old]}")
     classes = {name: x for name, x in vars(current).items() if isinstance(x, type)}
     assert all(getattr(module, name) is x for name, x in classes.items() if name != "Interrupted")
-    assert module.__all__ and all(hasattr(module, name) for name in module.__all__)
+    imported = {}
+    exec(f"from raftfast.{old} import *", imported)
+    assert {*getattr(current, "__all__", [x for x in classes if x[0] != "_"])} <= imported.keys()
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

@@ -178,7 +178,7 @@ def test_everything_in_a_file_is_compared_by_name(tmp_path, before, after, optio
 
 
 def test_settings_are_never_pooled_in_silence(tmp_path):
-    with pytest.raises(InputError, match="--per timeouts, or pool them with --per none"):
+    with pytest.raises(InputError, match="--per timeouts to separate them, or --per none to pool"):
         read(tmp_path, table(1))
     assert len(read(tmp_path, table(1), per="none")[""].times_ms) == 20
     for name in "ab":

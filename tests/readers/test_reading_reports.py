@@ -42,12 +42,15 @@ def read(tmp_path, text, **options):
     ("text", "says"),
     [
         (rows("{i},1000,{ms}", "run,election_timeout_ms,duration_ms"), "from column duration_ms"),
-        (rows("{other},{ms}", "heartbeat_interval_ms,took"), "left out (heartbeat_interval_ms)"),
+        (
+            rows("{other},{ms}", "heartbeat_interval_ms,took"),
+            "left out 1 other column (heartbeat_interval_ms)",
+        ),
         (rows("7,{ms}", "retry_ms,took_ms"), "from column took_ms"),
         (rows("{other},{ms}", "detect_ms,total_failover_ms"), "from column total_failover_ms"),
-        (rows("{i},{us}", "Tests", "", "run,failover_us"), "in µs; 1 title left out (Tests)"),
+        (rows("{i},{us}", "Tests", "", "run,failover_us"), "in µs; left out 1 title (Tests)"),
         (rows("{i};{us}", "sep=;", "run;FAILOVER_US"), "in µs"),
-        (rows("{i},{us}", "Nodes,5", "run,failover_us"), "1 title left out (Nodes 5)"),
+        (rows("{i},{us}", "Nodes,5", "run,failover_us"), "left out 1 title (Nodes 5)"),
         (rows("{s}", "Failover [Sec]"), "in s"),
         (rows("{s}", "durationSeconds"), "in s"),
         (rows("{us}", "failover_micros_total"), "in µs"),
@@ -57,25 +60,25 @@ def read(tmp_path, text, **options):
         (rows("{us}", "March", '""', "failover", "us"), "in µs"),
         (rows("0:00:0{s}"), "6 times"),
         (rows("{ms}"), "numbers without a unit are taken as ms"),
-        (rows("p{i},{ms}", "node,failover_ms", below=["p99,283"]), "1 row left out (p99)"),
+        (rows("p{i},{ms}", "node,failover_ms", below=["p99,283"]), "left out 1 row (p99)"),
         (rows("max-0{i},{ms}", "node,failover_ms"), "6 times"),
-        (rows("{i},{ms}", "run,ms", below=["Mean,257.7", "SD,19"]), "2 rows left out (Mean, SD)"),
-        (rows("{i},{ms}", "run,ms", below=["Odchylka,19", ",1546"]), "2 rows left out"),
-        (rows("{i},{ms}", "run,ms", "warmup,900"), "1 row left out (warmup)"),
-        (rows("n{i},{ms}", "node,ms", below=["Průměr,257.67", "x,3"]), "2 rows left out"),
-        (rows("{ms}", "failover_ms", below=["Mean: 257.7"]), "1 row left out (Mean: 257.7)"),
-        (rows("{i},{ms}", "run,ms", "run,ms"), "1 repeated heading left out"),
+        (rows("{i},{ms}", "run,ms", below=["Mean,257.7", "SD,19"]), "left out 2 rows (Mean, SD)"),
+        (rows("{i},{ms}", "run,ms", below=["Odchylka,19", ",1546"]), "left out 2 rows"),
+        (rows("{i},{ms}", "run,ms", "warmup,900"), "left out 1 row (warmup)"),
+        (rows("n{i},{ms}", "node,ms", below=["Průměr,257.67", "x,3"]), "left out 2 rows"),
+        (rows("{ms}", "failover_ms", below=["Mean: 257.7"]), "left out 1 row (Mean: 257.7)"),
+        (rows("{i},{ms}", "run,ms", "run,ms"), "left out 1 repeated heading"),
         (rows("{i} {ms}", "run ms"), "from column ms"),
         (rows("{i} {ms}.0"), "from column 2"),
         (rows("{i} {ms},0", "run failover_ms"), "from column failover_ms"),
         (rows("{i},{ms},slow, hot", "run,ms,note"), "from column ms"),
-        (json.dumps({"config": {"ElectionMs": 150}, "results": records()}), "1 key left out"),
+        (json.dumps({"config": {"ElectionMs": 150}, "results": records()}), "left out 1 key"),
         (json.dumps({"a": {"unit": "s", "times": [ms / 1000 for ms in TIMES_MS]}}), "in s"),
         (json.dumps({"failover_ms": dict(enumerate(TIMES_MS))}), "from column failover_ms"),
         (json.dumps(records(note="x" * 20_000)), "6 times"),
         (json.dumps(records(), indent=1).replace("}\n]", "},\n]"), "6 times"),
-        ("\n".join(map(json.dumps, records())) + '\n{"iter', "1 incomplete line left out"),
-        ("\n".join(map(json.dumps, [{"nodes": 5}, *records()])), "1 record left out (nodes)"),
+        ("\n".join(map(json.dumps, records())) + '\n{"iter', "left out 1 incomplete line"),
+        ("\n".join(map(json.dumps, [{"nodes": 5}, *records()])), "left out 1 record (nodes)"),
     ],
     ids=lambda value: value[:30],
 )
@@ -221,7 +224,7 @@ def test_every_command_says_once_what_it_read(tmp_path, arguments):
     for name in ("t.csv", "u.csv"):
         (tmp_path / name).write_text(rows("{i},{s}", "run,took", below=["Mean,0.26"]))
     (tmp_path / "s.toml").write_text('network.latency_ms = { samples = "t.csv", column = 2 }')
-    line = "t.csv: 6 times from column took"
+    line = "t.csv: read 6 times from column took"
     done = command(*arguments.split(), cwd=tmp_path)
     assert (done.returncode, done.stderr.count(f"raftfast: {line}")) == (0, 1), done.stderr
     done = command(*arguments.split(), "--format", "json", "-q", cwd=tmp_path)
@@ -243,4 +246,4 @@ def test_a_row_without_a_date_below_dated_rows_is_left_out(tmp_path):
     rows = "".join(f"2026-01-0{day},{1200 + 10 * day}\n" for day in (1, 2, 3))
     (tmp_path / "a.csv").write_text(f"date,failover_ms\n{rows}Odchylka,55\n")
     done = command("compare", str(tmp_path / "a.csv"), "default", "-n", "20")
-    assert "3 times from column failover_ms, in ms; 1 row left out (Odchylka)" in done.stderr
+    assert "3 times from column failover_ms, in ms; left out 1 row (Odchylka)" in done.stderr

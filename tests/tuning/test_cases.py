@@ -190,7 +190,7 @@ def test_a_bound_of_the_search_is_named():
     given = ["--preset", "mongodb", "-p", "electionTimeoutMillis=10000"]
     advice = tune(*given, *stalls("1/day", "100..500"))
     assert (advice["reason"], advice["bounds"]["lowest"]["rule"]) == ("lower bound", "heartbeats")
-    assert "the search ends at 10 s" in advice["finding"]
+    assert "No timeout was tried below 10 s" in advice["finding"]
 
 
 def test_a_cluster_without_a_system_gets_a_range_of_timeouts():

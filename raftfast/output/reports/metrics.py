@@ -121,10 +121,12 @@ def verdicts(rows: Sequence[Comparison]) -> list[str]:
     for metric, row in main.items():
         if row.verdict in ("lower", "higher"):
             start, phrase = _CLAUSES[metric]
-            words = _words(row)
-            if row.value == 0 and start != _ELECTIONS:  # Avoid "100 % fewer".
-                words = "in no trial" if "often" in words else "no" if phrase != "{}" else "0"
-            phrases.setdefault(start, []).append(phrase.format(words))
+            phrase = phrase.format(_words(row))
+            if row.value == 0 and start == "there is":  # Avoid "100 % less".
+                phrase = "no unavailable time"
+            elif row.value == 0 and start != _ELECTIONS and metric != "rate.availability":
+                start, phrase = _THERE_ARE, f"no {listed([plain(metric)])}"
+            phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
     # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
     if same := [x for x, row in main.items() if row.verdict == "same" and x != "rate.availability"]:
@@ -228,7 +230,11 @@ class SideTable:
         if not self.best:
             return ""
         parts = [f"{name} is best in {listed(metrics)}." for name, metrics in self.best.items()]
-        parts += [f"None is clearly best in {listed(self.unclear, 'or')}."] if self.unclear else []
+        parts += (
+            [f"No scenario is clearly best in {listed(self.unclear, 'or')}."]
+            if self.unclear
+            else []
+        )
         return " ".join(parts)
 
     def items(self, width: int | None) -> list[Item]:

@@ -136,7 +136,7 @@ class RunReport(Report):
         had = percent(rate(entry["count"], result.trials))[0]
         if entry["p50"] is None:
             leader, trials = _LEADERS.get(stop.on, "a leader"), counted(result.trials, "trial")
-            share = f"Only {had}" if entry["count"] else "None"
+            share = f"Only {had}" if entry["count"] else "Not one"
             return f"{share} of {trials} had {leader} within {limit}."
         places = decimals([entry["ci95"]["p50"]])
         # With "followed", election_ms is still the time until a server became leader.

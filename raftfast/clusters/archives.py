@@ -33,7 +33,7 @@ _TO_UNPACK = {
     b"Rar!\x1a\x07": ("RAR", "unrar x"),
 }
 _DAMAGED = {"gzip", "zlib", "_lzma", "tarfile", "zipfile", "compression.zstd", "_zstd"}
-"""The modules whose own exceptions mean that a file is damaged."""
+"""An exception defined in one of these modules means that a file is damaged."""
 
 
 @dataclass
@@ -57,11 +57,11 @@ class InputFile:
 def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
     """Yield the file at a path, or each file in the folder or archive at that path.
 
-    The files of a folder are sorted by name. The files of an archive keep their stored order.
+    Files in a folder are sorted by name. Files in an archive keep their stored order.
 
     Raises:
         InputError: A file cannot be read, is in a format that the user must unpack first, or is
-            larger than 8 GiB when unpacked. The source of the error is the path.
+            larger than 8 GiB when unpacked. The error names the path.
     """
     name = os.fspath(path)
     if not os.path.isdir(name):
@@ -106,8 +106,8 @@ class _File:
         self, file: IO[bytes], name: str, written_s: float, depth: int
     ) -> Iterator[InputFile]:
         """Yield the file itself or, if it is an archive, the files that it contains."""
-        # Check the exact type: a file inside a tar archive is a subclass of BufferedReader that
-        # fails when it is asked whether it can seek.
+        # Check the exact type: a file inside a tar archive uses a BufferedReader subclass whose
+        # `seekable` method fails.
         buffered = file if type(file) is io.BufferedReader else io.BufferedReader(_Raw(file))
         start = buffered.peek(512)
         for magic, (what, command) in _TO_UNPACK.items():
@@ -189,8 +189,8 @@ _WITHOUT_MARK = re.compile(rb"(?:[\t\n\r -~]\0){8}")
 def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
     """Yield the contents of a file in blocks that end at a line break or at the end of the file.
 
-    The file may be in UTF-16, as PowerShell writes it. Its lines may end with a carriage return
-    alone.
+    The file may be in UTF-16, the encoding that PowerShell uses. Its lines may end with a bare
+    carriage return.
 
     Args:
         file: The open file.

@@ -10,7 +10,7 @@ from typing import Literal
 
 Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "connection", "unknown"]
 HEARTBEAT_MS = 100.0
-"""The default heartbeat interval of etcd, in ms."""
+"""The default etcd heartbeat interval, in ms."""
 _PERCENTILE_COUNT = 10_000
 
 
@@ -19,10 +19,10 @@ class Member:
     """A current or former voting member of the cluster."""
 
     id: str
-    """The member's id as the logs write it, in hexadecimal."""
+    """The member's id in hexadecimal, as it appears in the logs."""
     name: str | None
     days: float | None
-    """The number of days that the member's logs cover, or None if there are no logs of this member.
+    """The number of days that the member's logs cover, or None if the member has no logs.
 
     The period runs from the first log line to the last line, or to the time at which the member's
     metrics were read.
@@ -31,13 +31,13 @@ class Member:
     """The member's host name or file name, which identifies a member whose name is unknown."""
     leader_days: float | None = None
     """The number of days for which the member was observed as leader. It is None if the data do not
-    show that time, as is the case with single /metrics pages."""
+    show this, for example if there are only single /metrics pages."""
     stalls: int = 0
     """The number of times that the member stalled as leader. A burst of stalls counts once."""
     slow_syncs_ms: tuple[float, ...] = ()
     """The durations in ms of the disk syncs that the member logged as slow, in any role."""
     fsyncs: Histogram | None = None
-    """A histogram of the durations of all the member's disk syncs."""
+    """A histogram of the member's disk sync durations."""
     leader_losses: int | None = None
     """The number of times that the member lost its leader although the leader had not stalled."""
     watched_days: float | None = None
@@ -58,13 +58,13 @@ class Stall:
     end_s: float
     """The Unix time at which the stall ended."""
     length_ms: float
-    """The length of the stall in ms. For a stall that is known from late heartbeats, this is the
-    time between two consecutive heartbeats."""
+    """The length of the stall in ms. For a stall detected from late heartbeats, this is the time
+    between two consecutive heartbeats."""
     leader: str | None
     """The id of the member that stalled."""
     known_from: Literal["heartbeats", "fsync", "lease"]
-    """The evidence for the stall: a late heartbeat, a slow disk sync, or ("lease") a log line in
-    which a leader of hashicorp/raft reports how long it had no contact with a follower."""
+    """The evidence for the stall: a late heartbeat, a slow disk sync or a lease check. In a lease
+    check, a hashicorp/raft leader logs how long it has been out of contact with a follower."""
 
     @property
     def start_s(self) -> float:
@@ -72,7 +72,7 @@ class Stall:
         return self.end_s - self.length_ms / 1000
 
     def paused_ms(self, heartbeat_ms: float) -> float:
-        """Estimate how long the leader was paused in ms, given its heartbeat interval."""
+        """Estimate the length of the leader's pause in ms, given its heartbeat interval."""
         if self.known_from != "heartbeats":
             return self.length_ms
         # The pause began between two heartbeats, so subtract half an interval. Subtract at most a
@@ -102,7 +102,7 @@ class Election:
     - "unknown": No other cause applies. The cause may be an unlogged stall or the network.
     """
     timeout_ms: float
-    """The election timeout in ms at the time of the election. It is assumed if it is unknown."""
+    """The election timeout in ms at the time of the election, or an assumed value if unknown."""
     returned: str | None = None
     """The id of the follower that came back, if the cause is "rejoin"."""
 
@@ -113,7 +113,7 @@ class Election:
 
 
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
-    """Return the numbers of needless elections with and without a known stall as their cause."""
+    """Return how many needless elections a known stall explains, and how many are unexplained."""
     explained = sum(election.cause == "stall" for election in elections)
     return explained, sum(election.is_unexplained for election in elections)
 
@@ -131,7 +131,7 @@ class Histogram:
 
     @classmethod
     def of_percentiles(cls, percentiles: Sequence[tuple[float, float]]) -> Histogram:
-        """Build a histogram from pairs of a share (0 to 1) and a time in ms, in ascending order."""
+        """Build a histogram from ascending (share, time in ms) pairs, with shares from 0 to 1."""
         totals = [0, *(round(_PERCENTILE_COUNT * share) for share, _ in percentiles)]
         counts = (b - a for a, b in pairwise([*totals, _PERCENTILE_COUNT]))
         return cls((*(time_ms for _, time_ms in percentiles), math.inf), tuple(counts))
@@ -164,30 +164,30 @@ class Histogram:
 
 @dataclass(frozen=True)
 class ClusterData:
-    """The facts that the logs and metrics of a real cluster show.
+    """The facts gathered from the logs and metrics of a real cluster.
 
     None always means that a value is unknown, never zero.
 
     Attributes:
         members: The members, sorted by name and then by id.
-        leader: The id of the member that was leader when the data end.
+        leader: The id of the member that was leader at the end of the data.
         version: The version of etcd that was started most recently, such as "3.5.1".
         preset: The raftfast preset that matches the system, its version and its use of pre-vote.
         heartbeat_ms: The current heartbeat interval, if the logs show it or the user gave it.
         election_ms: The current election timeout, if the logs show it or the user gave it.
         rtt_ms: The median round-trip times. Entry [i][j] is between members[i] and members[j].
-        fsyncs: The durations of the write-ahead log syncs of all members that have metrics.
+        fsyncs: The write-ahead log sync durations of all members that have metrics.
         fsyncs_per_s: The average number of disk syncs per second on one member.
-        stalls: The stalls of leaders, sorted by time.
+        stalls: The leader stalls, sorted by time.
         stall_threshold_ms: The length of the shortest stall that the data can show. It is None if
-            there are no logs and no metrics that count stalls.
+            there are neither logs nor metrics that count stalls.
         elections: The elections, sorted by term.
-        days: The number of days that are covered by the data of at least one member.
-        leader_days: The number of days that are covered by the data of the leader. Stalls are known
-            only for these days.
+        days: The number of days covered by at least one member's data.
+        leader_days: The number of days covered by the leader's data. Stalls are known only for
+            these days.
         notes: One sentence for each piece of information that was missing or assumed.
-        stalls_from: The source of the stalls and elections, "logs" or "metrics". Metrics only count
-            stalls, so the lengths of stalls from metrics are estimates.
+        stalls_from: The source of the stalls and elections, either "logs" or "metrics". Metrics
+            only count stalls, so stall lengths derived from them are estimates.
         lack: An error message that names the missing metric series, if stalls cannot be counted
             without them.
         default_heartbeat_ms: The default heartbeat interval of the system or its distribution.
@@ -201,7 +201,7 @@ class ClusterData:
         lease_ms: The leader lease, if the logs come from hashicorp/raft. These logs show only
             stalls that last between one and three leases.
         unmeasured_stalls: The number of times that a leader stepped down without logging how long
-            it had no contact with its followers.
+            it had been out of contact with its followers.
 
     Example:
         >>> data = tune(demo=True).data
@@ -241,7 +241,7 @@ class ClusterData:
 
     @property
     def needless(self) -> tuple[int, int]:
-        """The numbers of needless elections with and without a known stall as their cause."""
+        """The counts of needless elections that known stalls do and do not explain."""
         return needless(self.elections)
 
     @property

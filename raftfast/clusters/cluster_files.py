@@ -1,4 +1,4 @@
-"""Detects the type of each file that comes from a cluster, and reads the file."""
+"""Detects the type of each file from a cluster and reads it."""
 
 from __future__ import annotations
 
@@ -51,15 +51,15 @@ def read_cluster(
     since_days: float = SINCE_DAYS,
     present: Mapping[str, float] | None = None,
 ) -> ClusterData:
-    """Read the files of a cluster, and return the facts that they show.
+    """Read a cluster's files and return the facts gathered from them.
 
     Each file is recognised by its content, so the order and the names of the files do not matter.
     These kinds of files are accepted:
 
-    - Logs of etcd 2.3 to 3.7. They may be rotated, or be stored or exported by a journal, a
-      container runtime or a log collector.
+    - Logs of etcd 2.3 to 3.7. They may have been rotated, and may come from a journal, a container
+      runtime or a log collector.
     - Logs of Consul, Nomad or Vault, instead of etcd logs.
-    - Responses of members to GET /metrics. There may be several responses per member.
+    - Members' responses to GET /metrics. There may be several responses per member.
     - The output of ping between members, and the output of fio.
 
     Timestamps without a time zone are read as UTC.
@@ -71,21 +71,21 @@ def read_cluster(
             "http://localhost:9090".
         since_days: The number of days of history to read from Prometheus.
         present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known.
-            Metrics do not show these settings, but the settings determine which stalls are long.
+            These settings determine which stalls count as long, but metrics do not show them.
 
     Returns:
-        The facts about the cluster. A value that the data do not show is None or assumed, and the
-        `notes` of the result report this.
+        The facts about the cluster. Any value that the data do not show is either None or assumed,
+        as reported in the result's `notes`.
 
     Raises:
         InputError: A file is of an unknown kind, belongs to another cluster, or contains unreadable
-            lines about stalls or elections. The source of the error is the file.
+            lines about stalls or elections. The error names the file.
     """
     return read_files(paths, prometheus, since_days).data(present=present)
 
 
 def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: float) -> Files:
-    """Read the files of a cluster. See `read_cluster` for the arguments and errors."""
+    """Read a cluster's files. See `read_cluster` for the arguments and errors."""
     files = Files()
     for path in dict.fromkeys(os.fspath(path) for path in paths):
         files.read(path)
@@ -101,7 +101,7 @@ def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: fl
 
 @dataclass
 class Files:
-    """The parsed contents of all files of a cluster."""
+    """The parsed contents of all the files from a cluster."""
 
     hashicorp_logs: list[HashicorpLog] = field(default_factory=list)
     disks: list[Histogram] = field(default_factory=list)
@@ -112,7 +112,7 @@ class Files:
     """The median round-trip time in ms to each host in each ping output."""
     notes: list[str] = field(default_factory=list)
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
-    """The name of each file that lists all members of its cluster, with the ids of the members."""
+    """The name and member ids of each file that lists all the members of its cluster."""
     empty: list[str] = field(default_factory=list)
     """The empty files that the user has named."""
 
@@ -125,7 +125,7 @@ class Files:
     def data(
         self, system: str | None = None, present: Mapping[str, float] | None = None
     ) -> ClusterData:
-        """Return the facts that the files show.
+        """Return the facts gathered from the files.
 
         Args:
             system: A preset to use instead of the system that was detected.
@@ -226,7 +226,7 @@ class Files:
         announce(Reading(log.source, {"log line": lines}, notes=notes, left_out=left_out))
 
     def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
-        """Add the metrics of members, and return the numbers of values and members to report."""
+        """Add members' metrics, and return the value count and member count for the report."""
         useful = [page for page in pages if page.fsyncs.counts]
         if not useful and any(page.member or page.round_trips or page.leads for page in pages):
             problem = f"has etcd metrics, but not {FSYNC}_bucket; keep its classic histograms"
@@ -318,7 +318,7 @@ _HEADING = re.compile(rb"^[^{}=:\n]*exceeded[-_]duration[^{}=:\n]*$", re.MULTILI
 _ROWS = 10_000
 _JOURNAL = re.compile(rb"\s*(?:__CURSOR=|\S+ \d{4}-\d\d-\d\d [\d:.]+ \S+ \[s=)")
 # Matches a field of the systemd journal, or the line with which `journalctl -o verbose` begins a
-# message. A value with control characters is preceded by its length in eight bytes.
+# message. A value with control characters is preceded by an eight-byte length.
 _FIELD = re.compile(
     rb"^[ \t]*(?:(?P<next>__CURSOR)=[^\n]*"
     rb"|(?P<name>__REALTIME_TIMESTAMP|_HOSTNAME|SYSLOG_IDENTIFIER|MESSAGE)"
@@ -331,8 +331,8 @@ _FIELD = re.compile(
 def line_for_each(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
     """Convert blocks of a log so that each message is on a single line.
 
-    The conversion applies to multi-line JSON values, to tables of log fields, and to the journal
-    formats "export" and "verbose".
+    The conversion applies to multi-line JSON values, to tables of log fields, and to the journal's
+    "export" and "verbose" formats.
 
     Raises:
         InputError: A JSON value is larger than 64 MiB. The error names `source`.

@@ -47,8 +47,8 @@ _MARKS = (
     b'"MESSAGE" : [',
 )
 _LINE_MAX = 8192
-"""The number of bytes that are read from each line. The longest line of etcd, which a member logs
-at startup, is about 3 kB."""
+"""The number of bytes that are read from each line. The longest line that etcd logs is its startup
+message, at about 3 kB."""
 _SAMPLE = 32 * _LINE_MAX
 """The distance in bytes between the lines whose timestamps are sampled. The samples show which
 period a log covers, even if the log has no relevant lines."""
@@ -91,11 +91,11 @@ _PLATFORMS = {
     "kubernetes": (b"/registry/", b"/etc/kubernetes/"),
 }
 _OLD_FORMAT = re.compile(rb"\d [A-Z] \| " + _COMPONENT + rb"[/:]")
-"""Matches lines of the logger that etcd 3.5 removed."""
+"""Matches lines from the old logger, which was removed in etcd 3.5."""
 _HOST = re.compile(rb"\d (\w[\w.-]*) [\w.@-]+\[\d+\]: ")
 _OWN_NAME = re.compile(rb'etcdserver: name = (\S+)|"name":"([^"]+)"|\[name=([^\]]+)\]')
 # The patterns below accept underscores in field names, because BigQuery writes them that way. The
-# micro sign is the only character of a duration that an encoding or escaping can change.
+# micro sign is the only character of a duration that encoding or escaping can change.
 _ESCAPED = rb"[\x80-\xff?]|\\+(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[0-7]{3})|&#?\w{1,6};|%[\dA-F]{2}"
 _VALUE = rb"\W{1,8}([\d.]+(?:(?:" + _ESCAPED + rb"){1,8}s|[a-z][\w.]*))"
 _EXCEEDED = re.compile(rb"exceeded[-_]duration" + _VALUE + rb"|(?:timeout|exceeded) for ([^,)]+)")
@@ -149,7 +149,7 @@ class RaftEvent:
 
 @dataclass(frozen=True)
 class LoggedCampaign:
-    """A member's campaign for a term, known from its own log or from a response that it sent."""
+    """A member's campaign for a term, as shown by its own log or by a response that it sent."""
 
     kind: Literal["pre-vote", "vote", "response"]
     member: str
@@ -164,7 +164,7 @@ class Pause(Stall):
     """Whether the end time of the pause includes fractions of a second."""
 
     def overlaps(self, other: Pause) -> bool:
-        """Return whether two pauses overlap by more than half of the shorter pause.
+        """Return whether two pauses overlap by more than half the length of the shorter pause.
 
         Pauses that overlap this much are treated as the same stall.
         """
@@ -264,7 +264,7 @@ class EtcdLog:
             self.settings[name] = [(settled(at_s), value) for at_s, value in values]
 
     def _recognise(self, start: bytes) -> None:
-        """Detect the program, platform and host that wrote the log from the start of a block."""
+        """Use the start of a block to detect the program, platform and host that wrote the log."""
         systems = (name for name, pattern in _SYSTEMS.items() if pattern.search(start))
         self.system = self.system or next(systems, None)
         platforms = (name for name, marks in _PLATFORMS.items() if any(x in start for x in marks))
@@ -418,7 +418,7 @@ def _id(match: re.Match[bytes]) -> str:
 
 
 def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
-    """Return the duration in ms that a pattern finds in a line, written as in Go ("1m2.5s").
+    """Find a Go-style duration such as "1m2.5s" in a line, and return it in ms.
 
     The result is 0 if the line has no duration, or if the duration is a day or longer.
     """
@@ -430,7 +430,7 @@ def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
 
 
 def _marked_lines(block: bytes) -> Iterator[bytes]:
-    """Yield the lines that contain any string of `_MARKS`, in their original order."""
+    """Yield the lines that contain any of the strings in `_MARKS`, in their original order."""
     starts = set()
     for mark in _MARKS:
         at = block.find(mark)

@@ -23,7 +23,7 @@ FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 _RTT = "etcd_network_peer_round_trip_time_seconds"
 MEMBER = "etcd_server_id"
 LATE = "etcd_server_heartbeat_send_failures_total"
-"""The counter that grows by one per peer whenever the leader sends its heartbeats more than one
+"""The counter that increases by one per peer whenever the leader sends its heartbeats more than one
 interval late."""
 LEADERS = "etcd_server_leader_changes_seen_total"
 IS_LEADER = "etcd_server_is_leader"
@@ -33,9 +33,9 @@ READ = "scrape_duration_seconds"
 late."""
 _KEPT = (LATE, LEADERS, IS_LEADER, STARTED, READ)
 _SLOW_S = 0.25
-"""The limit in seconds above which the history of a bucket of disk syncs is kept."""
+"""History is kept only for disk-sync buckets whose limit exceeds this many seconds."""
 _SLOW_PING_S = 0.05
-"""The limit in seconds above which the history of a bucket of round trips is kept."""
+"""History is kept only for round-trip buckets whose limit exceeds this many seconds."""
 _VERSION = re.compile(r"\d{1,3}\.\d{1,3}\.")
 _VALUE_MAX = 1e15
 _LIMIT_MAX_S = 1e5
@@ -127,7 +127,7 @@ class Page:
     started_s: float | None = None
     """The Unix time at which the member started."""
     taken_s: float | None = None
-    """The Unix time at which the metrics were read. It is the time of the last value or of the
+    """The Unix time at which the metrics were read. It is taken from the last value or from the
     latest garbage collection, which Go runs at least every two minutes."""
     fsyncs: Cumulative = field(default_factory=Cumulative)
     round_trips: dict[str, Cumulative] = field(default_factory=dict)
@@ -135,13 +135,13 @@ class Page:
     kept: dict[str, list[TimedValue]] = field(default_factory=dict)
     """The history of each metric that gives evidence of stalls, keyed by the metric's name."""
     slow: dict[float, list[TimedValue]] = field(default_factory=dict)
-    """The history of the number of disk syncs that took at most a limit, keyed by that limit in
-    seconds."""
+    """The history of each disk-sync bucket, keyed by its upper limit in seconds. A bucket counts
+    the syncs that took no longer than its limit."""
     pings: dict[tuple[str, float], list[TimedValue]] = field(default_factory=dict)
-    """The history of how often the average round trip to a peer was at most a limit, keyed by the
-    peer's id and the limit in seconds."""
+    """The history of each round-trip bucket, keyed by peer id and upper limit in seconds. A bucket
+    counts how often the average round trip to that peer was within the limit."""
     file: str | None = None
-    """The file that contains this page, unless the file also contains pages of other members."""
+    """The file that contains this page, unless the file also contains other members' pages."""
     values: int = 0
     """The number of metric values that were used."""
 
@@ -183,7 +183,7 @@ class Page:
 class PageReader:
     """Reads the /metrics pages in a file.
 
-    The file may contain one or more pages of a single member, or the metrics of all members as
+    The file may contain one or more pages from a single member, or the metrics of all members as
     Prometheus exports them. Lines that are truncated or in another format are skipped.
     """
 

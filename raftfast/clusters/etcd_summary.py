@@ -1,4 +1,4 @@
-"""Combines the facts from all files of an etcd cluster."""
+"""Combines the facts from all of an etcd cluster's files."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
 _INTERVALS = 10
-"""The assumed election timeout, in heartbeat intervals, if the timeout is unknown and the heartbeat
-interval is not the default."""
+"""The election timeout, in heartbeat intervals, to assume when the real timeout is unknown and the
+heartbeat interval is not the default."""
 _BEFORE_START_S = 3600
-"""A time in seconds. If a log begins at least this long before its first startup message, the
-settings before that startup are treated as unknown."""
+"""If a log begins at least this many seconds before its first startup message, the settings before
+that startup are treated as unknown."""
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -41,7 +41,7 @@ class EtcdSummary:
     Args:
         logs: The parsed log files.
         pages: The parsed metrics.
-        pings_ms: Round-trip times between members. It is unknown which members each time refers to.
+        pings_ms: Round-trip times between members. They are not tied to particular members.
         present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known
             from another source.
         system: The preset of the program that embeds etcd, or None for plain etcd. The defaults of
@@ -77,8 +77,8 @@ class EtcdSummary:
         voters = max(logged_voters, default=None, key=lambda pair: pair[0])
         self.ids = voters[1] if voters and voters[1] else frozenset(mentioned)
         for log in self.logs:
-            # A leader logs late heartbeats to every member but itself, so the only member that a
-            # log never mentions wrote that log.
+            # A leader logs late heartbeats to every member but itself, so if a log mentions all
+            # members but one, the remaining member wrote it.
             if not log.own_ids and len(rest := self.ids - log.other_ids) == 1:
                 log.own_ids |= rest
             elif log.of_leader and not log.own_ids and self.ids == log.other_ids:
@@ -219,9 +219,9 @@ class EtcdSummary:
     def _elections(
         self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
     ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
-        """Return the history of election timeouts, and the elections.
+        """Return the election timeout history and the elections.
 
-        The history consists of pairs of a Unix time and the timeout in ms that applied from then
+        Each entry in the history pairs a Unix time with the timeout in ms that applied from then
         on.
         """
         logged = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
@@ -248,8 +248,8 @@ class EtcdSummary:
     ) -> MetricHistory | None:
         """Return the stalls and elections that the metrics show, or None to use the logs instead.
 
-        The metrics are used if there are no logs of a leader, or if the logs cover a much shorter
-        time.
+        The metrics are used if there are no logs from a leader, or if the logs cover a much shorter
+        period.
         """
         kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
         if logged_days and not kept:
@@ -303,7 +303,7 @@ class EtcdSummary:
     def _logged(self, name: str, what: str = "") -> Any:
         """Return the latest logged value of a setting, or None if the setting was never logged.
 
-        If `what` is given and the members disagree, add a note that calls the setting `what`.
+        If `what` is given and the members disagree, add a note, using `what` as the setting's name.
         """
         values: dict[frozenset[str], list[tuple[float, Any]]] = defaultdict(list)
         for log in self.logs:
@@ -349,9 +349,9 @@ class EtcdSummary:
             if len(log.own_ids) == 1 and log.of_leader:
                 leaders += log.own_ids
         return TermHistory(
-            # Remove duplicates, because a file may also be given under its name from before
-            # rotation. Sort by term first, because the files can be in any order and clocks can be
-            # adjusted, while terms only increase.
+            # Remove duplicates, because the same file may be given under both its old and its
+            # rotated name. Sort by term first, because the files can be in any order and clocks can
+            # be adjusted, while terms only increase.
             [
                 sorted(dict.fromkeys(events), key=lambda event: (event.term, event.at_s))
                 for events in histories.values()
@@ -369,7 +369,7 @@ class EtcdSummary:
                 yield replace(pause, leader=pause.leader or member)
 
     def _fsyncs(self) -> tuple[Histogram | None, float | None]:
-        """Return the disk sync durations of all members, and the syncs per second and member."""
+        """Return the disk sync durations of all members, and the syncs per second per member."""
         last_s = max((log.span[1] for log in self.logs if log.span), default=None)
         histograms = []
         count, seconds = 0, 0.0
@@ -419,7 +419,7 @@ def _preset(version: str | None, pre_vote: bool | None) -> str:
 
 
 def _share_with(timeouts: Sequence[tuple[float, float]], least_ms: float, logged: Spans) -> float:
-    """Return the share of the logs' time in which the election timeout was at least `least_ms`."""
+    """Return the share of the logged time with an election timeout of at least `least_ms`."""
     starts = [-math.inf, *(at_s for at_s, _ in timeouts[1:])]
     periods = zip(starts, [*starts[1:], math.inf], timeouts, strict=True)
     seconds = sum(logged.between(a, b).seconds for a, b, (_, ms) in periods if ms >= least_ms)
@@ -431,5 +431,5 @@ def _show(value: float | bool | str) -> str:
 
 
 def _days(spans: list[tuple[float, float]]) -> float | None:
-    """Return the total length of some periods in days, or None if there are no periods."""
+    """Return the total length of the periods in days, or None if there are no periods."""
     return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

@@ -1,12 +1,12 @@
 """Reads the logs of Consul, Nomad, Vault and OpenBao, which all use hashicorp/raft.
 
 At least once per leader lease, a leader checks how long ago it last heard from each follower. It
-logs that time if the time exceeds the lease. At the default log level, it logs only times of up to
-three leases (see `checkLeaderLease` in raft.go).
+logs the elapsed time if this exceeds the lease. At the default log level, it logs only times of up
+to three leases (see `checkLeaderLease` in raft.go).
 
 A leader that has stalled runs the check late, so the logged time is the length of the stall. A
-leader that is cut off from the network runs the check on time, so it logs about one lease no matter
-how long the outage lasts.
+leader that is cut off from the network runs the check on time, so the logged time is about one
+lease, no matter how long the outage lasts.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ _NS_PER_MS = 1e6
 _AT_ONCE_S = 0.05
 """The longest time in seconds between log lines that belong to the same lease check."""
 _LATE = 1.05
-"""The time without contact, in leases, above which a lease check is considered to have run late."""
+"""A lease check counts as late if it reports more than this many leases without contact."""
 _FOLLOWS_S = 120.0
-"""The longest time in seconds between a new leader and an event that counts as its cause."""
+"""An event must occur within this many seconds of an election to count as its cause."""
 _MEMBERS_MIN = 3
 
 
@@ -65,7 +65,7 @@ class HashicorpLog:
     system: str | None = None
     events: list[_Event] = field(default_factory=list)
     times_s: list[float] = field(default_factory=list)
-    """The Unix times of a sample of the lines, including the first and the last line."""
+    """The Unix times of a sample of the lines, including the first and last lines."""
     unread: int = 0
     """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
 
@@ -150,7 +150,7 @@ def summarise(
     rtt_ms: float | None,
     disk: Histogram | None,
 ) -> ClusterData:
-    """Return the facts that the logs of one cluster show.
+    """Return the facts gathered from one cluster's logs.
 
     Args:
         logs: The logs of some or all members.

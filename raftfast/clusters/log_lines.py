@@ -1,4 +1,4 @@
-"""Extracts etcd's messages from log lines that other programs have wrapped around them.
+"""Extracts etcd's messages from the log lines in which other programs have wrapped them.
 
 Journals, container runtimes and log collectors add a timestamp and the name of the writer to each
 message. They put these either in front of the message or in JSON fields around it. One line of JSON
@@ -19,7 +19,7 @@ _RFC5424 = re.compile(
     rb"^<\d{1,3}>1 (\S+) (\S+) (\S+) \S+ \S+ (?:-|(?:\[.*?\])+) ?(?:\xef\xbb\xbf)?"
 )
 _QUOTES = re.compile(rb"&quot;|\xe2\x80[\x9c-\x9f]")
-"""Matches quotation marks as web pages and word processors write them."""
+"""Matches the forms of quotation mark that web pages and word processors use."""
 _CALLER = re.compile(rb"\.go:\d+[)\s]")
 """Matches the source location that precedes the message in etcd's "console" format. In that format,
 the fields follow the message as JSON."""
@@ -47,7 +47,7 @@ class LogEntry(NamedTuple):
     text: bytes
     time: Time | None
     writer: bytes
-    """The writer of the message, if the file has messages of several members; otherwise empty."""
+    """The writer of the message. It is empty unless the file has messages from several members."""
 
 
 def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
@@ -151,7 +151,7 @@ def _is_bare(name: str, value: Any) -> bool:
 
 
 def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[Time | None, bytes]:
-    """Return the time and the writer from JSON fields, with the given values as defaults."""
+    """Return the time and the writer from JSON fields, falling back on the given values."""
     values = (value for key, value in fields.items() if _TIME_KEY.search(key))
     # Elasticsearch wraps each value in a list.
     times = (unix_time(x[0] if isinstance(x, list) and x else x) for x in values)

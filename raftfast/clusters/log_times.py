@@ -16,7 +16,7 @@ _TS = re.compile(
     rb"(?:Z| ?[+-]\d\d(?::?\d\d)?)?)|(\d{9,10}(?:\.\d+)?))"
 )
 _OWN = re.compile(_DATED + rb" (?:\[[\w.:]+\] )?[A-Z] \| ")
-# In 3.4, lines of the raft library begin with "raft2021/09/11 14:44:50 INFO: ".
+# In etcd 3.4, lines from the raft library begin with "raft2021/09/11 14:44:50 INFO: ".
 _RAFT = re.compile(rb"\braft" + _DATED)
 _ANY = re.compile(rb"(?<!\d)(?<!raft)" + _DATED)
 # In dates with dots, the day always comes first.
@@ -60,7 +60,8 @@ class LogClock:
     """Reads the timestamps of the lines in one file.
 
     A timestamp may lack the year, or give only the time since the machine booted. Such a timestamp
-    can be dated only after all lines have been read. Call `settled` then to get its Unix time.
+    can be dated only after all lines have been read. At that point, call `settled` to get its Unix
+    time.
     """
 
     def __init__(self, written_until_s: float) -> None:
@@ -79,9 +80,9 @@ class LogClock:
         """The position (1 or 2) of the day in dates with slashes, or None if it is unknown."""
 
     def look_at(self, block: bytes) -> None:
-        """Detect from a block of lines whether dates with slashes begin with the day or the month.
+        """Detect whether the slash-separated dates in a block put the day or the month first.
 
-        The day is the number that exceeds 12 or takes more different values.
+        The day is whichever field exceeds 12 or has more distinct values.
         """
         if self._day is None and _DAY_OR_MONTH.search(block, 0, _START):
             dates = {*_DAY_OR_MONTH.findall(block)}
@@ -141,7 +142,7 @@ class LogClock:
         return _parsed(b"%s-%02d-%02dT%s" % (match["year"], month, day, clock))
 
     def _without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
-        """Return a time that lacks a year, using the year closest to the previous line."""
+        """Read a timestamp with no year, choosing the year that is closest to the previous line."""
         month, day = self._months.number(_text(match[1])), int(match[2])
         before = self._before or self._until
         years = range(before.year - 4, before.year + 2)  # The range must include a leap year.
@@ -155,7 +156,7 @@ class LogClock:
         self._before = time
         self._latest = max(time, self._latest or time)
         if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
-            # Lines of the raft library include the year, which dates the whole file.
+            # Lines from the raft library include the year, which dates the whole file.
             self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
         return Time(_UNDATED_S + time.timestamp(), b"." in match[3])
 

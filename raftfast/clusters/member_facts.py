@@ -1,4 +1,4 @@
-"""Collects each member's time as leader, stalls, disk latency and number of lost leaders."""
+"""Collects each member's time as leader, stalls, disk latency and number of leader losses."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .member_series import MemberSeries, Spans
 from .term_history import TermHistory
 
 _BURST = 1 / 1000
-"""The gap, as a share of the logged period, below which two stalls count as one incident."""
+"""Two stalls count as one incident if they are less than this share of the logged period apart."""
 
 
 def described(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) -> Member:
@@ -78,8 +78,9 @@ def with_metrics(
         member = replace(member, leader_days=led.seconds / DAY_S, stalls=stalls)
     if not own.leaders:
         return member
-    # Subtract the leader changes that are not losses. A member also counts the leader that it finds
-    # at startup, and counts the leader again after each stall that it noticed first.
+    # Subtract the leader changes in which the member did not lose its leader. The counter also
+    # increases when the member finds a leader at startup, and after each stall that the member was
+    # the first to notice.
     others = (peer for id_, peer in series.items() if id_ != member.id)
     late = sum(step.growth for other in others for step in other.late) / max(1, peers)
     losses = sum(step.growth for step in own.leaders) - len(own.starts) - late

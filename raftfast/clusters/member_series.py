@@ -1,4 +1,4 @@
-"""Merges the metric series of a member whose labels change or that several jobs scrape."""
+"""Merges a member's metric series when its labels change or several jobs scrape it."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from typing import NamedTuple, TypeVar
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, TimedValue
 
 _GAPS = 10
-"""The distance between two values, in typical sampling intervals, above which the time between them
-counts as a gap in the data."""
+"""The data have a gap if two consecutive values are more than this many typical sampling intervals
+apart."""
 _CURRENT_S = 3600
-"""The age in seconds, relative to the newest page, from which a page no longer proves that its
+"""A page that is at least this many seconds older than the newest page no longer proves that its
 member is still in the cluster."""
 
 _Key = TypeVar("_Key")
@@ -32,8 +32,7 @@ class Step(NamedTuple):
 
     @property
     def growth(self) -> float:
-        """The increase of a counter during this step. A counter resets when its process
-        restarts."""
+        """The counter's increase during this step, allowing for a reset after a restart."""
         return self.after - self.before if self.after >= self.before else self.after
 
 
@@ -67,7 +66,7 @@ class Spans:
 class MemberSeries:
     """The metrics of one member over time, as steps between consecutive values.
 
-    At most one step of a metric covers any moment, and no step covers a gap in the data.
+    The steps of a metric never overlap, and no step spans a gap in the data.
 
     Args:
         pages: The member's pages, in order of preference.

@@ -20,34 +20,34 @@ from .member_series import MemberSeries, Spans, Step, by_member
 from .stall_lengths import Counts, lengths_ms
 
 LONGER = 2
-"""The factor by which the metrics must cover more days than the logs before stalls are taken from
-the metrics."""
+"""Stalls are taken from the metrics only if the metrics cover at least this many times as many days
+as the logs."""
 _WHOLE = 0.9
-"""The share of the time for which a member must have metrics to have seen nearly all elections."""
+"""A member whose metrics cover this share of the time has seen nearly all the elections."""
 _REMEMBERED_S = 300
 """The time in seconds for which a stall affects etcd's average round trip. Stalls that are closer
 together cannot be told apart in that average."""
 _RESTART_S = DAY_S
-"""A time in seconds. If all members restart within this time, their settings probably changed."""
+"""If all members restart within this many seconds, their settings have probably changed."""
 _UNCHANGED = 0.7
 _UNCHANGED_MIN = 3
-"""The number of needless elections after a restart of all members that shows that the timeout was
-not raised. The elections must also continue at `_UNCHANGED` times the earlier rate or more."""
+"""If at least this many needless elections follow a restart of all members, the timeout is assumed
+not to have been raised. Their rate must also be at least `_UNCHANGED` times the earlier rate."""
 _CLEAR = 4
 """The factor by which the average round trip must exceed its usual value to indicate a stall."""
 
 
 @dataclass(frozen=True)
 class MetricHistory:
-    """The stalls and elections in the time that the metrics cover."""
+    """The stalls and elections during the period that the metrics cover."""
 
     days: float
     missing: int
     """The number of members without metrics. Their stalls as leader are unknown."""
     leader: str | None
-    """The id of the member that was leader when the metrics end."""
+    """The id of the member that was leader at the end of the metrics."""
     silent: tuple[str, ...]
-    """The ids of members whose metrics have ended although the members were not removed."""
+    """The ids of members that are still in the cluster but whose metrics have stopped."""
     stalls: tuple[Stall, ...]
     elections: tuple[Election, ...]
     """The elections. Metrics do not show terms, so each election has a serial number as its
@@ -55,7 +55,7 @@ class MetricHistory:
     changed_s: float | None = None
     """The Unix time at which the election timeout is assumed to have changed from the default."""
     share_since: float = 1.0
-    """The share of `days` that lies after `changed_s`."""
+    """The share of the covered period that falls after `changed_s`."""
 
 
 Members = Mapping[str, MemberSeries]
@@ -90,8 +90,8 @@ def history_of(
     last_s = max(sery.late[-1].end_s for sery in series.values())
     silent = tuple(id_ for id_ in series if id_ in present and series[id_].is_silent(last_s))
     leader = next((x for x in sorted(present - {*silent}) if series[x].last.leads), None)
-    # Only a leader can send late heartbeats. So leave the time without a known leader out of both
-    # the number of stalls and the observed time.
+    # Only a leader can send late heartbeats. Periods without a known leader are therefore excluded
+    # from both the stall count and the observed time.
     watched = Spans(
         step
         for sery in series.values()
@@ -123,7 +123,7 @@ def history_of(
 def _changed_at(
     members: Sequence[MemberSeries], watched: Spans, elections: Sequence[Election]
 ) -> float | None:
-    """Return the Unix time of the last restart of all members, when the timeout probably changed.
+    """Return the Unix time at which all members last restarted, probably to change the timeout.
 
     Return None if the members did not restart together, or if needless elections continued at about
     the same rate afterwards.
@@ -147,8 +147,7 @@ def _counts(
     heartbeat_ms: float,
     election_ms: float,
 ) -> Counts:
-    """Return the evidence of stalls during a period in which the election timeout did not
-    change."""
+    """Return the evidence of stalls during a period with a constant election timeout."""
     late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
@@ -169,7 +168,7 @@ def _growth_by_time(steps: Iterable[Step]) -> dict[float, float]:
 
 
 def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
-    """Return the number of the leaders' disk syncs that took longer than each limit in ms.
+    """Return how many of the leaders' disk syncs took longer than each limit in ms.
 
     If it is unknown which member was leader, the leader is assumed to have had an equal share of
     all slow syncs.
@@ -186,7 +185,7 @@ def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
 
 
 def _slow_reads(series: Members) -> list[float]:
-    """Return the scrape durations in ms of leaders, including leaders that were just replaced."""
+    """Return how long each scrape of a current or just-replaced leader took, in ms."""
     return [
         1000 * sery.reads[step.end_s]
         for sery in series.values()
@@ -201,8 +200,8 @@ def _slow_reads(series: Members) -> list[float]:
 def _slow_pings(series: Members, late: int) -> dict[float, float]:
     """Return how often the average round trip to a peer exceeded each limit in ms.
 
-    The average does not change while the peer is down, so it is counted at most once between two
-    consecutive values of the metric.
+    The average does not change while the peer is down, so a high average is counted at most once
+    per sampling interval.
     """
     by_limit: dict[float, float] = defaultdict(float)
     usual_ms = max(sery.usual_ping_ms for sery in series.values())
@@ -244,7 +243,7 @@ def _elections(
 
 
 def _counted(series: Members, watched: Spans) -> int:
-    """Return the number of elections according to the members that have metrics throughout."""
+    """Return the number of elections counted by members whose metrics cover the whole period."""
     # Take the lowest count, because a paused member loses its leader and then counts the same
     # leader again. Subtract restarts, because a member also counts the leader that it finds at
     # startup.

@@ -11,8 +11,8 @@ from ..readers import pings
 _START = 2**16
 _NULS = re.compile(rb"\0+")
 _NULS_MAX = 8
-"""The number of runs of NUL bytes that a text file may have in its first 64 KiB. A crash or
-logrotate can leave such runs."""
+"""A text file may have up to this many runs of NUL bytes in its first 64 KiB. A crash or logrotate
+can leave such runs."""
 _JOURNAL = b"__CURSOR="
 _METRIC_MARKS = (b"\netcd_", b"\nprocess_", b"\n# HELP ", b"\n# TYPE ")
 _METRIC = re.compile(

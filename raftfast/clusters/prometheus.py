@@ -65,8 +65,8 @@ _PINGS = (
     '{le=~"0.0512|0.1024|0.2048|0.4096|0.8192|1.6384|3.2768|[+]Inf"LABELS}'
 )
 _PINGS_EVERY = 4
-"""The step of the round-trip query, as a multiple of the usual step. The step is longer because
-there is a series for each bucket and each pair of members."""
+"""The step size for the round-trip query, as a multiple of the usual step. The step is longer
+because there is a series for each bucket and each pair of members."""
 # Every target has a scrape duration, so query it only for the known etcd jobs and instances.
 _READS = (
     f"label_replace(max_over_time({READ}{{job=~JOBS,instance=~INSTANCES}}[STEPs]), "
@@ -125,7 +125,7 @@ def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]
 
 
 def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:
-    """Return the length in seconds of the period that has metrics, up to `since_s`.
+    """Return how many seconds of history have metrics, up to a maximum of `since_s`.
 
     Querying only this period gives a finer resolution.
     """
@@ -177,8 +177,8 @@ class _Prometheus:
             raise InputError(_ADDRESS, key=_OPTION) from None
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise InputError(_ADDRESS, key=_OPTION)
-        # An address that was copied from a browser names a page. The query string of such an
-        # address belongs to the page and contains no labels.
+        # An address copied from a browser points to a page. The query string of such an address
+        # belongs to the page and contains no labels.
         self._path = _PAGE.sub("", parts.path).rstrip("/")
         is_page = self._path != parts.path.rstrip("/")
         query = parse_qsl(parts.query, keep_blank_values=True)
@@ -264,7 +264,7 @@ class _Prometheus:
                 raise self.refused(f"took over {_ANSWER_S:g} s to respond; {_ASK_LESS}")
         if response.length:  # `read1` does not report a truncated response.
             raise http.client.IncompleteRead(b"", response.length)
-        response.close()  # `read1` leaves the response open, which would fail the next query.
+        response.close()  # `read1` leaves the response open, which would break the next query.
         return b"".join(parts)
 
 

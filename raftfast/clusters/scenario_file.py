@@ -19,7 +19,7 @@ _GROUPS_MAX = 20
 _HEARTBEATS_MIN = 5
 """The shortest election timeout that etcd accepts, in heartbeat intervals."""
 _SAME = 0.1
-"""The relative difference below which two latencies are written as the same value."""
+"""Two latencies are written as the same value if they differ by less than this share."""
 
 
 def to_scenario(data: ClusterData) -> str:

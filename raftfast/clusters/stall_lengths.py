@@ -2,9 +2,9 @@
 
 A stall leaves indirect evidence that depends on its length. While a leader is paused, Prometheus
 waits for the leader's metrics, and other members wait for replies to their pings. If the leader's
-disk hangs, a write is slow. This evidence shows whether the distribution of lengths ends sharply or
-has a heavy tail. The amount of evidence is ignored, because not every stall leaves evidence of each
-kind.
+disk hangs, a write is slow. This evidence shows whether the length distribution has a sharp cut-off
+or a heavy tail. The total amount of evidence is ignored, because not every stall leaves evidence of
+each kind.
 """
 
 from __future__ import annotations
@@ -22,26 +22,26 @@ _READS = np.geomspace(1.5, 100, 30)
 _SCALES = np.geomspace(0.15, 300, 40)[:, None, None]
 _SHAPES = np.array([-5, -2, -1, -0.4, 1e-6, 0.2, 0.4, 0.6, 0.8, 1])[:, None]
 """The candidate shape parameters of a generalised Pareto distribution, which can fit the tail of
-nearly any distribution. A negative shape gives a sharp end, a shape near 0 gives an exponential
+nearly any distribution. A negative shape gives a sharp cut-off, a shape near 0 gives an exponential
 tail, and a positive shape gives a heavy tail."""
 _NEWEST = 1 / 8
 """The weight of the newest ping in etcd's moving average of round trips. Each later ping reduces
 the weight of the earlier pings by the same share."""
 _PINGS = _NEWEST * (1 - _NEWEST) ** np.arange(20)
 _NEAR = 0.9
-"""The shortest slow write that counts as evidence, as a share of the shortest stall that can cause
-an election. Shorter writes are ignored if stalls caused elections, because stalls from slow disks
-can have different lengths than other stalls."""
+"""If stalls caused elections, a slow write counts as evidence only if it lasts at least this share
+of the shortest stall that can cause an election. Shorter writes are ignored because stalls from
+slow disks can differ in length from other stalls."""
 _LEAST = 1e-99
 
 
 @dataclass(frozen=True)
 class Counts:
-    """The evidence that the stalls of leaders have left in the metrics. Times are in ms.
+    """The traces that leader stalls have left in the metrics. Times are in ms.
 
     Attributes:
         late: The number of stalls that delayed a heartbeat by more than one interval.
-        explained: The number of stalls in `late` that caused an election.
+        explained: The number of those stalls that caused an election.
         hidden: The number of further stalls that caused an election. They delayed no heartbeat,
             because another member became leader before they ended.
         members: The number of members.
@@ -49,7 +49,7 @@ class Counts:
         election_ms: The election timeout.
         reads_ms: The duration of each scrape of a leader's metrics.
         pings: The number of times that the average round trip exceeded each limit.
-        syncs: The number of the leaders' disk syncs that took longer than each limit.
+        syncs: The number of disk syncs on leaders that took longer than each limit.
     """
 
     late: int
@@ -85,8 +85,8 @@ def lengths_ms(counts: Counts) -> list[float]:
     weights = np.exp(likelihoods - likelihoods.max())
     law = np.maximum(weights @ laws / weights.sum(), _slow_writes(counts.syncs, grid))
 
-    # Leave out the hidden stalls. The user of the result adds them later, with lengths similar to
-    # the explained stalls.
+    # Leave out the hidden stalls, which delayed no heartbeat. They are added later, with lengths
+    # similar to the other stalls that caused an election.
     costly = counts.explained + counts.hidden
     ranks = (np.arange(counts.explained) + 0.5) * costly / max(1, counts.explained)
     others = costly + np.arange(counts.late - counts.explained) + 0.5
@@ -99,18 +99,18 @@ def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Float
 
     A candidate gives the number of stalls that are longer than each length in `grid`. Every
     candidate is fitted to the numbers of stalls and elections. If there were elections, the
-    candidates differ in the stalls that are long enough to cause an election, and the number of
-    shorter stalls falls exponentially with their length.
+    candidates differ in how they distribute the stalls that are long enough to cause an election,
+    and the number of shorter stalls falls exponentially with their length.
     """
     total, costly = counts.late + counts.hidden, counts.explained + counts.hidden
-    # Each follower waits for one to two timeouts, and the first one starts the election.
+    # Each follower waits between one and two timeouts. The first to time out starts the election.
     waited = np.clip((grid + counts.heartbeat_ms / 2) / counts.election_ms - 1, 0, 1)
     costs = np.diff(1 - (1 - waited) ** max(1, counts.members - 1), append=1)
     scales_ms = grid[0] * _SCALES
     beyond = np.maximum(grid - costly_ms, 0) / scales_ms
     shares = np.maximum(1 + _SHAPES * beyond, 0) ** (-1 / _SHAPES)
-    # Without other evidence, prefer an exponential distribution that falls from the number of all
-    # stalls to the number of stalls that caused an election.
+    # Without other evidence, prefer an exponential distribution that fits both the total number of
+    # stalls and the number that caused an election.
     fall = np.log(total / max(0.5, costly)) / (4 / 3 * counts.election_ms - grid[0])
     usual = scales_ms * max(fall, 0.5 / counts.election_ms)
     prior = (-np.log1p(_SHAPES**2) - np.log1p(np.log(usual) ** 2)).reshape(-1)
@@ -147,7 +147,7 @@ def _likelihoods(
 
 
 def _slow_writes(syncs: Mapping[float, float], grid: Floats) -> Floats:
-    """Return the number of writes longer than each length, which is a lower bound on the stalls."""
+    """Return how many writes exceeded each length. This is a lower bound on the stall count."""
     limits = sorted(syncs)
     none = (i for i, limit in enumerate(limits, 1) if syncs[limit] < 0.5)
     known = limits[: next(none, None)]

@@ -1,7 +1,7 @@
-"""Reconstructs from log events who was leader when, when leaders stalled, and why they changed.
+"""Reconstructs the sequence of leaders, their stalls and why each was replaced, from log events.
 
-The clocks of members can differ. So events are ordered by their terms, and timestamps are used only
-to decide which events happened close together.
+Members' clocks can differ, so events are ordered by term, and timestamps are used only to decide
+which events happened close together.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from .etcd_log import LoggedCampaign, Pause, RaftEvent
 _CLOCKS_S = 1.0
 """The largest assumed difference between the clocks of two members, in seconds."""
 _AFTER_STALL_S = 5.0
-"""A time in seconds. If a follower regains its leader within this time of the end of a stall, the
-stall is assumed to be the reason why the follower lost the leader."""
+"""If a follower regains its leader within this many seconds of a stall ending, the stall is assumed
+to be the reason why the follower lost the leader."""
 _FIRST_TERM = 2
 """The term of a new cluster's first election. The members of a new cluster begin in term 1."""
 _end_s, _term = attrgetter("end_s"), attrgetter("term")
@@ -70,7 +70,7 @@ class TermHistory:
         self._terms: dict[int, _Term] = {}
         self._starts_s: list[float] = []
         self._started_in: set[tuple[str | None, int]] = set()
-        """Pairs of a member's id and the term that the member had at a startup."""
+        """A (member id, term) pair for each term in which a member started up."""
         self._transfers_s: defaultdict[int, list[float]] = defaultdict(list)
         """The Unix times of leadership transfers, keyed by term."""
         self._lost_peers = lost_peers
@@ -125,7 +125,7 @@ class TermHistory:
         return before.leader if before else self._terms[number].old_leader
 
     def _returned(self, before: int, number: int, logged: Collection[str]) -> str | None:
-        """Return the follower that raised the term on its own between two terms that had leaders.
+        """Return the follower that raised its term unilaterally between two terms with leaders.
 
         The other members ignored the follower's higher term until one of the follower's responses
         deposed their leader. The evidence is either such a response in the leader's log, or
@@ -169,7 +169,7 @@ class TermHistory:
         )
 
     def stalls(self, pauses: Iterable[Pause]) -> tuple[Stall, ...]:
-        """Return the stalls of leaders without duplicates. Slow writes of followers are ignored."""
+        """Return the leader stalls, without duplicates. Slow writes on followers are ignored."""
         distinct: list[Pause] = []
         for pause in pauses:
             leader = self.leader_at(pause.start_s)
@@ -197,10 +197,10 @@ class TermHistory:
         """Return the elections during the logged period, each with its cause.
 
         Args:
-            stalls: The stalls of leaders, sorted by end time.
+            stalls: The leader stalls, sorted by end time.
             heartbeat_ms: The heartbeat interval.
-            timeouts: Pairs of a Unix time and the election timeout in ms that applied from then on,
-                sorted by time.
+            timeouts: The election timeout history, sorted by time. Each entry pairs a Unix time
+                with the timeout in ms that applied from then on.
             covered: The periods that each member's logs cover.
         """
         # Use binary searches rather than scans, because a flapping cluster has thousands of
@@ -209,15 +209,15 @@ class TermHistory:
         stopped_s: defaultdict[str | None, list[float]] = defaultdict(list)
         for at_s, peer in sorted(self._lost_peers):
             lost_s[peer].append(at_s)
-            # A broken connection counts as a stop only if the peer's log does not continue. If the
-            # log continues, it shows any restart itself.
+            # A broken connection means that the peer stopped only if the peer's log also ends. If
+            # the log continues, any restart will appear in it.
             if not any(start <= at_s < end - _CLOCKS_S for start, end in covered.get(peer, ())):
                 stopped_s[peer].append(at_s)
         longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
         last_term: dict[str | None, int] = {}
 
         def cause(number: int, old: str | None, timeout_ms: float) -> Cause:
-            """Return why the leader `old` was replaced in the term `number`."""
+            """Return why the old leader was replaced in the given term."""
             term, wait_s = self._terms[number], 2 * timeout_ms / 1000 + _CLOCKS_S
 
             def follows(times_s: Sequence[float]) -> bool:

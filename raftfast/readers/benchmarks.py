@@ -57,7 +57,7 @@ class Benchmark:
         name: The name of the benchmark.
         values: The measured values of each metric. The first metric is the default. A failed run
             may be recorded as inf.
-        units_ms: The length in ms of the unit of each metric that is a time.
+        units_ms: The unit of each time metric, expressed in ms.
         are_means: Whether any value is the mean of several iterations.
         failures: The number of failed runs that are not recorded in `values`.
     """
@@ -118,7 +118,7 @@ def of_text(file: TextFile) -> Output | None:
 
 
 def refuse_statistics(file: TextFile) -> None:
-    """Raise InputError, naming the tool, if a file has only summary statistics of a benchmark."""
+    """Raise InputError if a file has only a benchmark tool's summary. The error names the tool."""
     for line in file.lines[:_LINES_SEEN]:
         for pattern, problem in _STATISTICS_ONLY.items():
             if pattern.search(line[:1000]):
@@ -169,7 +169,7 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
         if match := _GO_NAME.match(line):
             name, failed = match[1], ""
         if match := _GO_FAILED.search(line):
-            # Go reports a failed run twice, once without and once with the number of processors.
+            # Go reports a failed run twice: once without the processor count and once with it.
             is_repeated = failed and failed in (match[1], _GO_PROCESSORS.sub("", match[1]))
             is_own = _GO_PROCESSORS.sub("", name) == match[1]
             results += [] if is_repeated else [(package, name if is_own else match[1], None)]

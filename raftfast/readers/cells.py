@@ -14,13 +14,13 @@ from .._util.wording import joined
 from .text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}
-"""The lower-case strings that mean that a cell has no value."""
+"""The lower-case strings that mark a cell as having no value."""
 NEVER = re.compile(
     r"\+?inf(?:inity)?|∞|never|dnf|no (?:leader|election|quorum).*|not elected"
     r"|timed? ?out(?![_.(\[]|\s*[(\[][^\W\d]+[)\]]|ms$|s$).*|failed|failure|error|[>≥].*",
     re.IGNORECASE,
 )
-"""Matches the words that mean that an election produced no leader."""
+"""Matches the words used for an election that produced no leader."""
 STATISTIC = re.compile(
     r"(?:grand |column )?(?:totals?|totale|sum|average|avg|mean|median|geomean|count|variance|var"
     r"|s\.?d|st(?:d|andard)?\.?[ _]?(?:dev\w*|err\w*)|stdev\.[ps]|std|sem?|iqr|summe|mittelwert"
@@ -38,7 +38,7 @@ ROUND_TRIP = re.compile(r"rtt|round.?trip|\bping", re.IGNORECASE)
 ONE_WAY = re.compile(r"one.?way", re.IGNORECASE)
 
 _LATENCY_MAX_MS = 5000
-"""A latency in ms. It is implausible that all latencies of a network exceed this value."""
+"""It is implausible for every latency in a network to exceed this many milliseconds."""
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
 _CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")
@@ -89,8 +89,8 @@ def _factor(word: str) -> float | None:
 def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
     """Return the units that a heading names, such as "µs" for "RTT (µs)".
 
-    A unit is expected in brackets, after the word "in", or at the end of the heading. A unit in
-    another position counts only if these positions have no unit. A title is a sentence, so its last
+    A unit is expected in brackets, after the word "in", or at the end of the heading. A unit
+    elsewhere counts only if there is none in these positions. A title is a sentence, so its last
     word counts only if it stands alone or follows an underscore, as in "time_s".
     """
     text = _CAMEL_CASE.sub("_", heading.strip()) if not is_title else heading.strip()
@@ -108,7 +108,7 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
 
 
 def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str) -> Unit | None:
-    """Return the unit that a heading names, or else the unit that the titles name, or else None.
+    """Return the unit named in the heading or else in the titles, or None if neither names one.
 
     Raises InputError if several units are named, or if a word might not be a unit. The error
     message ends with `remedy`.
@@ -214,7 +214,7 @@ class TimeReader:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """A note on how the unit of plain numbers was chosen, unless the heading names the unit."""
+        """A note on how the unit for bare numbers was chosen, unless the heading names the unit."""
         if None not in self._factors or (self._unit and self._unit.source == "the heading"):
             return ()
         if self._unit is None:
@@ -238,8 +238,8 @@ class TimeReader:
         factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in doubtful]
         commas = [number for number, _ in doubtful if "," in number]
         if not marks and not commas:
-            # Read a point as a decimal point if a thousands separator would give implausibly long
-            # times.
+            # Treat a dot as a decimal point if reading it as a thousands separator would give
+            # implausibly long times.
             pairs = zip(doubtful, factors, strict=True)
             longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
             is_mixed = any(x.isdecimal() and len(x) == 3 for x, _ in parts) and longest_ms < 2000
@@ -252,7 +252,7 @@ class TimeReader:
         raise self._file.fail(f"{problem}; write {low} or {high} without a thousands separator")
 
     def ms(self, cell: str) -> float | None:
-        """Return the time in a cell in ms, or None unless it is a number from 0 to 1e9 ms."""
+        """Return a cell's time in ms, or None if the cell is not a time from 0 to 1e9 ms."""
         number, unit = _parts(cell)
         value = units.value_of(number, self._decimal) if number else None
         if value is None:
@@ -267,7 +267,7 @@ class TimeReader:
             raise self._file.fail(f"{problem}, such as RTT (us) or RTT (ms)")
 
     def needed(self, cell: str, line: int, where: str = "") -> float:
-        """Return the time in a cell in ms. Raises InputError, naming the line, if it is invalid."""
+        """Return a cell's time in ms. If it is invalid, raise an InputError naming the line."""
         value_ms = self.ms(cell)
         if value_ms is None:
             problem = f"value {show(cell, 40)}: must be a number from 0 to 1e9 (ms)"

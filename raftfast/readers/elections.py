@@ -62,7 +62,7 @@ def read_elections(
         path: The name of the file.
         at: The option or key that named the file, for error messages.
         wanted: The column and the unit to read.
-        per: The comma-separated headings of the columns by which to group the rows, or POOLED.
+        per: The comma-separated headings of the columns to group by, or POOLED for no grouping.
 
     Returns:
         The times, keyed by the name of their benchmark or group. An ungrouped table has the key "".
@@ -85,7 +85,7 @@ def read_elections(
 
 
 def default_name(names: Sequence[str]) -> str | None:
-    """Return the only name, or the only name that mentions elections, or else None."""
+    """Return the name if there is only one, or if only one mentions elections; otherwise None."""
     words = [heading.removesuffix("_ms") for heading in ELECTIONS]
     fitting = [name for name in names if len(names) == 1 or any(x in name.lower() for x in words)]
     return fitting[0] if len(fitting) == 1 else None
@@ -109,7 +109,7 @@ def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
 
 
 def _pooled(samples: Samples) -> list[str]:
-    """Return a note that lists the columns of settings whose rows are pooled, if there are any.
+    """Return a note listing any settings columns whose different values are pooled.
 
     Raises InputError if the times depend on one of these columns.
     """

@@ -20,8 +20,8 @@ _UNITS_MS = {"n": 1e-6, "u": 1e-3, "m": 1.0}
 _SAMPLES = 10_000
 
 Percentiles = list[tuple[float, float]]
-"""Pairs of a share from 0 to 1 and a time in ms, in ascending order. That share of the disk syncs
-took at most that time."""
+"""A list of (share, time in ms) pairs in ascending order. Each pair gives the share of disk syncs,
+from 0 to 1, that took no longer than that time."""
 
 
 def is_fio(start: str) -> bool:

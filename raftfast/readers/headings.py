@@ -14,7 +14,7 @@ from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
 LATENCIES = ("one_way_ms", "latency_ms")
-"""The documented column headings for latencies. A heading may name another unit instead of ms."""
+"""The documented column headings for latencies. A heading may name a unit other than ms."""
 
 _TITLES_MAX = 20
 _NOT_FINITE = re.compile(r"[+-]?(?:nan|inf|infinity)", re.IGNORECASE)
@@ -41,8 +41,8 @@ class Wanted(NamedTuple):
 
     Attributes:
         names: The documented column headings, either ELECTIONS or LATENCIES.
-        column: The heading of the column to read, or its number counted from 1.
-        unit_ms: The length in ms of the unit to use if the file names no unit.
+        column: The heading or the 1-based number of the column to read.
+        unit_ms: The unit to use if the file names none, expressed in ms.
     """
 
     names: tuple[str, ...]
@@ -55,7 +55,7 @@ class Wanted(NamedTuple):
         return self.names is LATENCIES
 
     def option(self, name: str) -> str:
-        """Return the option or scenario key with which the user sets "column" or "unit"."""
+        """Return the option or scenario key that lets the user choose the column or the unit."""
         return f"the key {name}" if self.is_latency else f"--{name}"
 
 
@@ -241,7 +241,7 @@ def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:
 
 
 def _likely(table: TextTable, names: Sequence[str], candidates: Sequence[int]) -> list[int]:
-    """Return the columns that could contain election times, excluding columns of settings."""
+    """Return the columns that could contain election times, excluding settings columns."""
     words = {i: {*words_of(names[i])} for i in candidates}
     measured = [i for i in candidates if not (words[i] & _OF_SETTINGS or _is_constant(table, i))]
     if len(candidates) == 1 and not words[candidates[0]] & _OF_SETTINGS:

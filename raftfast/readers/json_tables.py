@@ -60,7 +60,7 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
 def json_tables(file: TextFile, document: Any) -> list[TextTable]:
     """Return a table for each list in a document, and for each object with a tabular structure.
 
-    The other keys of the objects that enclose a table are reported as left out. Raises InputError
+    Any other keys in the objects that enclose a table are reported as left out. Raises InputError
     if the document has no table, or if a table has too many cells.
     """
     file = replace(file, counts="item", lines=())
@@ -71,7 +71,7 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
 
 
 def cell_of(value: Any) -> str:
-    """Convert a value from JSON or from a workbook to the string of a table cell."""
+    """Convert a value from JSON or from a workbook to the text of a table cell."""
     if isinstance(value, float):
         text = str(int(value)) if value.is_integer() and abs(value) < 1e15 else repr(value)
         # Append a zero so that 1.125 cannot be misread as 1125.
@@ -98,7 +98,7 @@ def _tables(
 
 
 def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> TextTable | None:
-    """Convert a JSON value to a table, or return None if the value can only contain tables."""
+    """Convert a JSON value to a table, or return None if it is at most a container of tables."""
     parts = [*value.values()] if isinstance(value, dict) else value
     if all(isinstance(part, dict) for part in parts):
         if isinstance(value, dict):

@@ -30,7 +30,7 @@ from .text_files import CELLS_MAX
 
 _WITHIN_MS = 0.5
 _ROUNDED_MS = 2.0
-"""The longest round trip in ms for which a 0 in the opposite direction can be due to rounding."""
+"""If a round trip is at most this many ms, a 0 in the opposite direction may be due to rounding."""
 _FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
 _TO = re.compile(r"(?:to|dst|dest|destination|target|nach)(?:[ _]\w+|region|node)?", re.IGNORECASE)
 _LATENCY = re.compile(r"rtt|round.?trip|ping|latency|one.?way|delay", re.IGNORECASE)
@@ -45,7 +45,7 @@ class Latencies(NamedTuple):
     """The names of the places in the rows and columns, or an empty tuple if the table has no
     names."""
     within_ms: tuple[float, ...]
-    """The latency in ms between two servers at the same place, for each place. It comes from the
+    """For each place, the latency in ms between two servers located there. It comes from the
     diagonal of the table, and is 0.5 ms if that cell is empty or 0."""
 
     def between(self, places: Sequence[str]) -> tuple[tuple[float, ...], ...]:
@@ -82,8 +82,8 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
     Raises:
         InputError: The table is not square, a latency is missing or invalid, the rows and columns
-            have different names, or the heading contradicts `round_trip`. The error names the file,
-            and the line or the row and column.
+            have different names, or the heading contradicts `round_trip`. The error names the file
+            and either the line or the row and column.
     """
     tables = tables_in(path, at, folder, spaces=True)
     matrices = readable(tables, lambda table: _read(table, round_trip))
@@ -266,7 +266,7 @@ def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
 
 
 def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
-    """Return the top-left cell, the names of the places, and the rows sorted like the columns."""
+    """Return the top-left cell, the names of the places, and the rows in column order."""
     rows = table.rows
     heading: list[str] = []
     if _has_names(rows[0].cells) or _has_numbered_names(rows):
@@ -302,8 +302,8 @@ def _in_order(
 
     def is_summary(name: str) -> bool:
         if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
-            # A row of minima or maxima repeats values from the other rows. The row of a server that
-            # is called "max" does not.
+            # A row of minima or maxima repeats values from the other rows. The row for a server
+            # named "max" does not.
             own = rows[of_row.index(name)]
             cells = [(i, cell) for i, cell in enumerate(own.cells) if is_number(cell)]
             others = [row for row in rows if row is not own]

@@ -19,8 +19,8 @@ _SHARE = 1 / 8
 other programs can contain a few lines that look like replies."""
 _PING_FORM = "'64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.43 ms'"
 
-# These patterns match ping on Linux (iputils), macOS, BSD, BusyBox and Windows. Translations and
-# programs such as hping print the same numbers.
+# These patterns match ping on Linux (iputils), macOS, BSD, BusyBox and Windows. Localised versions
+# and programs such as hping print the same numbers.
 _HEADER = re.compile(
     r"(?:^|\s)(?:[Pp](?:ING|ing) (?P<name>[^\s(]+) ?\((?=\S+\)\)?:? .*\d|\S+ \(.*\d)|PING6\(\d"
     r"|PING (?P<host>\S+): \d+ data|Pinging (?P<windows>\S+) .*\bwith \d+ bytes)"
@@ -33,7 +33,7 @@ _SUMMARY = re.compile(
 )
 _WINDOWS_SUMMARY = re.compile(r": \D+ = (\d{1,9}), \D+ = (\d{1,9}), \D+ = \d")
 # Also accept any two non-ASCII characters as the unit, because a legacy encoding may have garbled
-# the Russian "ms".
+# the Russian abbreviation for milliseconds.
 _TIME = re.compile(r"([=<:\]]) *(\d+(?:[.,]\d+)?)(?: ?(?:ms|мс|毫秒)(?!\w)|[^\x00-\x7f]{2}(?= ))")
 _FPING = re.compile(r"^\S+ +: \[(\d{1,9})\], (?:\d+ bytes, (\d+(?:\.\d+)?) ms|timed out)")
 _FPING_ROW = re.compile(r"^\S+ +:((?: +(?:\d+(?:\.\d+)?|-))+)$")
@@ -64,7 +64,8 @@ class _Run:
     """The requests and replies of one run of `ping`.
 
     Ping's sequence numbers wrap around at 65536, but the request numbers in this class keep
-    increasing. Windows prints no sequence numbers, so its requests are counted by lines.
+    increasing. Windows prints no sequence numbers, so its requests are counted from the lines of
+    output.
     """
 
     first: int | None = None
@@ -92,7 +93,7 @@ class _Run:
         return index
 
     def counts(self) -> tuple[int, int]:
-        """Return the numbers of sent and answered requests, preferably from ping's summary."""
+        """Return how many requests were sent and answered, using ping's summary if there is one."""
         if self.summary is not None:
             sent, received = self.summary
             # Windows counts a router's "Destination host unreachable" as received.
@@ -100,7 +101,7 @@ class _Run:
             return sent, min(sent, replied)
         sent = self.unnumbered
         if self.highest is not None:
-            # Without the opening line, the output may have been cut at the start.
+            # If the opening line is missing, the start of the output may have been cut off.
             first = self.lowest if self.first is None else min(self.first, self.lowest)
             sent += self.highest - first + 1
         return sent, len(self.answered) + self.unnumbered_answered
@@ -152,7 +153,7 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
 
     Args:
         file: The saved output.
-        host: The only host whose pings to return, or None for all hosts.
+        host: The host whose pings should be returned, or None for all hosts.
 
     Raises:
         InputError: The file has no reply, contradicts its own summary, or has no pings to `host`.
@@ -227,7 +228,7 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Pinged
 
 
 def _parts(line: str) -> list[str]:
-    """Split a line of `fping -C`, such as "10.0.0.2 : 0.4 - 0.5", into one line per ping.
+    """Split a line of `fping -C` output, such as "10.0.0.2 : 0.4 - 0.5", into one line per ping.
 
     Any other line is returned unchanged.
     """
@@ -246,7 +247,7 @@ def _opens_or_closes(runs: list[_Run], line: str) -> bool:
         runs[-1].summary = (int(sent), int(received))
         runs[-1].closed = True
     elif match := _WINDOWS_SUMMARY.search(line):
-        # The run may continue: Windows also prints a summary at Control-Break.
+        # The run may continue: Windows also prints a summary when Control-Break is pressed.
         runs[-1].summary = (int(match[1]), int(match[2]))
     else:
         return False
@@ -257,8 +258,8 @@ def _note(runs: list[_Run], line: str) -> float | None:
     """Record the request in a line. If the line is a reply, return its round trip in ms.
 
     A new run begins after a summary. A new run also begins at a second reply to the same request,
-    unless that reply is marked as a duplicate. In that case, the file contains several outputs
-    without their opening lines.
+    unless that reply is marked as a duplicate. An unmarked second reply means that the file
+    contains several runs without their opening lines.
     """
     if match := _FPING.match(line):
         answer = f"ttl=0 time={match[2]} ms" if match[2] else "no answer"
@@ -268,7 +269,8 @@ def _note(runs: list[_Run], line: str) -> float | None:
     time = _TIME.search(line) if heard else None
     number = _SEQUENCE.search(line)
     failed = number is not None or reply_from or line.strip().startswith(_WINDOWS_FAILURES)
-    # Ignore duplicates and replies that were cut short (a killed ping, "truncated").
+    # Ignore duplicates and replies that were cut short because ping was killed or marked them as
+    # "truncated".
     if "DUP!" in line or (heard and time is None and not reply_from) or not (heard or failed):
         return None
     replied = time is not None and "BAD CHECKSUM" not in line

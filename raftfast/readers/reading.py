@@ -19,7 +19,7 @@ class Reading(NamedTuple):
 
     Attributes:
         file: The name of the file.
-        used: The number of used items of each kind, such as {"time": 300}.
+        used: The number of items of each kind that were used, such as {"time": 300}.
         column: The column from which the values were read.
         unit: The unit of the values.
         notes: Remarks on how the values were interpreted.

@@ -30,8 +30,8 @@ def contents_of(
 ) -> list[TextTable] | benchmarks.Output:
     """Return the benchmark results in a file, or the tables in a workbook, JSON file or text file.
 
-    The list of tables is never empty. See `split_table` for `spaces`. Raises InputError, naming the
-    file, if the file cannot be read.
+    The list of tables is never empty. The `spaces` argument is described in `split_table`. If the
+    file cannot be read, an InputError that names the file is raised.
     """
     file = locate(path, at, folder)
     if is_workbook(file):
@@ -49,9 +49,9 @@ def contents_of(
 def readable(
     tables: Sequence[TextTable], read: Callable[[TextTable], _Result]
 ) -> list[tuple[TextTable, _Result]]:
-    """Apply `read` to each table, and return each table for which it succeeds with the result.
+    """Apply `read` to each table, and return a (table, result) pair for each success.
 
-    If `read` fails for all tables, the InputError of the largest table is raised.
+    If `read` fails for all tables, the InputError from the largest table is raised.
     """
     results, errors = [], []
     for table in tables:

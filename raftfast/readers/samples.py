@@ -20,7 +20,7 @@ from .tables import Row, TextTable
 from .text_files import TextFile, beginning, load, locate
 
 _MS_MIN = 20.0
-"""A time in ms. If all failovers in a file are shorter, the numbers are probably in seconds."""
+"""If every failover in a file is shorter than this many ms, the numbers are probably seconds."""
 
 
 class Samples(NamedTuple):
@@ -44,7 +44,7 @@ class Samples(NamedTuple):
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
-    """Read the times in a file in ms, as `samples_in` does, and report what was read.
+    """Read a file's times in ms, as `samples_in` does, and report what was read.
 
     For fio output, the result is a synthetic sample that matches the percentiles of the disk syncs.
     """
@@ -124,7 +124,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
 def _cells(
     table: TextTable, rows: Sequence[Row], column: ChosenColumn, wanted: Wanted
 ) -> list[tuple[int, str]]:
-    """Return the line number and the cell of each sample, appending the unit from a unit column."""
+    """Return each sample's line number and cell text, with the unit from any unit column added."""
     names = [name.lower() for name in column.heading.cells] if column.heading else []
     units = [i for i, name in enumerate(names) if name in ("unit", "units", "time_unit")]
     beside = column.at + 1
@@ -148,7 +148,7 @@ def _is_missing(cell: str) -> bool:
 
 
 def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
-    """Return the unit of plain numbers. The heading overrides an option, which overrides titles."""
+    """Return the unit of bare numbers. The heading overrides an option, which overrides titles."""
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:

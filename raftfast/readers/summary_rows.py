@@ -24,9 +24,9 @@ def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
     """Return the rows that contain samples, and report the other rows as left out.
 
     Raises:
-        InputError: A row has more cells than there are headings, so its number may be shifted or
-            split. Or the last number has no label and equals the sum or the mean of the other
-            numbers.
+        InputError: A row has more cells than there are headings, so its value may be shifted or
+            split. Also raised if the last number has no label and equals the sum or the mean of the
+            other numbers.
     """
     rows = table.rows
     if column.heading is not None:
@@ -48,7 +48,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     wide = [row for row in rows if row.cell(width)]
     usual = {pattern(row) for row in rows if not row.cell(width)} if wide else set()
     for row in wide:
-        # Accept extra cells from a comma in a trailing remark, because they shift no number.
+        # Accept extra cells caused by a comma in a trailing remark, as they displace no numbers.
         if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
             problem = f"has {len(row.cells)} cells for {counted(width, 'heading')}"
             remedy = "name every column, and put numbers that have a comma in quotes"
@@ -161,7 +161,7 @@ class _Rows:
         return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
 
     def statistic(self, row: int, above: Sequence[int]) -> str:
-        """Return "sum" or "mean" if a row equals that statistic of the rows `above`.
+        """Return "sum" or "mean" if a row's value is the sum or mean of the rows in `above`.
 
         The result is an empty string if there is no match, or if the match could be a coincidence.
         """
@@ -178,7 +178,7 @@ class _Rows:
     def _fits(self, row: int, above: Sequence[int]) -> bool:
         """Return whether a row's value matches the statistic that its label names.
 
-        The statistic is computed from the rows `above`.
+        The statistic is computed from the rows listed in `above`.
         """
         values, label = self._values(above), self._labels[row].lower().rstrip(".:")
         if len(values) < 2:

@@ -28,12 +28,12 @@ _BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "â”‚â”
 _LIST = re.compile(r"\[([^\[\]{}]*)\]")
 
 _Lines = list[tuple[int, list[str]]]
-"""A list of pairs of a line's index and the line's cells."""
+"""A list of (line index, cells) pairs."""
 
 
 @dataclass(slots=True)
 class Row:
-    """The cells of a line, without quotes, emphasis and surrounding spaces."""
+    """The cells of a line, without quotes, emphasis or surrounding spaces."""
 
     line: int
     cells: list[str]
@@ -50,7 +50,7 @@ class Row:
 
     @property
     def is_text(self) -> bool:
-        """Whether no cell is a number."""
+        """Whether the row contains no numbers."""
         return not any(map(is_number, self.cells))
 
     def cell(self, column: int) -> str:
@@ -93,7 +93,7 @@ class TextTable:
         del self.rows[:count]
 
     def trim(self) -> TextTable:
-        """Remove empty rows and columns and, if there are several columns, titles and footnotes."""
+        """Remove empty rows and columns, plus the titles and footnotes of a multi-column table."""
         rows = self.rows = [row for row in self.rows if row.filled]
         if not rows:
             raise self.file.fail("is empty")
@@ -162,7 +162,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     """Parse the table in a text file.
 
     The cells may be separated by semicolons, tabs, commas, vertical bars or white space. The text
-    may also be a list as programming languages print it. Comments (#), titles and footnotes are
+    may also be a bracketed list, as printed by a program. Comments (#), titles and footnotes are
     reported as left out.
 
     Args:
@@ -327,7 +327,7 @@ def _has_decimal_commas(texts: list[str]) -> bool:
 
 
 def plain(cell: str) -> str:
-    """Return a cell without quotes, emphasis and unusual spaces."""
+    """Return a cell without quotes, emphasis or unusual spaces."""
     if cell.isascii() and cell.replace(".", "").isalnum():
         return cell
     if not cell.isascii():

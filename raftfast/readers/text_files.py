@@ -76,13 +76,13 @@ def load(file: TextFile) -> TextFile:
 
 
 def first_bytes(path: str) -> bytes:
-    """Return the first 64 KiB of a regular file, or no bytes for any other path."""
+    """Return the first 64 KiB of a regular file, or empty bytes for any other path."""
     if not os.path.isfile(path):
         return b""
     try:
         with open(path, "rb") as file:
             return file.read(2**16)
-    except OSError:  # The reader of the whole file will report this.
+    except OSError:  # The error is reported later, when the whole file is read.
         return b""
 
 

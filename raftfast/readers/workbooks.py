@@ -65,8 +65,8 @@ def _check_size(file: TextFile) -> None:
                 raise file.fail(f"is larger than {_UNPACKED_MIB_MAX} MiB when unpacked")
             if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
                 raise file.fail("is a zip archive; unpack it first")
-            # The library allocates every cell up to the last one. As these include empty cells,
-            # twice the usual number is allowed.
+            # The library allocates every cell up to the last one. Because that includes empty
+            # cells, the limit is twice the usual one.
             for part in (part for part in parts if "worksheets/" in part.filename):
                 with archive.open(part) as stream:
                     file.check_cells(_cells_in(stream.read(2**12)) / 2)

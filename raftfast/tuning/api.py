@@ -46,8 +46,8 @@ def tune(
 
     Args:
         files: One or more logs, /metrics pages, and outputs of ping or fio (see `read_cluster`).
-            Alternatively, a scenario whose leader stalls repeatedly, given as a `Scenario`, a dict
-            or a file.
+            Alternatively, this can be a scenario whose leader stalls repeatedly, given as a
+            `Scenario`, a dict or a file.
         goal: "failover" finds the fastest failover that causes at most `needless_per_month`
             needless elections. "availability" minimises the time without a working leader.
         needless_per_month: The acceptable number of leader changes per month without a crash.
@@ -57,11 +57,11 @@ def tune(
         clients: The kind of client whose lease is simulated: "kubernetes", "patroni", "pd" or
             "cockroachdb".
         preset: The system to simulate, instead of the system that is detected from the files.
-        overrides: "KEY=VALUE" strings as for -p. For example, "election-timeout=2500" gives the
-            current timeout.
-        stalls_per_day: The number of leader stalls per day, instead of the stalls in the files.
-        stall_ms: The length of each of these stalls, or the shortest and the longest length.
-        place: The place where etcd is configured, as for --for, such as "k3s".
+        overrides: "KEY=VALUE" strings, as accepted by the -p option. For example,
+            "election-timeout=2500" specifies the current timeout.
+        stalls_per_day: The number of leader stalls per day, replacing the stalls in the files.
+        stall_ms: The length of each of these stalls, or their minimum and maximum length.
+        place: Where etcd is configured, such as "k3s". This corresponds to the --for option.
         prometheus: The address of a Prometheus server that scrapes the members.
         since_days: The number of days of history to read from Prometheus.
         demo: Whether to use the included sample data instead of files.

@@ -21,7 +21,7 @@ expire because a single heartbeat is lost."""
 _LONGEST_MS = 10_000
 _LONGEST_DEFAULTS = 5
 """The upper bound of the search, as a multiple of the system's default timeout. The search always
-extends at least to `_LONGEST_MS` and to the current timeout. It stops there because avoiding
+extends at least to `_LONGEST_MS` and to the current timeout. It goes no further because avoiding
 elections is not worthwhile if every crash causes half a minute of downtime."""
 _STEP_MS = 100
 """The spacing of the candidate election timeouts in ms, if the system accepts such values."""
@@ -49,14 +49,14 @@ class Choices:
         current: The current value, which need not be one of `values`.
         lowest: The lower bound of the search.
         highest: The upper bound of the search.
-        changes: Other settings that must change with every value because the round trip is long.
+        changes: Other settings that a long round trip forces to change, whichever value is chosen.
         must_change: The rule that the current settings violate, or None.
     """
 
     values: Sequence[int]
 
     def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
-        """Find the values for the current `scenario` and the round trip of its slowest link."""
+        """Find the candidate values, given the current scenario and its slowest round trip."""
         self._scenario = scenario
         declared, now_ms = scenario.declared_settings, scenario.timeouts.election_ms[0]
         name = settings.election_setting(declared)
@@ -164,7 +164,7 @@ class Choices:
 
 
 class Profiles(Choices):
-    """The choices for OpenShift, which are its profiles that are slow enough for the round trip."""
+    """The choices for OpenShift: the tuning profiles that are slow enough for the round trip."""
 
     def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
         super().__init__(scenario)

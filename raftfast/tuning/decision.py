@@ -1,12 +1,13 @@
 """The rule by which `raftfast tune` decides whether and how to change the election timeout.
 
-If a cluster has more needless elections than the user accepts, it gets the shortest longer timeout
-that meets the limit. If no timeout meets the limit, the cluster gets a timeout that comes close to
-the fewest possible elections. Any other cluster gets the shortest timeout that meets the limit.
+If a cluster has more needless elections than the user accepts, its timeout is raised just enough to
+meet the limit. If no timeout meets the limit, the recommended timeout brings the number of
+elections close to its minimum. For a cluster that is already within the limit, the shortest timeout
+that meets the limit is recommended.
 
-The current timeout is kept unless a change reduces the elections or the timeout by a third. As a
-result, a cluster with too many elections never gets a shorter timeout, and accepting more elections
-never leads to a longer timeout.
+The current timeout is kept unless a change cuts the number of elections or the timeout by a third.
+As a result, a cluster with too many elections never gets a shorter timeout, and accepting more
+elections never leads to a longer timeout.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ Reason = Literal[
 ]  # fmt: skip
 """The reason why a timeout is recommended.
 
-These reasons change the timeout:
+Reasons for changing the timeout:
 
 - "longer": A longer timeout causes fewer needless elections.
 - "shorter": A shorter timeout gives a faster failover.
@@ -36,14 +37,14 @@ These reasons change the timeout:
 - "leases": With a longer timeout, clients would lose too many leases.
 - "longer for leases": With a shorter timeout, clients would lose too many leases.
 
-These reasons keep the current timeout:
+Reasons for keeping the current timeout:
 
-- "keep": The timeout meets the limit, and no much shorter timeout does.
+- "keep": The timeout meets the limit, and a much shorter timeout would not.
 - "lower bound": The timeout meets the limit and is close to the shortest timeout allowed.
 - "few days": The data cover too short a time to justify another timeout.
 - "stalls": There are too many elections, but no timeout would avoid many of them.
 - "unexplained": There are too many elections, but stalls do not explain them.
-- "chance": Stalls have caused more elections than accepted, but will cause fewer in the long run.
+- "chance": Stalls have caused too many elections so far, but will cause fewer in the long run.
 - "changed": The timeout was changed recently, and there is too little evidence to change it again.
 - "cause": A problem that was found in the cluster should be fixed before the timeout is shortened.
 - "unseen": The logs do not show the short stalls that would matter with a shorter timeout.
@@ -54,22 +55,22 @@ These reasons keep the current timeout:
 Shortfall = Literal["few days", "upper bound"]
 
 VOUCHING_DAYS = 14.0
-"""The number of days of logs that are needed to support a limit of one needless election per month.
-Half as many days support a limit of two elections per month."""
+"""The number of days that logs must cover to verify a limit of one needless election per month. A
+limit of two elections per month needs half as many days."""
 NEAR_LEAST = 1.1
-"""The factor by which a timeout's elections may exceed the fewest possible elections for the
-timeout to count as long enough."""
+"""A timeout counts as long enough if it causes at most this many times the minimum possible number
+of elections."""
 _WORTH = 2 / 3
-"""The largest share of the elections, or of the timeout, that may remain after a change for the
-change to be worthwhile."""
+"""A change is worthwhile only if it reduces the number of elections, or the timeout, to at most
+this share of its current value."""
 _WORTH_AGAIN = 1 / 2
-"""The largest share of a recently changed timeout that a shorter recommendation may have."""
+"""A recently changed timeout is shortened only if it can be cut to this share or less."""
 _FAR_ABOVE = 3.0
-"""The factor by which the estimated elections must exceed the limit to justify a second change of
-the timeout, even if no election has happened since the first change."""
+"""If the estimated election rate exceeds the limit by this factor, the timeout may be changed a
+second time, even if no election has happened since the first change."""
 _CHANCE = 0.03
-"""A significance level. A second change of the timeout is justified if the number of elections
-since the first change would be less likely than this at the accepted rate."""
+"""A significance level. Changing the timeout a second time is justified if, at the accepted rate,
+the probability of seeing so many elections since the first change is below this level."""
 
 
 @dataclass(frozen=True)
@@ -107,7 +108,7 @@ class Evidence:
 
     @property
     def reliable_per_month(self) -> float:
-        """The lowest monthly limit on needless elections that logs of this length can support."""
+        """The lowest monthly limit on needless elections that logs of this length can verify."""
         return VOUCHING_DAYS / math.ceil(self.days) if 0 < self.days < math.inf else 0.0
 
     def tells_rate(self, accepted: float) -> bool:
@@ -126,7 +127,7 @@ class Decision(NamedTuple):
         value: The recommended value.
         reason: The reason for the recommendation.
         shortfall: The reason why a longer recommended timeout still exceeds the limit, or None.
-            "few days" means that the logs are too short to aim for fewer elections. "upper bound"
+            "few days" means that the logs are too short to justify a lower target. "upper bound"
             means that even the longest timeout would hardly reduce the elections further.
     """
 
@@ -148,7 +149,7 @@ def decide(
     Args:
         values: The possible values in ascending order. A larger value gives a longer timeout.
         needless: A function that returns the number of needless elections per month that stalls
-            cause with a given value.
+            cause at a given value of the setting.
         is_at_most: A function that returns whether a value causes at most a given number of
             needless elections per month. If it returns True for one number, it must return True for
             every larger number, or the advice will be inconsistent.

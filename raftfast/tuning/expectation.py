@@ -27,16 +27,16 @@ TRIAL_MS = MONTH_DAYS * DAY_MS
 because etcd keeps its timeouts until the next election, so a cluster that drew long timeouts can
 survive long stalls for a long time."""
 ROUGH, EXACT = 300, 1500
-"""The numbers of elections to count for a rough rate (6 % error) and an exact rate (3 % error)."""
+"""How many elections to count for a rough rate (6 % error) and for a precise rate (3 % error)."""
 _CLEAR = 0.15
-"""The relative difference from a limit above which the rough rate is enough for a comparison."""
+"""If the rough rate differs from a limit by more than this share, no precise rate is needed."""
 
 _CRASHES, _LEASE_CRASHES = 1000, 10_000
 _LIMIT = 100.0
 """The time after which an election is abandoned, in multiples of the longest election timeout."""
 _QUIET = 40.0
 """The simulated mean time between two stalls, in multiples of the longest election timeout.
-Simulating a longer time would change the rates by 2 %."""
+Simulating longer gaps would change the rates by 2 %."""
 _TRIALS_MIN, _TRIALS_MAX = 5, 2000
 _STALLS_MIN, _STALLS_MAX = 200, 50_000
 """The bounds on the total number of simulated stalls. A trial is shortened so that it contains at
@@ -44,12 +44,12 @@ most about `_STALLS_MIN` stalls."""
 _HEARTBEATS_MAX = 5_000_000
 """The limit on the total number of simulated heartbeats, if the simulator cannot skip them."""
 _HARMLESS = (0.8, 0.6, 0.4, 0.2)
-"""The stall lengths that are tested for harmlessness, as shares of the minimum election timeout."""
+"""The candidate lengths for a harmless stall, as shares of the minimum election timeout."""
 _TRIED = 500
-"""The number of stalls of one length that must pass without a campaign for that length to count as
-harmless."""
+"""A stall length counts as harmless if this many stalls of that length pass without triggering a
+campaign."""
 _TRIED_EACH = 10
-"""The number of stalls per trial when a stall length is tested for harmlessness."""
+"""The number of stalls per trial when testing whether a stall length is harmless."""
 _LONGEST = 5.0
 """The longest simulated stall, in multiples of the longest election timeout. A longer stall would
 have the same effect."""
@@ -87,7 +87,7 @@ class Expectation:
 
 
 class Stalling:
-    """Simulates a running cluster whose leaders stall, for only as long as each result requires.
+    """Simulates a cluster whose leaders stall, running only as many trials as each result needs.
 
     Args:
         scenario: The cluster to simulate.
@@ -150,9 +150,9 @@ class Stalling:
         return self._changes_per_month(ROUGH, max(1, self._most * ROUGH // EXACT))
 
     def _changes_per_month(self, elections: int, most: int) -> float:
-        """Simulate until `elections` elections or `most` trials, and return the monthly rate."""
+        """Simulate until the election target or trial limit is hit, and return the monthly rate."""
         while self._config and self._changes < elections and self._columns.trials < most:
-            # Grow the number of trials at most fourfold, and not far beyond the number needed.
+            # Increase the number of trials at most fourfold, and not far beyond the number needed.
             done = self._columns.trials
             needed = round(1.2 * done * elections / self._changes) if self._changes else most
             trials = max(self._trials, min(4 * done, needed, most))
@@ -161,7 +161,7 @@ class Stalling:
         return self._changes / self._columns.trials / self._months if self._changes else 0.0
 
     def run(self, scenario: Scenario, trials: int) -> Columns:
-        """Run trials of another scenario on the same workers, faster than `runs.result.run`."""
+        """Run another scenario's trials on the same workers. Faster than `runs.result.run`."""
         report: Progress = lambda done, total: self.progress(self._share)  # noqa: E731
         config = engine_config(scenario)
         return run_batch(config, scenario.seed, trials, jobs=self.jobs, progress=report).columns
@@ -221,8 +221,9 @@ def expect(scenario: Scenario, stalling: Stalling, crashes_per_month: float) -> 
     needless = stalling.needless_per_month
     lost = away_ms = None
     if lease_ms := sum(scenario.clients.times_ms):
-        # Simulate leases separately. A lease can be lost to stalls that are too short for an
-        # election or much longer than an election, and to one crash in thousands.
+        # Simulate leases separately. A lease can be lost through a stall that is too short to cause
+        # an election, through a stall that far outlasts an election, or in one crash out of
+        # thousands.
         leases = Stalling(
             scenario, stalling.stalls, lease_ms, stalling.jobs, stalling.progress,
             stalling.round_trip_ms,
@@ -262,7 +263,7 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
         },
     )
     # Set stop.on only if necessary, so that a saved cluster also works with other kinds of
-    # scenarios.
+    # scenario.
     return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})
 
 

@@ -1,4 +1,4 @@
-"""Finds causes of needless elections in a cluster's data that changing the timeout cannot fix."""
+"""Searches a cluster's data for causes of needless elections that no timeout can fix."""
 
 from __future__ import annotations
 
@@ -15,24 +15,24 @@ SYNC_P99_MS = 10.0
 _STALLS_CHANCE = 0.04
 """The accepted probability of blaming a member for its stalls when all members behave alike."""
 _OTHER_CHANCE = 0.002
-"""The accepted probability of blaming a member for slow syncs or lost leaders when all members
+"""The accepted probability of blaming a member for slow syncs or leader losses when all members
 behave alike."""
 _RATIO_MIN = 2.0
-"""The factor by which a member's rate must exceed the other members' rate before it is blamed."""
+"""A member is blamed only if its rate is at least this many times the other members' rate."""
 
 Kind = Literal["slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote"]
 
 
 @dataclass(frozen=True)
 class Finding:
-    """A cause of needless elections that a cluster's data show.
+    """A cause of needless elections found in a cluster's data.
 
     The keys of `evidence` depend on the kind of finding:
 
     - "slow disk": `p50_ms` and `p99_ms` are percentiles of the syncs on the slowest disk.
     - "slow syncs": etcd logged `count` slow syncs, which took from `shortest_ms` to `longest_ms`.
-    - "member stalls": The member had `count` of the `total` stalls, although it was leader for only
-      a `share` of the time.
+    - "member stalls": The member had `count` of the `total` stalls, although its share of the time
+      as leader was only `share`.
     - "member loses leader": The member lost its leader `count` times in `days` days. No other
       member lost its leader more than `others` times.
     - "no pre-vote": Of the `total` needless elections, `count` followed the return of a member.
@@ -64,8 +64,8 @@ def findings(data: ClusterData | None, disk: Histogram | None) -> tuple[Finding,
 
 
 def _is_slow(syncs: Histogram | None) -> bool:
-    # Include the boundary. The percentiles of fio become bucket limits, so exactly 1 % of the syncs
-    # can lie above the 99th percentile.
+    # Include the boundary. The percentiles from fio become bucket limits, so exactly 1 % of the
+    # syncs can lie above the 99th percentile.
     return syncs is not None and syncs.share_above(SYNC_P99_MS) >= 0.01 - 1e-9
 
 
@@ -91,12 +91,12 @@ def _slow_syncs(data: ClusterData) -> Iterator[Finding]:
     if not lengths_ms:
         return
     counts = [len(member.slow_syncs_ms) for member in members]
-    # Every member logs slow syncs, but leaders write more. So a member must stand out both per day
-    # of logs and per day as leader.
+    # Every member logs slow syncs, but leaders write more. A member's rate must therefore stand out
+    # both per day logged and per day as leader.
     times = ([x.days or 0.0 for x in members], [x.leader_days or 0.0 for x in members])
     blamed = {_outlier(counts, days, _OTHER_CHANCE) for days in times if any(days)}
     names = [members[i].label for i in blamed if i is not None and len(blamed) == 1]
-    if not data.leader_days:  # Without a leader's log, name all who logged slow syncs.
+    if not data.leader_days:  # Without a leader's log, name every member with slow syncs.
         names = [member.label for member in members if member.slow_syncs_ms]
     evidence = {"count": sum(counts), "shortest_ms": min(lengths_ms), "longest_ms": max(lengths_ms)}
     yield Finding("slow syncs", (*names,), evidence)
@@ -133,10 +133,10 @@ def _rejoins(data: ClusterData) -> Iterator[Finding]:
 
 
 def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> int | None:
-    """Return the index of the member that accounts for a disproportionate majority of some events.
+    """Return the index of the member that accounts for a disproportionate share of the events.
 
     The member must have more than half of the events, and clearly more than its share of the time
-    explains. The result is None if there is no such member.
+    would explain. The result is None if there is no such member.
 
     If all members have the same rate, the probability of returning an index is at most `chance`.
     Each count is tested against a binomial distribution, with `chance` divided among the members.

@@ -1,4 +1,4 @@
-"""Converts each kind of input of `raftfast tune` to a `TunedCluster`.
+"""Converts each kind of `raftfast tune` input to a `TunedCluster`.
 
 A `TunedCluster` consists of a scenario, the rates of its stalls, and the evidence about its
 needless elections.
@@ -44,10 +44,10 @@ _TRIALS_MIN, _TRIALS_MAX = 100, 10_000
 _CHECKED_STALLS = 100_000
 """The approximate number of stalls that are simulated when a user checks a recommendation."""
 _INCIDENT_S = 3600
-"""A time in seconds. Logs of less than a day count as a single incident if all their long stalls
-and needless elections fall within this time."""
+"""Logs that cover less than a day count as a single incident if all their long stalls and needless
+elections fall within this many seconds."""
 _OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
-"""Matches lines of metrics or logs, which a file may contain beside the output of ping."""
+"""Matches lines of metrics or logs, which a file may contain alongside the output of ping."""
 _FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
 """The system whose logs can be used with a preset, keyed by the first word of the preset's name."""
 
@@ -90,7 +90,7 @@ class TunedCluster:
 
     @property
     def logs(self) -> ClusterData | None:
-        """The cluster's data if the rate of stalls comes from them, and otherwise None."""
+        """The cluster's data if they are the source of the stall rate, or None otherwise."""
         return self.data if 0 < self.evidence.days < math.inf else None
 
     @property
@@ -101,7 +101,7 @@ class TunedCluster:
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """The causes of needless elections that the data show."""
+        """The causes of needless elections found in the data."""
         return findings(self.data, self.disk)
 
     @property
@@ -145,7 +145,7 @@ def read(
         files: Either the logs and metrics of a cluster (see `read_cluster`) or at most one scenario
             file. The output of ping and fio can be added in both cases.
         preset: A preset to use instead of the system that the files describe.
-        overrides: "KEY=VALUE" strings as for -p.
+        overrides: "KEY=VALUE" strings, as accepted by the -p option.
         stalls: Stalls to use instead of the stalls in the files.
         place: One of `places.PLACES`, or None.
         prometheus: The address of a Prometheus server that scrapes the members, or None.
@@ -248,9 +248,9 @@ def of_steady(
 ) -> TunedCluster:
     """Return the cluster that a scenario describes.
 
-    The cluster gets the given `stalls` or, if they are None, the repeated leader stalls of the
-    scenario. Raises InputError if there are no stalls, unless `needs_stalls` is false or `stalls`
-    has a rate of 0.
+    The cluster uses the stalls in `stalls` or, if that argument is None, the scenario's repeated
+    leader stalls. Raises InputError if there are no stalls, unless `needs_stalls` is false or
+    `stalls` has a rate of 0.
     """
     name = settings.election_setting(scenario.declared_settings)
     is_given = name in scenario.given_settings or scenario.is_given(ELECTION)
@@ -308,7 +308,7 @@ def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple
 
 
 def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -> Scenario:
-    """Return a month-long scenario with only the given events and enough trials for their rate."""
+    """Return a month-long scenario with only the given events, and a trial count to suit them."""
     trials = round(_CHECKED_STALLS / per_day / MONTH_DAYS)
     long = steady(scenario, events, TRIAL_MS)
     return long.replace(trials=max(_TRIALS_MIN, min(_TRIALS_MAX, trials)))
@@ -341,8 +341,8 @@ def of_data(
     cluster = replace(
         cluster, source=source, known=known, place=place, is_kubernetes=is_kubernetes, data=data
     )
-    # Do not shorten the timeout after these findings. The elections that they cause are not
-    # simulated, and a shorter timeout would make them more frequent.
+    # Do not shorten the timeout if either of these problems was found. The elections that they
+    # cause are not simulated, and a shorter timeout would make them more frequent.
     if {finding.kind for finding in cluster.findings} & {"member loses leader", "no pre-vote"}:
         cluster = replace(cluster, evidence=replace(cluster.evidence, against_shorter="cause"))
     return cluster
@@ -363,7 +363,7 @@ def cluster_scenario(data: ClusterData, overrides: Sequence[str] = ()) -> Scenar
 
 
 def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
-    """Return the evidence about needless elections at a timeout, by default the cluster's own."""
+    """Return the evidence about needless elections at the given or the current timeout."""
     timeout_ms = timeout_ms or data.election_ms or math.inf
     # Ignore elections that happened with a shorter timeout. For the current timeout, only the
     # lengths of their stalls matter.

@@ -9,7 +9,7 @@ HEARTBEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
 
 PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
 KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
-"""The places that imply that the etcd cluster belongs to Kubernetes."""
+"""The places that indicate a Kubernetes etcd cluster."""
 WITH_PRESET = ("k3s", "rke2")
 """The places that take their defaults from the preset of the same name."""
 

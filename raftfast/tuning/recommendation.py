@@ -28,21 +28,20 @@ from .stall_rates import counted_per_day
 GOALS = ("failover", "availability")
 
 _FEW = 20
-"""The number of candidate values up to which the table shows the neighbours of the recommended
-value, as it does for raft_multiplier. With more values, the table shows half of the recommended
-value instead."""
+"""If a setting has at most this many candidate values, as raft_multiplier does, the table shows the
+neighbours of the recommended value. Otherwise, it shows half the recommended value instead."""
 _SAME = 0.2
-"""The relative difference from the current value below which an option is left out of the table."""
+"""An option is left out of the table if it is within this share of the current value."""
 _STEP = 0.15
-"""The share by which the timeout is changed in each step until clients keep their leases."""
+"""The timeout is adjusted by this share at each step until clients keep their leases."""
 _STEPS = 8
-"""The number of steps from the shortest to the longest timeout for the goal "availability"."""
+"""The number of steps from the shortest to the longest timeout for the "availability" goal."""
 _SURVIVED_MAX_MS = 100_000
 _KUBERNETES_LOST_PER_MONTH = 1 / 12
 _KUBERNETES_MARGIN = 1.2
 """The factor that allows for random variation when lost Kubernetes leases are compared. Unless the
-user sets a limit, a longer timeout may lose this many times as many leases as the current timeout,
-plus one lease per year."""
+user sets a limit, lease losses with a longer timeout may reach this multiple of the current losses,
+plus one per year."""
 
 
 @dataclass(frozen=True)
@@ -109,7 +108,7 @@ class Recommendation(Displayed):
         varied: The names of the settings in which the options differ. The last of these settings
             controls the election timeout.
         best: The recommended option.
-        current: The option that the cluster has or is assumed to have (see `present`).
+        current: The cluster's current option, whether known or assumed (see `present`).
         others: Alternatives with shorter and longer timeouts.
         decision: The recommended value and the reason for it.
         wanted: The option that would be recommended if lost leases did not matter, or None if that
@@ -155,7 +154,7 @@ class Recommendation(Displayed):
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """The causes of needless elections that the data show."""
+        """The causes of needless elections found in the data."""
         return self.cluster.findings
 
     @property
@@ -196,7 +195,7 @@ class Recommendation(Displayed):
 
     @property
     def counted_per_month(self) -> tuple[float, float] | None:
-        """The 95 % confidence interval of the needless elections per month with `best`.
+        """The 95 % confidence interval for needless elections per month with the best option.
 
         The interval counts only the stalls in the logs, without extrapolating to longer stalls. It
         is None if there are no logs.
@@ -234,7 +233,7 @@ class Recommendation(Displayed):
         """Return the options as rows, for example to build a data frame.
 
         Returns:
-            One dict per option, with its settings, its expected results and the flag "recommended".
+            One dict per option, with its settings, its expected results and a "recommended" flag.
         """
         rows = []
         for option in self.options:
@@ -326,8 +325,7 @@ class _Search:
 
     @property
     def start(self) -> int:
-        """The current value or, if it must change, the nearest allowed value that is not
-        shorter."""
+        """The current value, rounded up to an allowed value if it must change."""
         values, current = self.choices.values, self.choices.current
         if not self.choices.must_change:
             return current
@@ -389,7 +387,7 @@ class _Search:
         return min([*between, end], key=lambda choice: abs(choice - wanted))
 
     def others(self, decision: Decision) -> set[int]:
-        """Return the values to show in addition to the current and the recommended value."""
+        """Return the values to show in addition to the current and recommended values."""
         choices, value = self.choices, decision.value
         values = choices.values
         if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):

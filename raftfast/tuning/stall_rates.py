@@ -1,5 +1,4 @@
-"""Estimates how often leaders stall for longer than a given time, even beyond the observed
-stalls."""
+"""Estimates how often leader stalls exceed a given length, even a length not yet observed."""
 
 from __future__ import annotations
 
@@ -22,13 +21,13 @@ from ..scenarios.schema import Event
 
 _STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3
-"""The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no election with
-any timeout, and are no evidence about long stalls."""
+"""The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no elections,
+whatever the timeout, and say nothing about long stalls."""
 _TAIL = 10
-"""The maximum number of longest stalls from which the tail of the distribution is estimated."""
+"""The tail of the distribution is estimated from at most this many of the longest stalls."""
 _NEAR = 3
-"""The largest ratio between the longest stall and any other stall that is used to estimate the
-tail. A much shorter stall may have a different cause."""
+"""A stall is used to estimate the tail only if its length is within this factor of the longest
+stall. A much shorter stall may have a different cause."""
 _LOGGED_LEASES = 3
 _SOME_MS = 1e-6
 """A tiny length in ms that every stall exceeds."""
@@ -37,7 +36,7 @@ _GRID = 500
 
 
 Stalls = tuple[float, tuple[float, float]]
-"""The number of stalls per day, and their shortest and longest length in ms. All lengths in between
+"""The number of stalls per day, and their minimum and maximum length in ms. All lengths in between
 are equally likely."""
 
 
@@ -88,23 +87,24 @@ def of_cluster(data: ClusterData) -> StallRate:
     exponents. Fewer observed stalls therefore give a heavier tail. If the logs have no stall that
     is long enough to matter, one stall just below that length is assumed.
 
-    Many stalls that cause an election leave no line in the log. So for each election that a logged
-    stall explains, one unexplained election counts as a stall of similar length. One further
-    unexplained election counts as a stall of the shortest such length, but is not used to fit the
-    tail. The remaining unexplained elections are ignored, because they could have any cause.
+    Many stalls that cause an election leave no line in the log. For each election that a logged
+    stall explains, one unexplained election therefore counts as a stall of similar length. One
+    further unexplained election counts as a stall of the shortest such length, but is not used to
+    fit the tail. The remaining unexplained elections are ignored, because they could have any
+    cause.
 
     For hashicorp/raft, a step-down without a logged length counts as the shortest stall that would
     not have been logged.
 
     Raises:
-        InputError: There is no log of a leader, so nothing is known about stalls.
+        InputError: There is no log from a leader, so nothing is known about stalls.
     """
     seen, days = _observed(data)
     explained, unexplained = data.needless
     hidden: list[float] = []
     doubtful: list[float] = []
     if data.lease_ms is not None:
-        # A leader that logs no length has stalled for over three leases, or was cut off.
+        # A leader that logs no length either stalled for over three leases or was cut off.
         hidden = [max(_LOGGED_LEASES * data.lease_ms, *seen[-1:], 0.0)] * data.unmeasured_stalls
     elif known := min(explained, unexplained, seen.size):
         shares = (np.arange(known) + 0.5) / known
@@ -128,7 +128,7 @@ def of_cluster(data: ClusterData) -> StallRate:
 
 
 def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
-    """Return the exact 95 % confidence interval of the number of stalls per day longer than `ms`.
+    """Return the exact 95 % confidence interval for the daily rate of stalls longer than `ms`.
 
     The interval assumes that stalls are independent, but assumes nothing about their lengths. An
     election without a known cause counts as a stall that was longer than the election timeout. If
@@ -136,7 +136,7 @@ def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
     raises only the upper end of the interval.
 
     Raises:
-        InputError: There is no log of a leader.
+        InputError: There is no log from a leader.
     """
     seen, days = _observed(data)
     timeouts_ms = [election.timeout_ms for election in data.elections if election.is_unexplained]

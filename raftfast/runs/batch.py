@@ -1,4 +1,4 @@
-"""Runs trials on several workers, which are threads for compiled code and processes for Python."""
+"""Runs trials on several workers, using threads for compiled code and processes for Python."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .worker import ChunkResults, Worker
 
 
 class TrialsDone(int):
-    """A number of finished trials.
+    """A count of finished trials.
 
     The attribute `exact` also counts the finished fraction of each running trial, because a trial
     that simulates years can take minutes.
@@ -39,7 +39,7 @@ class Batch:
     columns: Columns
     elapsed_s: float
     events: int
-    jobs: int | None = None  # The number of workers that was asked for.
+    jobs: int | None = None  # The number of workers requested.
 
 
 def run_batch(
@@ -96,7 +96,7 @@ def _suits_processes(config: EngineConfig) -> bool:
 
 
 class Chunks:
-    """Distributes trials to workers in chunks that take about CHUNK_SECONDS, starting at `first`.
+    """Hands out trials from `first` onwards, in chunks that each take about CHUNK_SECONDS to run.
 
     No chunk crosses a multiple of CHUNK_MAX, because the summary reads the trials in blocks of that
     size.
@@ -123,7 +123,7 @@ class Chunks:
 
 
 def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
-    """Run chunks on one worker until none is left, and yield (first, values, events) for each."""
+    """Run all remaining chunks on one worker, and yield (first, values, events) for each."""
     # Start with one trial if trials have a fixed duration, because a long trial may take minutes.
     lasts = worker.config.stop_on == constants.STOP_ON_DURATION
     rate = (1.0 if lasts else 160.0) / CHUNK_SECONDS

@@ -1,7 +1,7 @@
 """Groups the configurations of many scenarios by kind, so that each group needs only one ensemble.
 
 Two configurations are of the same kind if they differ only in `RECONFIGURABLE` fields. Creating an
-ensemble takes as long as 500 trials, whereas reconfiguring it takes as long as ten trials.
+ensemble takes as long as running 500 trials, whereas reconfiguring it takes only as long as ten.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ matrix.
 def config_groups(
     scenarios: Iterable[tuple[Label, Simulated]],
 ) -> Iterator[list[tuple[Label, Simulated, EngineConfig]]]:
-    """Yield lists of (label, scenario, configuration) whose configurations are of the same kind.
+    """Yield one list of (label, scenario, configuration) tuples per group of the same kind.
 
-    Tables that several scenarios share, as the points of a sweep do, are converted only once.
+    Tables shared by several scenarios, such as the points of a sweep, are converted only once.
     """
     # Group by kind and then by the server fields, because changing only the network is fastest.
     groups: dict[object, dict[int, list[tuple[Label, Simulated, EngineConfig]]]] = {}
@@ -71,7 +71,7 @@ class _Halves(dict[tuple[Any, ...], tuple[dict[str, Any], object]]):
 
     def __missing__(self, inputs: tuple[Any, ...]) -> tuple[dict[str, Any], object]:
         fields = self._convert(*inputs)
-        # Give these configurations a kind of their own, because an ensemble reads the links only
+        # Never group these configurations with others, because an ensemble reads the links only
         # once, and a detector reads the heartbeat interval only once.
         is_unique = fields.get("link_latencies") is not None or fields.get("detector")
         is_unique = is_unique or ("strategy" in fields and fields["strategy"].function)

@@ -25,7 +25,7 @@ class DistributionTable:
     row_of: dict[tuple[Distribution, float], int] = field(default_factory=dict)
 
     def add(self, distribution: Distribution, above_ms: float = 0.0) -> int:
-        """Return the row number of a distribution, and add the row if it is new.
+        """Return the row number of a distribution, adding a row if the distribution is new.
 
         If `above_ms` is given, the row produces only values above that time. The distribution must
         be able to produce such values (see `share_above`).
@@ -43,7 +43,7 @@ class DistributionTable:
         a = b = c = 0.0
         first = start = count = 0
         if d.kind == "mixture":
-            left_ms = above_ms - d.plus_ms if above_ms else -1.0  # Below zero: all values count.
+            left_ms = above_ms - d.plus_ms if above_ms else -1.0  # Negative keeps all values.
             shares = [share_above(component, left_ms) for component in d.components]
             parts = [
                 (weight * share, component)

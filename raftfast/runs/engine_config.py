@@ -37,8 +37,8 @@ from .strategy_config import strategy_config
 T = TypeVar("T")
 
 
-# MongoDB's dry run asks for votes without starting a new term, and changes no state. Only terms and
-# logs decide it, as with "log" (replication_coordinator_impl_elect_v1.cpp).
+# MongoDB's dry run asks for votes without starting a new term, and changes no state. As with "log",
+# its outcome depends only on terms and logs (replication_coordinator_impl_elect_v1.cpp).
 _PRE_VOTES = {
     "off": 0,
     "on": constants.PRE_VOTE_BY_LEASE,
@@ -56,9 +56,9 @@ _WAITS = {"quorum": 0, "all": constants.WAIT_FOR_ALL, "higher": constants.WAIT_F
 
 _BLOCKING = ("pause", "disk-stall")
 _SLOW_WRITE = 0.2
-"""The share of the heartbeat interval below which a write of log entries is not simulated.
+"""Log writes shorter than this fraction of the heartbeat interval are not simulated.
 
-Such a short write delays a heartbeat too little to depose the leader.
+They do not delay a heartbeat long enough for the leader to be deposed.
 """
 _DECAYS = {
     "decay": constants.PRIORITY_DECAY,
@@ -70,7 +70,7 @@ _DECAYS = {
 def engine_config(scenario: Simulated) -> EngineConfig:
     """Return the simulator's configuration for a scenario.
 
-    Raises InputError if the code of the scenario's strategy has not been loaded.
+    Raises InputError if the scenario's strategy is code that has not been loaded.
     """
     return EngineConfig(
         **server_fields(*server_inputs(scenario)),
@@ -162,7 +162,7 @@ def environment_fields(
         "can_be_busy": int(can_stall or max(*delays, writes.slow_write) >= 0),
         "overlapped_writes": int(node.candidacy == "overlapped"),
         "timer_before_write": int(node.candidacy != "before"),
-        # Without events no server restarts.
+        # A server can restart only if the scenario has fault events.
         "loses_state": int(node.persistence == "none" and len(faults) > 0),
         "stop_on": _constant("STOP_ON", stop.on),
         "stable_ns": ns(stop.stable_ms),
@@ -256,8 +256,8 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         ns(protocol.check_quorum_ms or protocol.check_quorum_factor * time_ms)
         for time_ms in leases_ms
     ]
-    # With Dynatune, check the quorum by age. Periodic checks are counted in heartbeats, and
-    # Dynatune changes the heartbeat interval.
+    # With Dynatune, check the quorum by the age of the latest responses. Periodic checks are
+    # counted in heartbeats, and Dynatune changes the heartbeat interval.
     by_age = protocol.check_quorum and timeouts.detector == "dynatune"
     return VotingConfig(
         voters=[int(i in voters) for i in range(nodes)],
@@ -332,7 +332,7 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
 
 
 def _heartbeat_ns(timeouts: Timeouts) -> int:
-    """Return the heartbeat interval in ns, rounded up to whole ticks if the clock has ticks."""
+    """Return the heartbeat interval in ns, rounded up to whole ticks if ticks are used."""
     heartbeat, tick = ns(timeouts.heartbeat_ms), ns(timeouts.tick_ms)
     return -(-heartbeat // tick) * tick if tick else heartbeat
 
@@ -340,7 +340,7 @@ def _heartbeat_ns(timeouts: Timeouts) -> int:
 def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> list[T]:
     """Return the result of `make` for each server's [[timeouts.server]] entry.
 
-    A server without an entry gets the result for an empty entry.
+    If a server has no entry, an empty entry is used instead.
     """
     values = [make(Server(id=0))] * nodes
     for server in timeouts.server:
@@ -355,11 +355,11 @@ def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[
 
 
 def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
-    """Return a server's timeout ranges as a follower and as a candidate: low, high, low, high."""
+    """Return a server's follower and candidate timeout ranges as (low, high, low, high)."""
     election = server.election_ms or timeouts.election_ms
     candidate = server.candidate_ms or timeouts.candidate_ms
     if timeouts.tick_ms > 0 and timeouts.timer == "fixed":
-        # The longest whole number of ticks below the end of the range.
+        # The largest whole number of ticks below the end of the range.
         longest = _ticks(election, timeouts.tick_ms)[1] - (election[0] != election[1])
         own = (longest, longest) if candidate is None else _ticks(candidate, timeouts.tick_ms)
         return (longest, longest, *own)
@@ -368,7 +368,7 @@ def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
 
 
 def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
-    """Return low and high of each server's first timeout, or [] if `first_ms` is unset."""
+    """Return the bounds of each server's first timeout, or [] if `first_ms` is unset."""
     if timeouts.first_ms is None:
         return []
     ends = _range(timeouts.first_ms, timeouts)
@@ -384,14 +384,14 @@ def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[i
 
 
 def _range(range_ms: tuple[float, float], timeouts: Timeouts) -> tuple[int, int]:
-    """Convert a range to ticks if the clock has ticks, and otherwise to nanoseconds."""
+    """Convert a range to ticks if ticks are used, and otherwise to nanoseconds."""
     if timeouts.tick_ms > 0:
         return _ticks(range_ms, timeouts.tick_ms)
     return ns(range_ms[0]), ns(range_ms[1])
 
 
 def _in_timer_units(time_ms: float, timeouts: Timeouts) -> int:
-    """Convert a time to ticks, rounded down, if the clock has ticks, and otherwise to ns."""
+    """Convert a time to ticks (rounding down) if ticks are used, and otherwise to ns."""
     if timeouts.tick_ms > 0:
         return math.floor(time_ms / timeouts.tick_ms + 1e-9)
     return ns(time_ms)
@@ -400,7 +400,7 @@ def _in_timer_units(time_ms: float, timeouts: Timeouts) -> int:
 def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
     """Convert a range in ms to [low, high) in ticks.
 
-    The result covers every whole k with low_ms <= k * tick_ms < high_ms, and always at least one k.
+    The result covers every integer k with low_ms <= k * tick_ms < high_ms, and is never empty.
     """
     low = math.ceil(range_ms[0] / tick_ms - 1e-9)
     high = math.ceil(range_ms[1] / tick_ms - 1e-9)
@@ -413,7 +413,7 @@ def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
 def _writes(
     node: Node, rate: float, heartbeat_ms: float, has_ticks: bool, table: DistributionTable
 ) -> WritesConfig:
-    """Return the configuration of clients' writes. `rate` is the number of writes per ms."""
+    """Return the configuration for client writes. `rate` is the number of writes per ms."""
     interval = slow_interval = slow_write = constants.NONE
     if rate > 0:
         interval = table.add(Distribution("exponential", (1.0 / rate,)))

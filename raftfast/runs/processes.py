@@ -1,4 +1,4 @@
-"""Runs trials that need the Python interpreter in processes, because threads would share a core."""
+"""Uses processes for trials that need the Python interpreter, as threads would share one core."""
 
 from __future__ import annotations
 

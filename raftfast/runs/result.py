@@ -42,7 +42,7 @@ _INVARIANTS = {
 _REPLAYS_MAX = 1000
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
-"""The peak memory use per trial in bytes, measured with a million trials and more.
+"""The peak memory use per trial in bytes, measured on runs of a million trials or more.
 
 The stored columns take about 20 bytes. The rest is needed to convert one column to float64 and sort
 it for a statistic.
@@ -67,15 +67,15 @@ def run(
     Args:
         scenario: A `Scenario`, the name of a preset, the path of a scenario file, or its tables as
             a dict. None stands for the defaults.
-        trials: The number of trials, instead of the scenario's own.
-        seed: The random seed, instead of the scenario's own.
+        trials: The number of trials. If given, it overrides the scenario's value.
+        seed: The random seed. If given, it overrides the scenario's value.
         jobs: The number of workers, by default one for each core. It does not change the result.
         progress: A function that is called periodically with the number of finished trials and the
             total number of trials.
         engine: "compiled" or "python"; by default `raftfast.backend`.
-        strategy: A timeout strategy that replaces the scenario's. It is a name such as "slots", a
-            formula, a class with a method `timeout_ms(draw)`, an instance of such a class,
-            "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
+        strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
+            "slots", a formula, a class with a method `timeout_ms(draw)`, an instance of such a
+            class, "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
 
     Returns:
         The measurements of every trial, with their summary and digest.
@@ -141,7 +141,7 @@ def check_memory(trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES) -
     """Raise InputError if the results of `runs` runs do not fit into this machine's memory.
 
     Without this check, the operating system would kill the process late in the run. `trial_bytes`
-    is the memory needed per trial, and defaults to the size of one column's value.
+    is the memory needed per trial, and defaults to the size of a single value in a column.
     """
     memory_bytes = _memory_bytes()
     needed_bytes = runs * trials * trial_bytes
@@ -157,8 +157,8 @@ def check_memory(trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES) -
 def _memory_bytes() -> float:
     """Return the machine's total memory in bytes, or infinity if it is unknown.
 
-    Using the free memory would be too strict, because most used memory holds caches that the system
-    can release.
+    A limit based on free memory would be too strict, because most of the memory in use holds caches
+    that the system can release.
     """
     try:
         pages = os.sysconf("SC_PHYS_PAGES")
@@ -196,7 +196,7 @@ class Result(Displayed):
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state)
-        if "_exact" not in state:  # A pickle of 0.2.0, whose configuration has other fields.
+        if "_exact" not in state:  # A 0.2.0 pickle, whose configuration has different fields.
             self._config, self._summary_s = engine_config(self.scenario), 0.0
             self._exact = ExactSummary(self._columns, None)
 
@@ -240,7 +240,8 @@ class Result(Displayed):
             A new result with all trials. This result is unchanged.
 
         Raises:
-            InputError: `trials` is below the current number, or the trials do not fit into memory.
+            InputError: `trials` is less than the number already run, or the trials do not fit into
+            memory.
         """
         if trials < self.trials:
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
@@ -276,8 +277,7 @@ class Result(Displayed):
 
     @cached_property
     def digest(self) -> str:
-        """The SHA-256 hash of all measurements except the longest outage and the lease
-        measurements.
+        """The SHA-256 hash of all measurements, excluding the longest outage and lease data.
 
         The digest depends only on the scenario, the seed and the number of trials. The backend and
         the number of workers do not affect it.
@@ -318,7 +318,7 @@ class Result(Displayed):
     def broken(self) -> list[str]:
         """The descriptions of the safety invariants that were violated.
 
-        To find the invariants, the first thousand trials with violations are run again.
+        They are identified by rerunning the first thousand trials that had violations.
         """
         if self.first_violation is None:
             return []
@@ -352,8 +352,8 @@ class Result(Displayed):
         """Return the same summary as `raftfast run --format json`.
 
         Returns:
-            A dict that strict JSON can represent. Its "elapsed_s" and "trials_per_s" include the
-            time taken to compute the summary.
+            A dict that can be serialised as strict JSON. Its "elapsed_s" and "trials_per_s" include
+            the time taken to compute the summary.
         """
         stop = self.scenario.stop
         began = time.perf_counter()

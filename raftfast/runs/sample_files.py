@@ -18,7 +18,7 @@ _ROWS = 10_000
 
 
 def write(columns: Columns, path: str | os.PathLike[str]) -> None:
-    """Write the columns to a file whose suffix, one of SUFFIXES, selects the format.
+    """Write the columns to a file, in the format given by its suffix (one of SUFFIXES).
 
     The file appears only when it is complete. In CSV, missing values are empty cells, and booleans
     are 0 and 1. Raises InputError if the suffix is not supported, the folder does not exist, or

@@ -16,7 +16,7 @@ _NONE = StrategyConfig()
 
 
 def check_loaded(timeouts: Timeouts) -> None:
-    """Raise InputError if the strategy is code that no option or argument has loaded."""
+    """Raise InputError if the strategy's code has not been loaded through an option or argument."""
     if named_strategies.is_code(timeouts.strategy) and timeouts.code is None:
         name = named_strategies.name_of(timeouts) or ""
         remedy = f"--strategy {name}" if ":" in name else f"strategy={name} in Python"

@@ -80,12 +80,12 @@ def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
 
 
 def _spacing_ms(cluster: Cluster, timeout_ms: float) -> float:
-    # With many servers the spacing shrinks, so that the last restart is before MS_MAX.
+    # With many servers the spacing shrinks, so that the last restart happens before MS_MAX.
     return min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
 
 
 def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
-    """Return a scenario that restarts the servers one by one, and also has the events `others`."""
+    """Return a scenario that restarts the servers one by one, plus the events in `others`."""
     restarts = (
         {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
         for turn, i in enumerate(order, 1)

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
 _NARROW_MS = 2.0
-"""The width in ms below which a timeout range hardly exceeds the jitter of timers and disks."""
+"""A timeout range narrower than this many ms is barely wider than timer and disk jitter."""
 
 
 def _has_event(scenario: Simulated, *kinds: str) -> bool:

@@ -1,4 +1,4 @@
-"""The schema of the table [clients], and the lease parameters of some real systems."""
+"""The schema of the [clients] table, and the lease parameters of some real systems."""
 
 from typing import Annotated, Any, Literal
 
@@ -17,15 +17,16 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
         leader's server, which renews the lease outside this cluster. The other servers then start
         an election only after the lease has expired.
     renew_ms: The holder renews its lease this long after the last successful renewal.
-    deadline_ms: The holder gives up its lease if it could not renew it for this long.
-    deadline_from: The deadline counts from the start of a `"renewal"` attempt, or from the last
-        `"success"`.
+    deadline_ms: The holder gives up its lease if it has been unable to renew it for this long.
+    deadline_from: Whether the deadline is measured from the start of a renewal attempt
+        (`"renewal"`) or from the last successful renewal (`"success"`).
     request_ms: The holder repeats its request after this time, because a request to an old leader
         gets no response. If unset, the holder repeats the request early enough to meet the
         deadline.
     expires_ms: Other clients can take the lease once it is this old and the cluster is available.
-    new_leader: What a new leader does with existing leases: it does `"nothing"`, `"renews"` them
-        (Consul), or also `"extends"` them by an election timeout (etcd).
+    new_leader: What a new leader does with existing leases: `"nothing"` leaves them alone,
+        `"renews"` renews them (Consul), and `"extends"` also extends them by an election timeout
+        (etcd).
     retry_ms: Interval at which other clients check whether they can take the lease.
     contenders: Number of clients that compete for the lease, including the holder. Each client
         counts `expires_ms` from the moment it first saw the last renewal (Kubernetes). With 0,
@@ -45,7 +46,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def in_force(self) -> "Lease":
-        """The system's lease, overridden by the keys that are set. `lease` must not be "none"."""
+        """The system's lease parameters with any overrides applied. `lease` must not be "none"."""
         own: dict[str, Any] = {k: v for k, v in structs.asdict(self).items() if v is not None}
         return structs.replace(LEASES[own.pop("lease")], **own)
 

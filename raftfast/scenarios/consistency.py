@@ -42,7 +42,7 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
 }
 """The keys that only take effect if another key has certain values.
 
-Each key maps to that other key and to its required values.
+Each entry gives that other key and the values that it must have.
 """
 
 
@@ -230,7 +230,7 @@ def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
 
 
 def _timeout_ranges(timeouts: Timeouts) -> Iterator[tuple[str, tuple[float, float]]]:
-    """Yield the key and the value of every range of timeouts."""
+    """Yield the key and value of every timeout range."""
     for name in ("election_ms", "candidate_ms", "first_ms"):
         if getattr(timeouts, name) is not None:
             yield f"timeouts.{name}", getattr(timeouts, name)
@@ -241,7 +241,7 @@ def _timeout_ranges(timeouts: Timeouts) -> Iterator[tuple[str, tuple[float, floa
 
 
 def _check_ticks(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Check that each timeout range contains a positive multiple of the tick, if ticks are used."""
+    """If ticks are used, check that each timeout range contains a positive multiple of the tick."""
     timeouts: Timeouts = structs["timeouts"]
     if not timeouts.tick_ms:
         return
@@ -264,7 +264,7 @@ def _contains_tick(low_ms: float, high_ms: float, tick_ms: float) -> bool:
 
 
 def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Check that no timeout can expire between two heartbeats, if trials begin with a leader.
+    """If trials begin with a leader, check that no timeout can expire between two heartbeats.
 
     A timeout of k ticks can expire after k - 1 ticks, and a fast clock shortens every timeout.
     """
@@ -317,8 +317,8 @@ def _check_limit(merged: Given, structs: Mapping[str, Any]) -> None:
 def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputError]:
     """Yield an error for each key that was set but has no effect.
 
-    An example is stop.duration_ms if trials end with the first leader. The caller can raise the
-    errors or show them as warnings.
+    For example, stop.duration_ms has no effect if trials end as soon as a leader is elected. The
+    caller can raise the errors or show them as warnings.
 
     A key is not reported if the key that disables it is set in the same layer or a higher layer.
     This lets a file list all keys, and lets `-p timeouts.backoff=none` turn off a backoff that a
@@ -342,7 +342,7 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
 
 
 def _check_persistence(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Check that write times and overlapping writes are configured only with persistence."""
+    """Check that write times and overlapping writes are set only if persistence is enabled."""
     node: Node = structs["node"]
     if node.persistence == "durable":
         return

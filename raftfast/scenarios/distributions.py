@@ -48,16 +48,16 @@ class Distribution(Struct, frozen=True, rename={"kind": "law"}):
             "law".
         parameters: The numbers that define the distribution. A constant has (value,), an
             exponential (mean,) and a normal (mean, sigma). A uniform has (low, high) and covers
-            [low, high), or is always low if both are equal. A lognormal has (median, sigma of the
+            [low, high), or is constant if the two are equal. A lognormal has (median, sigma of the
             logarithm). A pareto has (scale, shape), with P(x > t) = (scale / t) ** shape for t >=
-            scale. A mixture has its weights, which sum to 1 within 1e-9. The kind "samples" has no
-            parameters.
+            scale. A mixture has its weights, which sum to 1 within 1e-9. A "samples" distribution
+            has no parameters.
         plus_ms: A time that is added to every sample, after `below` is applied.
         below: How a negative sample of a normal distribution is handled. "clamp" replaces it with
             zero. "redraw" draws again, and requires that at least one draw in a million is
             accepted.
         components: The distributions in a mixture, one for each weight.
-        values_ms: The equally likely values of the kind "samples", in the order of the file.
+        values_ms: The equally likely values of a "samples" distribution, in file order.
         answered: The share of ping requests that got a response, in (0, 1]. It is None unless the
             distribution itself is `{ping = ...}`, so it is None for a mixture that contains pings.
     """
@@ -80,14 +80,14 @@ def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distrib
     """Return the distribution that a TOML value describes.
 
     Args:
-        spec: A number, which is a constant, or a table. The table has exactly one of the keys
+        spec: A number (for a constant) or a table. The table has exactly one of the keys
             constant, uniform, normal, exponential, lognormal, pareto, mixture, samples and ping.
             Alternatively it has two percentiles of a lognormal, such as p50 and p99.9. Any table
-            can also have `plus`. Only a normal can have `below`, only samples can have `column` and
-            `unit`, and only ping can have `host`.
+            can also have `plus`. `below` is allowed only with `normal`, `column` and `unit` only
+            with `samples`, and `host` only with `ping`.
         at: The origin of `spec`, for error messages. Nested parts extend its key, as in
             "...mixture[1].normal".
-        folder: The folder to which the paths of `samples` and `ping` are relative. "~" is expanded.
+        folder: The base folder for relative paths in `samples` and `ping`. "~" is expanded.
         depth: The number of mixtures that enclose `spec`.
 
     Raises:
@@ -121,7 +121,7 @@ def is_valid(distribution: Distribution) -> bool:
             and (distribution.answered is None or 0.0 < distribution.answered <= 1.0)
         )
     if kind == "mixture":
-        # Check the weights with constants as components, then the components by themselves.
+        # Check the weights first, using dummy components, and then check each real component.
         written: object = [[weight, 0] for weight in distribution.parameters]
         zeros = (Distribution("constant", (0.0,)),) * len(parts)
         distribution = replace(distribution, components=zeros)
@@ -256,7 +256,7 @@ def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
     names = _PAIRS[kind]
     if not isinstance(value, list | tuple) or len(value) != len(names):
         raise at.mismatch(value, f"a list [{', '.join(names)}]")
-    # The mean of a normal can be negative: `below` handles samples below zero.
+    # A normal distribution can have a negative mean, since `below` handles negative samples.
     first = _number(value[0], at, names[0], -MS_MAX if kind == "normal" else 0.0)
     second = _number(value[1], at, names[1])
     if kind == "uniform" and first > second:
@@ -279,7 +279,7 @@ def _number(
     if isinstance(value, numbers.Real) and not isinstance(value, bool):
         try:
             number = float(value) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
-        except OverflowError:  # An integer of hundreds of digits.
+        except OverflowError:  # An integer with hundreds of digits.
             number = math.inf
     if lowest <= number <= highest:
         return number

@@ -1,4 +1,4 @@
-"""Validates the tables [[scenario.event]], and converts them to rows for the engine."""
+"""Validates the [[scenario.event]] tables, and converts them to rows for the engine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .schema import EVENTS, Cluster, Event, directed
 
 _TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}
 _LINK = ("from", "to")
-# The keys that each `do` requires, in addition to its time, and those that it allows.
+# The required keys (apart from the time) and the optional keys for each kind of event.
 _KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "crash": (("who",), ("for_ms",)),
     "restart": (("who",), ()),
@@ -40,7 +40,7 @@ nanoseconds or, for a partition, the index at which its groups start.
 
 
 def check_events(merged: Given, structs: Mapping[str, Any]) -> None:
-    """Raise InputError for an event with missing, unused or wrong keys."""
+    """Raise InputError for an event with missing, unused or invalid keys."""
     cluster = structs["cluster"]
     for i, event in enumerate(structs["scenario"].event):
         problem = (
@@ -132,8 +132,8 @@ def rows(
             # Groups are numbered from 1. All servers that are not listed are in group 0.
             group_of = {x: i for i, group in enumerate(event.groups, 1) for x in group}
             groups += [group_of.get(server, 0) for server in range(nodes)]
-            # Record the "leader" or "random" server and its group. The engine chooses that server
-            # when the partition begins.
+            # If a group contains "leader" or "random", record that target and its group. The engine
+            # chooses the actual server when the partition begins.
             ends = [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
             ends = ends or [(constants.NONE, 0)]
         elif event.do == "transfer":

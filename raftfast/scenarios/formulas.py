@@ -25,12 +25,12 @@ INPUTS = tuple(
 """The variables that every formula can use. They are the fields of `Draw`, in the same order."""
 
 HISTORY = frozenset(("now_ms", "term", "previous_ms", "campaign_ms", "gap_ms"))
-"""The inputs that the engine provides only if a formula uses one of them."""
+"""The inputs that the engine tracks only if a formula uses at least one of them."""
 
 FUNCTIONS = ("min", "max", "abs", "sqrt", "log", "exp")
 CHARACTERS_MAX = 1000
 PARTS_MAX = 200
-"""The maximum total count of numbers, names and operations in a formula."""
+"""The maximum combined count of numbers, names and operations in a formula."""
 
 _VARYING = {*HISTORY, "u", "uniform_ms"}
 _ARITHMETIC = {
@@ -85,7 +85,7 @@ def parse(text: str) -> ast.expr:
 
 
 def names_in(text: str) -> set[str]:
-    """Return the names that a valid formula uses, including those of functions."""
+    """Return the names that a valid formula uses, including function names."""
     return {node.id for node in ast.walk(parse(text)) if isinstance(node, ast.Name)}
 
 
@@ -116,8 +116,8 @@ class _Translator:
     operations, so it gives the same result as Python.
 
     Attributes:
-        instructions: Two lists. The first has the instructions that the engine need not repeat for
-            every timeout, and the second has the remaining instructions.
+        instructions: Two lists. The first holds the instructions that the engine need not repeat
+            for every timeout, and the second holds the rest.
         varying: The registers whose values differ from draw to draw.
         irregular: The varying registers that are not known to be monotonic in the random number.
     """

@@ -21,7 +21,7 @@ class Layer:
 
     Attributes:
         source: The name of the source in error messages, or None.
-        folder: The folder to which file names in the values are relative. If the layer was restored
+        folder: The base folder for relative file names in the values. If the layer was restored
             from a results file, this is a `PurePath` and not a `Path`, and no file is read from it.
         values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
             a system's settings.
@@ -40,12 +40,12 @@ class Layer:
 
 @dataclass(frozen=True)
 class Given:
-    """The result of merging layers, in which each key has its value from the highest layer.
+    """The result of merging layers. Each key takes its value from the highest layer that sets it.
 
-    If several keys exclude each other, only the key from the highest layer remains.
+    If several keys are mutually exclusive, only the key from the highest layer remains.
 
     Attributes:
-        layers: The layers, lowest first. Layer 0 holds the defaults that are distributions. All
+        layers: The layers, lowest first. Layer 0 holds the default distributions. All
             other defaults are in the structs.
         values: The value of each dotted key.
         rank: For each key, the index in `layers` of the layer that sets it.
@@ -60,7 +60,7 @@ class Given:
     set_by: Mapping[str, str] = field(default_factory=dict)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"replaced": {}, "set_by": {}, **state})  # Pickles of 0.2.0 lack both.
+        vars(self).update({"replaced": {}, "set_by": {}, **state})  # 0.2.0 pickles lack both.
 
     def __contains__(self, key: str) -> bool:
         """Return whether a file, a preset or an option sets the key."""

@@ -27,10 +27,10 @@ Pair = tuple[str, object]
 """A dotted key and its value."""
 
 _PLAIN: tuple[type, ...] = (bool, int, float, str)
-_MIB_MAX = 2  # The parser takes one to three seconds for 1 MiB.
+_MIB_MAX = 2  # The parser takes one to three seconds per MiB.
 _PERSIST = tuple(key for key in KEYS if key.startswith("node.persist."))
 
-# Groups of keys that exclude each other. Each key maps to the alternative that it belongs to. A
+# Groups of mutually exclusive keys. Each key maps to the alternative that it belongs to. A
 # layer can use only one alternative of a group, and doing so removes the other alternatives from
 # lower layers.
 _ALTERNATIVES: tuple[Mapping[str, str], ...] = (
@@ -44,7 +44,7 @@ _MISPLACED: Mapping[str, str] = {
     **dict.fromkeys(("point", "sample", "adaptive"), _SWEEPS),
     "thresholds": "this is a key of a file of checks; use raftfast check FILE",
 }
-"""Advice for each key that belongs in another kind of file than a scenario file."""
+"""Advice for each key that belongs in some other kind of file, not in a scenario file."""
 
 _TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
 _POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
@@ -56,7 +56,7 @@ _CURLY = "\u2018\u2019\u201a\u201b\u201c\u201d\u201e\u201f\u00ab\u00bb"
 _KEY_PARTS_MAX = 32
 """The maximum number of dot-separated parts in a key.
 
-The time that the TOML parser needs grows with the square of this number.
+The TOML parser's running time grows with the square of this number.
 """
 _LONG_KEY = re.compile(rf"""(?<![\w"'-])(?:[\w"'-]++[ \t]*+\.[ \t]*+){{{_KEY_PARTS_MAX}}}""")
 
@@ -67,7 +67,7 @@ _DEFAULTS = Layer(None, Path(), DEFAULT_SPECS)
 def merge_layers(layers: Iterable[Layer]) -> Given:
     """Merge layers on top of the defaults, so that later layers override earlier layers.
 
-    Raises InputError if one layer sets two keys that exclude each other.
+    Raises InputError if one layer sets two mutually exclusive keys.
     """
     *below, last = (_DEFAULTS, *layers)
     return _over(_merged(tuple(below)), last)
@@ -109,7 +109,7 @@ def _replaced_by(layer: Layer) -> list[str]:
 
 
 def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, object]:
-    """Return the values of nested tables by dotted key, converted to the types of TOML.
+    """Flatten nested tables into a dict with dotted keys, converting the values to TOML types.
 
     The quoted key "cluster.nodes" is equivalent to the key nodes in the table cluster. Raises
     InputError if a key or table is unknown, or if a key is given twice.
@@ -155,7 +155,7 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
 
 
 def _whole_name(key: str, value: object) -> str:
-    """Return a key as the user typed it, although TOML has turned its dots into nested tables.
+    """Reconstruct a key as the user typed it, before TOML turned its dots into nested tables.
 
     The settings of some systems have dots in their names.
     """
@@ -184,7 +184,7 @@ def _has_parts(key: str, value: object) -> bool:
 
 
 def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
-    """Yield the entries of [settings]. A number sets a setting, and a table declares a setting."""
+    """Yield the entries of [settings]. A number assigns a setting, and a table declares one."""
     table = dict(_names(Origin(SETTINGS, source).table(table, "[settings]")))
     declared = {name: value for name, value in table.items() if isinstance(value, Mapping)}
     if declared:
@@ -210,7 +210,7 @@ def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
 
 
 def plain(value: object) -> object:
-    """Convert a value, for instance from numpy or pathlib, to the types of TOML."""
+    """Convert a value, such as a numpy or pathlib object, to plain TOML types."""
     if type(value) in _PLAIN:
         return value
     if hasattr(value, "tolist"):
@@ -299,7 +299,7 @@ def from_keys(keys: Mapping[str, object], *, source: str | None, folder: PurePat
 
 
 def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
-    """Return a tuple with the layer of `-p KEY=VALUE` options, or () if there are no options.
+    """Return a tuple holding one layer for the `-p KEY=VALUE` options, or () if there are none.
 
     If a key is repeated, its last value wins. Parts of one value, such as network.latency_ms.plus,
     are combined. File names are relative to the working directory. Raises InputError with the
@@ -332,8 +332,8 @@ def _override(text: str) -> Pair:
 def parse_value(text: str, key: str, source: str) -> object:
     """Parse the value of a command-line option as TOML, with two relaxations.
 
-    Strings need no quotes, because shells remove them, and a number may start with a point, as in
-    .5. Raises InputError, naming `key` and `source`, if the value cannot be parsed.
+    Strings need no quotes, because shells remove them, and a number may start with a decimal point,
+    as in .5. Raises InputError, naming `key` and `source`, if the value cannot be parsed.
     """
     if _POINT.fullmatch(text):
         return float(text)
@@ -398,7 +398,7 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
 
 
 def _syntax(text: str, message: str) -> str:
-    """Reword an error message of tomllib so that it starts with the line and column."""
+    """Reword a tomllib error message so that it starts with the line and column."""
     match = _POSITION.search(message)
     if not match:
         return f"is not valid TOML: {message}"

@@ -1,7 +1,8 @@
 """Interprets the key `strategy`, and sets the other keys that a strategy implies.
 
 The value of `strategy` is a name from `named_strategies.toml`, a formula, or a reference to Python
-or C code. Only the command line or a Python argument can load such code (see `strategy_code`).
+or C code. Such code can be loaded only from the command line or through a Python argument (see
+`strategy_code`).
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ from .schema import FORMULA, PARAMETERS, STRATEGY, Protocol, Timeouts, checked
 from .value_types import rounded
 
 CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
-"""The pattern FILE.py:Class, with which the command line names a strategy written in Python."""
+"""The pattern FILE.py:Class, which names a Python strategy on the command line."""
 
 _NAME = re.compile(r"[A-Za-z][\w-]*")
 _TIMER, _TICK, _DETECTOR = "timeouts.timer", "timeouts.tick_ms", "timeouts.detector"
 _ELECTION = "timeouts.election_ms"
 _DEFAULTS = {"timeouts": Timeouts(), "protocol": Protocol()}
 _RIVAL_RULES = ("timeouts.backoff", _DETECTOR, "timeouts.rank_ms", "timeouts.first_ms")
-"""The keys of a preset that a named strategy resets, because they also choose timeouts."""
+"""The preset keys that a named strategy resets, because they also affect the choice of timeouts."""
 
 
 class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
@@ -59,12 +60,12 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
 
 @cache
 def named() -> Mapping[str, NamedStrategy]:
-    """Return all named strategies by their names, `uniform` first."""
+    """Return all named strategies, keyed by name and starting with `uniform`."""
     return msgspec.convert(packaged_toml("named_strategies.toml"), dict[str, NamedStrategy])
 
 
 def is_parameter(key: str) -> bool:
-    """Return whether a dotted key is one parameter, such as timeouts.parameters.factor."""
+    """Return whether a dotted key names a single parameter, such as timeouts.parameters.factor."""
     return key.startswith(f"{PARAMETERS}.")
 
 
@@ -146,7 +147,7 @@ def _formula(text: str, at: Origin) -> str:
 
 
 def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
-    """Return the merged values plus the keys of a named strategy that layer `rank` selects."""
+    """Return the merged values plus the keys set by a named strategy chosen in layer `rank`."""
     low, high = checked(_ELECTION, _value(merged, _ELECTION), merged.layer(_ELECTION).source)
     tick_ms = checked(_TICK, _value(merged, _TICK), merged.layer(_TICK).source)
     keys: dict[str, Any] = {}

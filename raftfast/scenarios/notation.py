@@ -22,11 +22,11 @@ _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", Fals
 
 
 def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
-    """Return the value of a scenario key or a setting, with strings that have units as numbers.
+    """Return the value of a scenario key or a setting, converting strings with units to numbers.
 
-    A string stays unchanged if it is not a quantity, or if the key accepts it as it is. For a
-    setting, `key` is empty and `is_time` specifies whether the setting is in milliseconds. Raises
-    InputError if a number is ambiguous.
+    A string stays unchanged if it is not a quantity, or if it is already a valid value for the key.
+    For a setting, `key` is empty and `is_time` specifies whether the setting is in milliseconds.
+    Raises InputError if a number is ambiguous.
     """
     try:
         return _in_numbers(key, value, is_time)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
 
 SOURCE_PREFIX = "preset "
-"""The prefix that, followed by the preset's name, forms the source of a preset's layer."""
+"""The source of a preset's layer consists of this prefix followed by the preset's name."""
 
 _SUFFIX = ".toml"
 _LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer):")
@@ -30,8 +30,8 @@ GROUPS = ("systems", "libraries", "papers")
 class About(NamedTuple):
     """The information in the comment at the top of a preset's file.
 
-    A preset that is based on another preset inherits its caveats and, by default, its group. If the
-    preset names no source, it also inherits `source` and `left_out`. A missing entry is None.
+    A preset inherits the caveats and, by default, the group of the preset that it is based on. If
+    the preset names no source, it also inherits `source` and `left_out`. A missing entry is None.
 
     Attributes:
         description: The system or experiment that the preset describes.
@@ -40,7 +40,7 @@ class About(NamedTuple):
         note: A note that is shown below all results of the preset.
         group: One of GROUPS.
         newer: The name of the preset for the system's current version.
-        caveats: Notes that apply only to some scenarios, by the name of their condition in
+        caveats: Notes that apply only to some scenarios, keyed by the name of their condition in
             `caveats.py`.
     """
 
@@ -113,9 +113,9 @@ def suggest(name: str) -> str:
 
 
 def load(name: str) -> dict[str, Any]:
-    """Return the tables of a preset, merged over the tables of the preset that it is based on.
+    """Return a preset's tables, merged on top of the tables of its base preset, if any.
 
-    If the preset has a table [settings], it replaces the inherited table entirely. Raises
+    A preset's own [settings] table replaces the inherited table entirely. Raises
     InputError if the name is unknown.
     """
     import tomllib
@@ -134,7 +134,7 @@ def earlier_values(name: str) -> list[dict[str, Any]]:
     """Return the values that each correction of a preset replaced, latest correction first.
 
     Each entry maps dotted keys to their previous values, with None for a key that was unset. If the
-    declarations of settings changed, the key "settings" holds the previous declarations.
+    setting declarations changed, the key "settings" holds the previous declarations.
     """
     changes = []
     for corrected in packaged_toml("earlier_presets.toml")["corrected"]:

@@ -24,7 +24,7 @@ RANGES = tuple(key for key, shape in KEYS.items() if shape.is_range)
 PART_KEYS: Mapping[str, tuple[str, str]] = {
     f"{key}.{part}": (key, part) for key in RANGES for part in PARTS
 }
-"""For each key of a range part, the key of the whole range and the name of the part."""
+"""Maps the key of each range part to the key of the whole range and the name of the part."""
 
 
 def short_name(key: str) -> str:
@@ -33,7 +33,7 @@ def short_name(key: str) -> str:
 
 
 def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:
-    """Return the value of a key in RANGES, or the range of election timeouts if it is unset."""
+    """Return the value of a key in RANGES, or the election timeout range if the key is unset."""
     return getattr(timeouts, key.partition(".")[2]) or timeouts.election_ms
 
 
@@ -49,7 +49,7 @@ def apply(merged: Given) -> Given:
     """Return the merged values with all range parts replaced by the ranges that they describe.
 
     If more than two parts of a range are given, the two from the highest layers are used. Raises
-    InputError if the layers do not single out two parts, or if the parts describe no valid range.
+    InputError if that choice is ambiguous, or if the parts do not describe a valid range.
     """
     if merged.values.keys().isdisjoint(PART_KEYS):
         return merged

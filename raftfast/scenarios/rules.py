@@ -56,9 +56,9 @@ class Resolved:
     Attributes:
         given: The merged input values.
         parsed: Each input value, converted to the type of its struct field. For a latency file, the
-            value is the file's whole table.
+            value is the entire table read from the file.
         structs: The struct of each table.
-        codes: The Python or C strategies that were loaded for the scenario, by reference.
+        codes: The Python or C strategies that were loaded for the scenario, keyed by reference.
     """
 
     given: Given
@@ -67,7 +67,7 @@ class Resolved:
     codes: Mapping[str, Code] = field(default_factory=dict)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"codes": {}, **state})  # Pickles of 0.2.0 have no codes.
+        vars(self).update({"codes": {}, **state})  # 0.2.0 pickles lack this field.
 
 
 def resolve(
@@ -81,8 +81,8 @@ def resolve(
     Args:
         layers: The layers, lowest first.
         parsed_files: The contents of files that need not be read again.
-        like: A similar scenario. Values that are unchanged from it are not parsed or checked again.
-        codes: The loaded strategies, by reference. The default is the `codes` of `like`.
+        like: A similar scenario. Values shared with it are not parsed or checked again.
+        codes: The loaded strategies, keyed by reference. The default is `like.codes`.
 
     Raises:
         InputError: A value or a combination of values is invalid. The error names the layer and the
@@ -150,7 +150,7 @@ def _changes(merged: Given, before: Given) -> set[str]:
 
 
 def names_file(key: str, value: object) -> bool:
-    """Return whether a value of a key names a file that has to be read."""
+    """Return whether a key's value names a file that has to be read."""
     if isinstance(value, dict):
         return any(
             isinstance(part, str) if name in FILES else names_file("", part)
@@ -219,7 +219,7 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
 def _record(
     shapes: Mapping[str, Key], entry: object, at: Origin, folder: PurePath, files: ParsedFiles
 ) -> dict[str, Any]:
-    """Parse one entry of a list of tables, and return its values by their names in the file."""
+    """Parse one entry of a list of tables, and return its values under the names used in files."""
     entry = at.table(entry, keys=[*shapes])
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
@@ -234,10 +234,10 @@ def _record(
 
 
 def _share_lost(distribution: Distribution) -> float:
-    """Return the one-way loss rate that ping files measured, or 0 if there are no ping files.
+    """Return the one-way loss rate derived from ping files, or 0 if there are no ping files.
 
-    A ping is answered if neither its request nor its reply is lost, so answered = (1 - loss)^2. The
-    loss of a mixture is the weighted mean of the losses of its components.
+    A ping is answered if neither its request nor its reply is lost, so answered = (1 - loss)^2. A
+    mixture's loss is the weighted mean of its components' losses.
     """
     if distribution.answered is not None:
         return 1.0 - math.sqrt(distribution.answered)
@@ -251,7 +251,7 @@ def _share_lost(distribution: Distribution) -> float:
 def _struct(
     table: str, merged: Given, parsed: Mapping[str, Any], structs: Mapping[str, Any]
 ) -> Any:
-    """Build the struct of a table, with the defaults that depend on other keys."""
+    """Build a table's struct, filling in the defaults that depend on other keys."""
     fields = {_TABLE_AND_NAME[key][1]: parsed[key] for key in _KEYS_OF[table] if key in parsed}
     if table == "node.persist":
         # Once one kind of write has a cost, the others default to 0 instead of persist_ms.
@@ -301,7 +301,7 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
 
 
 def _default_loss(network: dict[str, Any], merged: Given) -> None:
-    """Use the loss that a ping file measured, unless its layer or a higher layer sets the loss."""
+    """Take the loss from a ping file, unless the same layer or a higher layer sets the loss."""
     latency, rank = network.get("latency_ms"), merged.rank
     lost = 0.0 if latency is None else _share_lost(latency)
     if lost and rank.get("network.loss", 0) < rank["network.latency_ms"]:
@@ -321,7 +321,7 @@ def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) ->
 
 
 def written(resolved: Resolved) -> dict[str, Any]:
-    """Return the scenario as TOML tables with every key that has a value, including defaults."""
+    """Return the scenario as TOML tables that list every key with a value, including defaults."""
     values = {key: written_value(resolved, key) for key in KEYS}
     return nested({key: value for key, value in values.items() if value is not None})
 

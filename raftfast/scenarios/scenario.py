@@ -64,7 +64,7 @@ class Scenario(Simulated):
 
         Args:
             path: The scenario file. File names inside it are relative to its folder.
-            overrides: "KEY=VALUE" strings, as for -p, which replace values of the file. File names
+            overrides: "KEY=VALUE" strings, as for -p, which override values in the file. File names
                 in them are relative to the working directory.
             preset: The name of a preset to use instead of the file's own preset. It supplies the
                 keys that the file does not set.
@@ -103,8 +103,8 @@ class Scenario(Simulated):
             tables: The tables of the scenario. They can include `preset` and dotted keys such as
                 "cluster.nodes". Missing keys get their defaults.
             source: The name of the input in error messages.
-            folder: The folder to which file names in `tables` are relative.
-            overrides: "KEY=VALUE" strings, as for -p, which replace values of `tables`.
+            folder: The base folder for relative file names in `tables`.
+            overrides: "KEY=VALUE" strings, as for -p, which override values in `tables`.
 
         Returns:
             The validated scenario.
@@ -130,7 +130,7 @@ class Scenario(Simulated):
             parsed_files: The contents of files that need not be read again.
             like: A similar scenario whose files and parsed values are reused. The more it has in
                 common with the new scenario, the faster the call is.
-            codes: The loaded strategies, by reference. The default is the strategies of `like`.
+            codes: The loaded strategies, keyed by reference. By default they are taken from `like`.
 
         Returns:
             The validated scenario.
@@ -150,7 +150,7 @@ class Scenario(Simulated):
 
         Args:
             name: The name of the preset, such as "etcd-3.5".
-            overrides: "KEY=VALUE" strings, as for -p, which replace values of the preset.
+            overrides: "KEY=VALUE" strings, as for -p, which override the preset's values.
 
         Returns:
             The validated scenario.
@@ -237,7 +237,7 @@ class Scenario(Simulated):
         Args:
             keys: The new values, as for `replace`.
             source: The name of the file in error messages.
-            folder: The folder to which file names in `keys` are relative.
+            folder: The base folder for relative file names in `keys`.
 
         Raises:
             InputError: The new scenario is invalid.
@@ -268,11 +268,10 @@ class Scenario(Simulated):
             raise InputError(error.problem, key="strategy") from None
 
     def with_code(self, codes: Mapping[str, Code]) -> Scenario:
-        """Return the scenario with the code of its strategy attached, if `codes` contains that
-        code.
+        """Return the scenario with its strategy's code attached, if that code is in `codes`.
 
         Args:
-            codes: The loaded strategies, by reference.
+            codes: The loaded strategies, keyed by reference.
         """
         layers = self._resolved.given.layers[1:]
         return self.from_layers(layers, like=self, codes=codes) if codes else self
@@ -357,7 +356,7 @@ class Scenario(Simulated):
         return {key for key in self._resolved.given.values if key in self._resolved.given}
 
     def is_given(self, key: str) -> bool:
-        """Return whether a file or an option, rather than just a preset, sets a key or part of it.
+        """Return whether a file or an option sets a key or part of it. Presets do not count.
 
         Args:
             key: A dotted key, or the name of a table.
@@ -394,7 +393,7 @@ class Scenario(Simulated):
 
     @property
     def declared_settings(self) -> Mapping[str, Setting]:
-        """The declarations of the real system's settings, by name."""
+        """The real system's setting declarations, keyed by name."""
         return self._resolved.given.declared
 
     def value(self, key: str) -> Any:
@@ -462,12 +461,12 @@ class Scenario(Simulated):
 
 
 def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
-    """Return the layer of a preset. Raises InputError with `source` for an unknown name."""
+    """Return a preset's layer. Raises InputError, citing `source`, if the name is unknown."""
     with Origin("preset", source).blamed():
         return _preset_layers(name)
 
 
-@cache  # Parsing the file takes most of the time needed to create a scenario.
+@cache  # Parsing the file accounts for most of the time needed to create a scenario.
 def _preset_layers(name: str) -> tuple[Layer, ...]:
     return table_layers(load_preset(name), f"{SOURCE_PREFIX}{name}", Path())
 
@@ -501,7 +500,7 @@ def _with_overrides(layers: Sequence[Layer], overrides: Sequence[str]) -> tuple[
 
 
 def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:
-    """Return a preset's layer with the values that a correction replaced put back."""
+    """Return a preset's layer as it was before a correction, by restoring the replaced values."""
     merged = merge_layers([layer, Layer(layer.source, layer.folder, replaced)])
     values = {key: value for key, value in merged.values.items() if key in merged}
     if SETTINGS in replaced:

@@ -7,7 +7,7 @@ entries in the docstrings.
 """
 
 # Do not add `from __future__ import annotations`, because msgspec would then compile every
-# annotation at each start.
+# annotation each time the program starts.
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
@@ -126,7 +126,7 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
 
     @property
     def possible_leaders(self) -> tuple[int, ...]:
-        """The ids of the servers with the longest log among the running servers that can lead."""
+        """The ids of the running servers that can lead and, among those, have the longest log."""
         able = [i for i in self.running if i not in (*self.witnesses, *self.learners)]
         logs = dict(enumerate(self.log)) if isinstance(self.log, tuple) else {}
         longest = max((logs.get(i, 0) for i in able), default=0)
@@ -147,7 +147,7 @@ class Cluster(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Server(Struct, frozen=True, kw_only=True):
-    """One [[timeouts.server]]: one server's own timeouts, which also determine its leases.
+    """A [[timeouts.server]] entry: one server's own timeouts, which also determine its leases.
 
     id: The server that has these timeouts.
     election_ms: Range of this server's election timeout. If unset, the range in `[timeouts]`
@@ -161,12 +161,12 @@ class Server(Struct, frozen=True, kw_only=True):
 
 
 class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[timeouts]. Timeouts are drawn from [low, high) in ms; equal ends give a fixed timeout.
+    """[timeouts]: timeouts are drawn from [low, high) in ms, and are fixed if low equals high.
 
     `code` is the `strategy_code.Code` that `strategy` refers to, if it was loaded.
 
     election_ms: Range of the election timeout.
-    candidate_ms: Range of the timeout of candidates. If unset, `election_ms` applies.
+    candidate_ms: Range of a candidate's timeout. If unset, `election_ms` applies.
     strategy: A [named strategy](../guides/strategies.md) or a formula. The key can also be written
         as just `strategy`, before the first table or in an option.
     formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
@@ -180,14 +180,15 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
         server's ticks have a random offset.
     poll_ms: Range of the interval at which timers are checked. With 0, a timer fires as soon as it
         expires.
-    polled_by: With `poll_ms`, each `"server"` checks its own timer, or one `"loop"` [visits all
-        servers](../background/model.md#timers) in random order and then sleeps.
+    polled_by: Who checks the timers if `poll_ms` is set. With `"server"`, each server checks its
+        own timer. With `"loop"`, a single loop [visits all servers](../background/model.md#timers)
+        in random order and then sleeps.
     poll_step_ms: The polling loop sleeps for the lowest interval plus a multiple of this time. With
         0, it can sleep for any time in the range.
     first_ms: Range of a server's first timeout after it starts. If unset, `election_ms` applies.
     fast_forward_ms: How much of the first timeout has already passed when a server starts.
-    start_factor: After a server starts, its timeouts are multiplied by this factor. This lasts for
-        the length of one such timeout, or until the server campaigns.
+    start_factor: After a server starts, its timeouts are multiplied by this factor. The factor
+        applies for the length of one such timeout, or until the server campaigns.
     rank_ms: Time added to a server's timeouts for each other server that has a longer log and could
         lead.
     detector: A failure detector that learns the lowest timeout from the heartbeats received:
@@ -199,7 +200,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     backoff_ms: Time added to the timeout for each lost election. With `"kafka-2024"`, the delay is
         a multiple of this time.
     backoff_max_ms: The longest timeout or delay that a backoff can produce.
-    escape_ms: Time added to a server's timeouts for each step by which its priority is below the
+    escape_ms: Time added to a server's timeouts for each level by which it falls short of the
         highest priority.
     """
 
@@ -256,11 +257,11 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     check_quorum: With `true`, a leader steps down if no quorum has responded to it within
         `check_quorum_ms`. With `"periodic"` (etcd), the leader checks this only once per
         `check_quorum_ms`.
-    check_quorum_ms: How long a leader stays without responses from a quorum. 0 means
+    check_quorum_ms: How long a leader remains in office without responses from a quorum. 0 means
         `check_quorum_factor` times the leader's lowest election timeout.
     check_quorum_factor: The factor that applies if `check_quorum_ms` is 0.
-    recheck_ms: If set, a leader that finds no quorum first sends heartbeats, and checks again after
-        this time, which is a distribution. If unset, the leader steps down at once.
+    recheck_ms: If set, a leader that has not heard from a quorum first sends heartbeats, and checks
+        again after a delay drawn from this distribution. If unset, the leader steps down at once.
     catch_up_ms: A new leader first waits for a response from the old leader, but stops waiting once
         it has not heard from the old leader for this long. A crashed leader causes no wait, because
         its host refuses the connection at once.
@@ -272,16 +273,18 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     repoll_ms: Interval at which a candidate repeats its request to voters that have not responded.
         0 means never.
     repoll_denied: Also repeat the request to voters that have refused.
-    step_down_timer: What happens to the timer of a candidate that steps down because of a higher
-        term. `"keep"` lets the timer continue, and `"redraw"` restarts it with a new timeout.
+    step_down_timer: What happens to a candidate's timer when the candidate steps down because of a
+        higher term. `"keep"` lets the timer continue, and `"redraw"` restarts it with a new
+        timeout.
     redraw_on_precandidate: Whether a server draws a new timeout when it becomes a pre-candidate. If
         unset, `timeouts.timer` decides.
     on_rejection: What a candidate does once it can no longer win. With `"follower"`, it becomes a
         follower at once. With `"wait"`, it waits until its timeout expires.
     outdated_wait_ms: A candidate that is refused by a server with a longer log waits this much
         longer before its next campaign.
-    wait_for: Whose responses a candidate waits for, at most until its timeout expires: a
-        `"quorum"`, `"all"` voters, or the voters of `"higher"` priority, which can veto it.
+    wait_for: Whose responses a candidate waits for: a quorum (`"quorum"`), all voters (`"all"`), or
+        the higher-priority voters, which can veto it (`"higher"`). It waits no longer than its
+        timeout.
     priority: The rule by which servers with a higher priority are preferred as leaders.
     priorities: The priority of each server. Higher numbers are preferred. If the list is empty,
         priorities count down from the number of servers, starting at server 0.
@@ -322,18 +325,18 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 def directed(from_: Sequence[int], to: Sequence[int], one_way: bool) -> list[tuple[int, int]]:
-    """Return each directed link from `from_` to `to` once, plus the reverse unless `one_way`."""
+    """Return the distinct links from `from_` to `to`, and also back unless `one_way` is set."""
     forth = [(a, b) for a in from_ for b in to if a != b]
     back = [] if one_way else [(b, a) for a, b in forth]
     return [*dict.fromkeys(forth + back)]
 
 
 class Link(Struct, frozen=True, kw_only=True):
-    """One [[network.link]]. A field that is None inherits from an earlier entry or [network].
+    """A [[network.link]] entry. Unset fields are inherited from an earlier entry or [network].
 
     from: The sending server, or a list of servers.
     to: The receiving server, or a list of servers.
-    one_way: Whether the entry applies only in this direction, and not to the way back.
+    one_way: Whether the entry applies only in this direction, and not in reverse.
     latency_ms: One-way latency, a distribution.
     loss: Share of messages that are lost.
     duplicate: Share of messages that arrive twice.
@@ -347,12 +350,12 @@ class Link(Struct, frozen=True, kw_only=True):
     duplicate: Share | None = None
 
     def pairs(self) -> Iterator[tuple[int, int]]:
-        """Yield each (sender, receiver) pair of two different servers in this entry once."""
+        """Yield this entry's distinct (sender, receiver) pairs, omitting self-links."""
         yield from directed(self.from_, self.to, self.one_way)
 
 
 class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[network]. Either `latency_ms` or `matrix` is set; later entries of `link` take precedence.
+    """[network]: either `latency_ms` or `matrix` is set, and later `link` entries take precedence.
 
     `matrix[i][j]` is the one-way latency from server i to server j in ms. This holds even if the
     file lists round trips (`matrix_rtt_ms`), or lists regions that `places` assigns to servers.
@@ -389,10 +392,10 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
 class Persist(Struct, frozen=True, kw_only=True):
     """[node.persist]: the time that each kind of write takes, in ms, instead of `persist_ms`.
 
-    candidate: Time for a candidate's write before it asks for votes, a distribution.
+    candidate: Time for a candidate to write its state before it asks for votes, a distribution.
     term: Time for a voter to write a new term.
     vote: Time for a voter to write its vote.
-    lead: Time for a new leader's write before its first message.
+    lead: Time for a new leader to write to disk before it sends its first message.
     """
 
     candidate: Distribution
@@ -402,7 +405,7 @@ class Persist(Struct, frozen=True, kw_only=True):
 
 
 class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
-    """[node]. Either `persist_ms` or `persist` is set.
+    """[node]: processing times, disks and clocks. Either `persist_ms` or `persist` is set.
 
     process_ms: Time to process a message or an expired timer, a distribution.
     persist_ms: Time to write a term, a vote or a client's entry to disk, a distribution.
@@ -427,18 +430,18 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Event(Struct, frozen=True, kw_only=True):
-    """One [[scenario.event]]. It has `at_ms` or `every_ms`, and the keys that its `do` needs.
+    """A [[scenario.event]] entry, with `at_ms` or `every_ms` and the keys that its kind needs.
 
     `who`, `from_` and `to` are "leader", "random" or a tuple of ids. Each id is in at most one of
-    the `groups`. All groups together can contain "leader" or "random" only once.
+    the `groups`. At most one entry across all groups can be "leader" or "random".
 
     do: The kind of event. `"crash"`, `"restart"`, `"pause"` and `"resume"` act on a server.
         `"disk-stall"` makes a server's next write take `for_ms`, and `"isolate"` cuts all of its
         links. `"transfer"` hands over the leadership. `"partition"` splits the network, and
         `"heal"` repairs it. `"block"`, `"unblock"` and `"slow"` act on links.
     at_ms: The time of the event, or a range from which that time is drawn.
-    every_ms: Repeat the event at random intervals with this mean, instead of `at_ms`.
-    for_ms: Undo the event after this time, which is a distribution. If unset, the event is never
+    every_ms: Repeat the event at random intervals with this mean. Use this key instead of `at_ms`.
+    for_ms: Undo the event after a time drawn from this distribution. If unset, the event is never
         undone.
     who: The affected servers: `"leader"`, `"random"`, an id, or a list of ids. `"random"` picks a
         running server, except that a restart picks a crashed server and a resume picks a paused
@@ -446,7 +449,7 @@ class Event(Struct, frozen=True, kw_only=True):
     from: The servers at one end of the links, `"leader"`, or `"random"` for one random server.
     to: The servers at the other end of the links, `"leader"` or `"random"`. If both ends are
         random, they are two different servers. For a transfer, this is the new leader.
-    one_way: Whether the event affects only this direction, and not the way back.
+    one_way: Whether the event affects only this direction, and not the reverse direction.
     groups: The sides of a partition, such as `[[0, 1], [2, 3, 4]]`. Servers that are not listed
         form one more side. One of the listed servers can be `"leader"` or `"random"`.
     add_ms: Latency added by `"slow"`.
@@ -504,9 +507,10 @@ class Start(Struct, frozen=True, kw_only=True, cache_hash=True):
 class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[stop]: when a trial ends.
 
-    on: When a trial ends: as soon as there is a `"leader"`, when all reachable servers have
-        `"followed"` that leader, when the leader has been `"stable"` for `stable_ms`, or after a
-        fixed `"duration"`. With `kind = "steady"`, the value is always `"duration"`.
+    on: When a trial ends: as soon as there is a leader (`"leader"`), when all reachable servers
+        follow that leader (`"followed"`), when the leader has lasted for `stable_ms` (`"stable"`),
+        or after a fixed time (`"duration"`). With `kind = "steady"`, the value is always
+        `"duration"`.
     stable_ms: How long a server must remain leader to count as stable.
     duration_ms: How long a trial lasts.
     limit_ms: A trial that has no leader by this time is ended and counted as censored. The default
@@ -534,7 +538,7 @@ DEFAULT_SPECS: Mapping[str, object] = {
     "node.process_ms": 0,
     "node.persist_ms": 0,
 }
-"""The defaults of the keys that are distributions, as they would be written in a file."""
+"""The defaults of the keys that take a distribution, as they would be written in a file."""
 
 TABLES: Mapping[str, type[Struct]] = {
     "": Top,
@@ -585,7 +589,7 @@ KEYS: Mapping[str, Key] = {
     for key, shape in keys_of(table).items()
     if dotted(name, key) not in ("network.matrix", "node.persist", "timeouts.code")
 }
-"""Every key of a file by its dotted name, in the order of the tables above."""
+"""Every scenario key, by its dotted name and in the order of the tables above."""
 
 DISTRIBUTIONS = frozenset(key for key, shape in KEYS.items() if shape.is_distribution)
 """The keys whose value is a distribution."""

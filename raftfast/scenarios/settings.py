@@ -1,6 +1,6 @@
 """Settings, which are a real system's own options, such as etcd's election-timeout.
 
-A preset declares each setting in a table [settings.NAME]. The table lists the scenario keys that
+A preset declares each setting in a [settings.NAME] table. The table lists the scenario keys that
 the setting determines and the limits that the system enforces. In a layer, the key "settings" holds
 the declarations, and "settings.NAME" holds the value of one setting.
 """
@@ -51,18 +51,18 @@ Limit = int | dict[str, float]
 
 
 class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_defaults=True):
-    """The declaration of a real system's setting, from a table [settings.NAME] in a preset.
+    """The declaration of a real system's setting, from a [settings.NAME] table in a preset.
 
     A declaration can refer to the settings that are declared above it.
 
     Attributes:
         sets: The scenario keys that the setting determines, each with a factor. The key becomes the
-            setting's value times the factor. A range has two factors, for its low and high end.
+            setting's value times the factor. A range has two factors, one for each end.
         plus: The times in ms that the system adds to some of these keys, each as a number or as
             [low, high].
         unit: The name of the setting that defines this setting's unit, such as the length of a
             tick.
-        whole: The name of a setting to a multiple of which the value is rounded down.
+        whole: The name of another setting. The value is rounded down to a multiple of that setting.
         zero: The value that 0 stands for. If this is not set, 0 is rejected.
         min: The lowest value that the system accepts.
         above: A limit that the value must exceed.
@@ -73,7 +73,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
             the value, and {2} for twice the value.
         environment: The template for giving the value in an environment variable.
         line: The template for giving the value in a configuration file or a program.
-        apply: Instructions for applying a change, unless it is applied by a rolling restart.
+        apply: Instructions for applying a change, or "" if a rolling restart applies it.
         part: "high" or "width" if the setting determines only that part of a range. A setting above
             it must then determine the low end.
         caps: The keys that the setting limits, each with a factor. The key is at most the setting's
@@ -99,7 +99,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     environment: str = ""
     line: str = ""
     apply: str = ""
-    # New fields come last, because pickles have the values by position.
+    # New fields come last, because pickles store the values by position.
     part: Literal["", "high", "width"] = ""
     caps: dict[str, float] = {}
     documented_max: int = _VALUE_MAX
@@ -125,7 +125,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
 
 def election_setting(declared: Mapping[str, Setting]) -> str | None:
-    """Return the name of the setting that decides the election timeout, if there is one."""
+    """Return the name of the setting that determines the election timeout, if there is one."""
     return next((name for name, setting in declared.items() if _ELECTION in setting.sets), None)
 
 
@@ -187,7 +187,7 @@ def whole_key(key: str) -> str:
 
 
 def read(tables: object, source: str | None) -> dict[str, Setting]:
-    """Parse the tables [settings.NAME]. Raises InputError if a declaration is invalid."""
+    """Parse the [settings.NAME] tables. Raises InputError if a declaration is invalid."""
     declared: dict[str, Setting] = {}
     for name, table in tables.items() if isinstance(tables, Mapping) else ():
         at = Origin(SETTINGS, source).part(name)
@@ -263,7 +263,7 @@ def apply(merged: Given) -> Given:
 
 
 def _value(merged: Given, name: str, key: str, number: float, before: object) -> object:
-    """Return the value of a key if its setting is `number`. `before` is its previous value."""
+    """Return the value that a key takes when its setting is `number`. `before` is the old value."""
     setting = merged.declared[name]
     factors, added = _parts(setting.sets[key]), _added(setting, key)
     if len(added) != len(factors):
@@ -303,7 +303,7 @@ def in_force(merged: Given) -> dict[str, float]:
 
 
 def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
-    """Return each key that a setting declared in the layers determines, with that setting's key."""
+    """Map keys to the dotted key of the setting that determines them, as declared in the layers."""
     return {
         key: _DOT + name
         for layer in layers
@@ -313,7 +313,7 @@ def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
 
 
 def without_advice(declared: Any) -> dict[str, Setting]:
-    """Return the declarations with the fields reset that only `raftfast tune` uses."""
+    """Return the declarations after resetting the fields that only `raftfast tune` uses."""
     defaults = {"advised_min_ms": 0.0, "documented_max": _VALUE_MAX, "apply": ""}
     return {name: structs.replace(setting, **defaults) for name, setting in declared.items()}
 
@@ -369,7 +369,7 @@ def given(values: Given) -> dict[str, float]:
 
 
 def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str, float]) -> range:
-    """Return the values that the system permits for a setting, given the values of the others."""
+    """Return the values that the system permits for a setting, given the other settings' values."""
     own = declared[setting]
     limits = {bound: factor * others.get(other, 1) for bound, factor, other in own.limits}
     low = max(math.ceil(limits["at least"]), math.floor(limits["above"]) + 1)
@@ -433,7 +433,7 @@ def _rank(merged: Given, name: str) -> int:
 
 
 def _numbers(merged: Given) -> dict[str, float]:
-    """Return the value of every setting, either as given or as the declaring layer implies."""
+    """Return the value of every setting, either as given or as implied by the declaring layer."""
     layer, declared = merged.layer(SETTINGS), merged.declared
     implied: dict[str, float] = {}
     for name, setting in declared.items():
@@ -450,7 +450,7 @@ def _numbers(merged: Given) -> dict[str, float]:
 
 def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
     """Return both ends of a key's range in a layer. A single number counts as both ends."""
-    # Candidates use the timeouts of followers unless they have their own range.
+    # Candidates use the followers' timeouts unless they have their own range.
     key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
     if key in layer.values:
         ends = _parts(checked(key, layer.values[key], layer.source))
@@ -461,7 +461,7 @@ def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
 
 
 def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
-    """Raise InputError for a value that the system refuses."""
+    """Raise InputError for a value that the system would reject."""
     for bound, factor, other in setting.limits:
         end = rounded(factor * numbers.get(other, 1))
         if not _BOUNDS[bound](numbers[name], end):

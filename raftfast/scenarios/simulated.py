@@ -1,4 +1,4 @@
-"""The part of a scenario that decides its results."""
+"""The part of a scenario that determines its results."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ class Simulated:
 
     Attributes:
         seed: The random seed.
-        cluster: The table [cluster], with the servers and their initial state.
-        timeouts: The table [timeouts], with election timeouts, heartbeats and timers.
-        protocol: The table [protocol], with the variant of Raft's election rules.
-        network: The table [network], with latencies and losses.
-        node: The table [node], with processing times, disks and clocks.
-        scenario: The table [scenario], with the start of a trial and its faults.
-        stop: The table [stop], with the rule that ends a trial.
-        clients: The table [clients], with the lease that clients hold.
+        cluster: The [cluster] table, with the servers and their initial state.
+        timeouts: The [timeouts] table, with election timeouts, heartbeats and timers.
+        protocol: The [protocol] table, with the variant of Raft's election rules.
+        network: The [network] table, with latencies and losses.
+        node: The [node] table, with processing times, disks and clocks.
+        scenario: The [scenario] table, with the start of a trial and its faults.
+        stop: The [stop] table, with the rule that ends a trial.
+        clients: The [clients] table, with the lease that clients hold.
 
     Example:
         >>> isinstance(Scenario.preset("paper"), Simulated)

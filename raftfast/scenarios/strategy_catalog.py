@@ -1,4 +1,4 @@
-"""The catalog of timeout and voting strategies, which is read from `strategies.toml`."""
+"""The catalogue of timeout and voting strategies, which is read from `strategies.toml`."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class CatalogEntry(NamedTuple):
 
     @property
     def words(self) -> tuple[str, ...]:
-        """The names under which `find` finds the entry.
+        """The names by which `find` can look up the entry.
 
         They are the key with or without its table, the value, and KEY=VALUE.
         """
@@ -56,7 +56,7 @@ class CatalogEntry(NamedTuple):
 
 
 def entries() -> tuple[CatalogEntry, ...]:
-    """Return all strategies in the order of the file, grouped by key."""
+    """Return all strategies in file order, grouped by key."""
     catalog = []
     for key, strategies in packaged_toml("strategies.toml").items():
         table, _, name = key.rpartition(".")
@@ -73,7 +73,7 @@ def _toml(tables: Mapping[str, Mapping[str, Any]]) -> str:
 
 
 def costs() -> dict[str, dict[str, tuple[float, float]]]:
-    """Return the costs of each strategy and of "default", first by situation and then by name.
+    """Return the costs of each strategy (including "default"), keyed by situation, then name.
 
     Each cost is a pair: the time in ms from a crash until there is a new leader, and the number of
     needless elections per month.
@@ -84,7 +84,7 @@ def costs() -> dict[str, dict[str, tuple[float, float]]]:
 
 
 def find(name: str) -> tuple[CatalogEntry, ...]:
-    """Return all catalog entries that have this name among their `CatalogEntry.words`.
+    """Return all catalogue entries whose `CatalogEntry.words` include this name.
 
     Spaces, quotation marks and case are ignored. Raises InputError if no entry matches.
     """
@@ -99,7 +99,7 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
 
 
 def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
-    """Return the named strategies and the catalog entries that match a name.
+    """Return the named strategies and the catalogue entries that match a name.
 
     If `name` is None, everything matches. Raises InputError if nothing matches.
     """

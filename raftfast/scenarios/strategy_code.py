@@ -58,7 +58,7 @@ class Code:
 
     @property
     def has_source(self) -> bool:
-        """Whether `version` changes with the code. It does not for a compiled function."""
+        """Whether `version` changes with the code. This is false for a compiled function."""
         return self.version != _UNVERSIONED
 
     @property
@@ -81,14 +81,14 @@ class Code:
         return True
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # Pickle the source, because a worker cannot import the file, which may have changed.
+        # Pickle the source, because a worker cannot import the file, and it may have changed since.
         if self.origin is not None:
             return _from_source, self.origin
         return Code, (self.name, self.version, self.implementation)
 
 
 def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
-    """Load a strategy, and return its value for the key `strategy` and its code by reference.
+    """Load a strategy. Return the value for the `strategy` key, and the code keyed by reference.
 
     `strategy` is a name, a formula, "FILE.py:Class", a class, an instance or a compiled function. A
     name or a formula has no code. Raises InputError if the argument is anything else, or if the
@@ -149,9 +149,8 @@ def _hash(text: str) -> str:
 def _description(value: object, seen: set[int]) -> Iterator[str]:
     """Yield strings that describe the behaviour of a class or instance, for hashing.
 
-    The strings cover the source code of its methods and the values of its attributes and,
-    recursively, the global names that the methods use. Modules and the rest of the file are not
-    covered.
+    The strings cover its methods' source code and its attribute values. They also recursively cover
+    the global names that the methods use. Modules and the rest of the file are not covered.
     """
     if inspect.ismodule(value) or id(value) in seen:
         return

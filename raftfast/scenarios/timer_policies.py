@@ -1,7 +1,7 @@
-"""Timer policies, which define the events that draw a new election timeout or restart the timer.
+"""Timer policies, which define when a server draws a new election timeout or restarts its timer.
 
 `redraw` is the policy of the Raft paper (Ongaro and Ousterhout 2014, section 5.2) and of LogCabin.
-`keep` is the policy of etcd. `fixed` is like `redraw`, except that the timeouts of followers are
+`keep` is the policy of etcd. `fixed` is like `redraw`, except that followers' timeouts are
 not random. strategies.toml describes the other policies and names the systems that use them.
 """
 
@@ -22,19 +22,20 @@ _BEGINS = constants.ON_START | constants.ON_LEADER_STEP_DOWN
 _NEW_ROLE = _BEGINS | constants.ON_CAMPAIGN | constants.ON_FOLLOW_LEADER
 
 _REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.ON_CAMPAIGN, restart_on=0)
-# Heartbeats and granted votes do not affect a free-running timer; a change of role in a term does.
+# Heartbeats and granted votes do not affect a free-running timer; a role change within a term does.
 _FREE_RUNNING = _NEW_ROLE | _EXPIRED
 
 POLICIES: Mapping[str, TimersConfig] = {
     "redraw": _REDRAW,
-    # As in etcd, where reset() draws at a change of term or role. Other events only restart.
+    # As in etcd, where reset() draws a new timeout when the term or role changes. Other events only
+    # restart the timer.
     "keep": TimersConfig(redraw_on=_NEW_ROLE | constants.ON_NEW_TERM, restart_on=_HEARD | _EXPIRED),
     "poll": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=1),
     "poll-own-draw": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=2),
     "boot": replace(_REDRAW, single_draw=1),
     "fixed": _REDRAW,
     # As in MongoDB (`DelayableTimeoutCallbackWithJitter`), where jitter does not depend on the
-    # role. Only a leader that steps down always draws.
+    # role. Only a leader that steps down always draws a new timeout.
     "jitter": TimersConfig(
         redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.ON_CAMPAIGN, jitter_window=1
     ),
@@ -43,7 +44,7 @@ POLICIES: Mapping[str, TimersConfig] = {
 """Every timer policy by its name in a scenario, assuming `step_down_timer = "keep"`."""
 
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
-"""The policies that work without the simulator, which `runs.live.machine.Raft` offers."""
+"""The policies that work without the simulator and are offered by `runs.live.machine.Raft`."""
 
 _STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 
@@ -76,7 +77,7 @@ def ranges(
 ) -> tuple[tuple[float, float], tuple[float, float]]:
     """Return the timeout ranges of followers and of candidates, in the unit of the arguments.
 
-    If `candidate` is None, candidates use the range of followers. With the timer `fixed`, followers
+    If `candidate` is None, candidates use the followers' range. With the `fixed` timer, followers
     always wait for the maximum, as in scenarios/presets/gist-2015.toml. Candidates that have their
     own range still draw from it.
     """

@@ -1,7 +1,7 @@
 """The types of a scenario's values, each with its limits and its description for error messages."""
 
 # Do not add `from __future__ import annotations`, because msgspec would then compile every
-# annotation at each start.
+# annotation each time the program starts.
 
 import re
 from functools import cached_property
@@ -142,7 +142,7 @@ def key_of(kind: Any, needed: bool) -> Key:
 
 
 def integer(value: Any) -> Any:
-    """Return 7 for 7.0, and any other value as it is."""
+    """Convert a whole float such as 7.0 to an int, and return any other value unchanged."""
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
@@ -184,7 +184,7 @@ def convert(shape: Key, value: object, at: Origin) -> Any:
 
 
 def _prepared(key: str, shape: Key, value: object) -> object:
-    """Expand the shorthands for ranges and ids, which msgspec does not know."""
+    """Expand the shorthands for ranges and ids, which msgspec does not understand."""
     if isinstance(value, bool):
         return value
     if isinstance(value, int | float) and shape.is_range:

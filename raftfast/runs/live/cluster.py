@@ -85,7 +85,7 @@ _CAMPAIGN_REASONS = {
     Role.CANDIDATE: "timed out without enough votes",
     Role.PRE_CANDIDATE: "pre-vote won",
 }
-"""The reason to log when a server starts a campaign, by the server's previous role."""
+"""The reason that is logged when a server starts a campaign, keyed by its previous role."""
 
 _COSTS = ("process_ms", "persist_ms", "persist")
 
@@ -102,12 +102,12 @@ def live(
     """Run the scenario's servers on the real clock, and log one line for each event.
 
     Each running server is a `raftfast.runs.live.machine.Raft` with the scenario's timeouts, timer,
-    pre-vote, quorum and log. Messages pass through a queue in this process, with the latency, loss
-    and duplicates of the scenario's network. If `scenario.kind` is "leader-crash", the crashed
-    leader restarts in the same way as a killed leader.
+    pre-vote, quorum and log. Messages pass through an in-process queue, which delays, drops and
+    duplicates them as the scenario's network would. If `scenario.kind` is "leader-crash", the
+    crashed leader restarts in the same way as a killed leader.
 
     With `timeouts.polled_by = "loop"`, a single loop checks all timers once per pass, as in the
-    program that the preset gist-2015 describes.
+    program modelled by the gist-2015 preset.
 
     Args:
         scenario: The scenario to run. Its `trials`, `seed` and [stop] have no effect.
@@ -122,11 +122,11 @@ def live(
         engine: "compiled" or "python". None selects the compiled engine if it is available.
 
     Returns:
-        A dict of totals. "elections" counts the elections that were won, and "leaders" lists [term,
-        server] for each. "kills" counts the killed leaders, excluding the initial crash of
-        "leader-crash". "heartbeats_followed" counts the append requests that followers accepted.
-        "violations" counts additional leaders in one term, which a quorum below a majority allows.
-        "duration_s" is the elapsed time.
+        A dict of totals. "elections" counts the elections that were won, and "leaders" lists the
+        [term, server] pair for each of them. "kills" counts the killed leaders, excluding the
+        initial crash of "leader-crash". "heartbeats_followed" counts the append requests that
+        followers accepted. "violations" counts extra leaders in the same term, which can occur if
+        the quorum is less than a majority. "duration_s" is the elapsed time.
 
     Raises:
         InputError: An argument is invalid, or the scenario uses ticks, clock drift, processing or
@@ -222,7 +222,7 @@ class _Server:
             leader.
         reported: The part of `followed` that has already been logged.
         following: The term and the leader that the server follows.
-        requests: The requests of the current campaign that may have to be repeated, by receiver.
+        requests: The current campaign's requests that may need resending, keyed by receiver.
     """
 
     id: int
@@ -433,7 +433,7 @@ class _Cluster:
     # Timers and messages.
 
     def expire(self, server: _Server, now: int) -> None:
-        """Handle the timer of a server."""
+        """Act on a server's timer if it has expired."""
         raft = server.raft
         assert raft is not None
         before = (raft.role, raft.term)
@@ -521,7 +521,7 @@ class _Cluster:
                 self.restart(other, other.starts, now)
 
     def follow(self, server: _Server, leader: int, term: int) -> None:
-        """Count a heartbeat that a server accepted, and log when it follows a new leader."""
+        """Count a heartbeat that a server accepted, and log a line if the leader is new to it."""
         self.followed += 1
         if self.servers[leader].leads(term):
             self.servers[leader].followed += 1
@@ -530,7 +530,7 @@ class _Cluster:
             self.log(server, f"follows leader {leader}, term {term}")
 
     def report(self, server: _Server, term: int, now: int) -> None:
-        """Log once a second how many heartbeats of a leader were accepted."""
+        """Log how many of a leader's heartbeats were accepted, and repeat this every second."""
         if server.leads(term):
             fresh = server.followed - server.reported
             server.reported = server.followed

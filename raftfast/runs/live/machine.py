@@ -1,4 +1,4 @@
-"""The state machine of Raft's leader election, for use without the simulator.
+"""Raft's leader-election state machine, for use without the simulator.
 
 It implements leader election as described in the Raft paper (Ongaro and Ousterhout, "In Search of
 an Understandable Consensus Algorithm", 2014), with the same code as the simulator. It has no clock
@@ -58,7 +58,7 @@ _TIMER_EVENTS = (
     | constants.ON_HEARTBEAT_SENT
     | constants.ON_TIMER_EXPIRED
 )
-"""The timer events that `Raft` handles. Other events need options that `Raft` does not offer."""
+"""The timer events that `Raft` handles. The rest require options that it does not offer."""
 
 
 class Role(IntEnum):
@@ -68,7 +68,7 @@ class Role(IntEnum):
         FOLLOWER: The server responds to leaders and candidates.
         PRE_CANDIDATE: The server is waiting for pre-votes.
         CANDIDATE: The server is waiting for votes.
-        LEADER: The server has won the election of its term.
+        LEADER: The server has won the election for its current term.
 
     Example:
         >>> Raft(server=0, nodes=3).role is Role.FOLLOWER
@@ -112,21 +112,21 @@ class Raft:
     Args:
         server: The id of this server, from 0 to `nodes` - 1.
         nodes: The number of servers in the cluster.
-        election_ms: The timeout of a follower in ms, as one number or as a range [low, high) to
+        election_ms: A follower's timeout in ms, as a single number or as a range [low, high) to
             draw from. Random timeouts make split votes rare (Raft paper, section 5.2).
-        candidate_ms: The timeout of a candidate that waits for votes, in the same form. None means
+        candidate_ms: How long a candidate waits for votes, in the same form. None means
             the same timeout as for a follower.
-        first_ms: The first timeout after the start, in the same form. None means `election_ms`.
-        heartbeat_ms: The interval between the heartbeats of a leader.
+        first_ms: The first timeout after start-up, in the same form. None means `election_ms`.
+        heartbeat_ms: The interval between a leader's heartbeats.
         pre_vote: Whether the server asks if it could win before it starts a campaign (Ongaro's
             dissertation, section 9.6).
-        timer: When the server draws a new timeout. With "redraw", every contact with a leader and
-            every granted vote draws a new timeout. With "keep" (as in etcd), these events restart
-            the timer with the same timeout, and only a new term or role draws a new timeout. With
+        timer: When the server draws a new timeout. With "redraw", it does so whenever it hears from
+            a leader or grants a vote. With "keep" (as in etcd), these events restart the timer with
+            the same timeout, and a new timeout is drawn only when the term or role changes. With
             "fixed", followers always wait for the upper end of `election_ms`. With "boot", the
-            server draws only once, at its start.
-        step_down_timer: Whether the timer of a candidate that sees a higher term continues ("keep")
-            or restarts with a new timeout ("redraw").
+            server draws a timeout only once, at start-up.
+        step_down_timer: What happens to a candidate's timer when the candidate sees a higher term.
+            The timer either continues ("keep") or restarts with a new timeout ("redraw").
         quorum: The number of votes needed to win, including the candidate's own vote. None means a
             majority. A smaller quorum is unsafe.
         log: How up to date the log is. Use its length, or any number that orders logs as section
@@ -134,8 +134,8 @@ class Raft:
         term: The persisted term of a server that restarts, or 0 for a new server.
         voted_for: The persisted vote of a server that restarts, or None for a new server.
         seed: The random seed, from 0 to 2**64 - 1. Servers with the same seed still draw different
-            timeouts, so a cluster can share a seed. A restarted server repeats its timeouts unless
-            it gets a new seed.
+            timeouts, so a cluster can share a seed. A restarted server draws the same timeouts
+            again unless it is given a new seed.
         now_ns: The start time. The server starts as a follower that has just heard from a leader.
             Any clock can be used. If the clock goes backwards, the server's time stands still.
         engine: "compiled" or "python". None selects the compiled engine if it is available.
@@ -257,8 +257,8 @@ class Raft:
     def votes(self) -> int:
         """The number of votes that the server has received, including its own vote.
 
-        A pre-candidate counts pre-votes, and a follower has 0 votes. A leader keeps the count with
-        which it was elected.
+        A pre-candidate counts pre-votes, and a follower has 0 votes. For a leader, the count stays
+        as it was when the leader was elected.
         """
         return 0 if self._role == Role.FOLLOWER else int(self._raft.votes_granted[self._server])
 
@@ -304,7 +304,8 @@ class Raft:
 
         A candidate begins the next term and votes for itself (Raft paper, section 5.2). With
         `pre_vote`, the server first asks for pre-votes without leaving its current term. If its own
-        vote is a quorum, it becomes leader at once. A call before `deadline_ns` has no effect.
+        vote is enough for a quorum, it becomes leader at once. A call before `deadline_ns` has no
+        effect.
 
         Args:
             now_ns: The current time, as for `receive`.
@@ -321,9 +322,9 @@ class Raft:
     def on_vote_request(self, message: VoteRequest, now_ns: int) -> Ready:
         """Respond to a candidate's request for a vote.
 
-        The server first adopts the request's term if that is higher (Raft paper, section 5.1). It
-        grants its vote if the request is for its current term, it has not voted for another
-        candidate in that term, and the candidate's log is at least as up to date as its own
+        If the request has a higher term, the server first adopts that term (Raft paper, section
+        5.1). It grants its vote if the request is for its current term, it has not voted for
+        another candidate in that term, and the candidate's log is at least as up to date as its own
         (sections 5.2 and 5.4.1). Granting a vote restarts the timer (figure 2, rules for
         followers).
 
@@ -363,9 +364,10 @@ class Raft:
     def on_append_request(self, message: AppendRequest, now_ns: int) -> Ready:
         """Follow a leader of the current or a higher term, and reject a leader of an older term.
 
-        A candidate also becomes a follower of the leader of its own term (Raft paper, section 5.2).
-        Following a leader restarts the timer. A leader of an older term receives this server's term
-        in the response (section 5.1). A leader never follows another leader of the same term.
+        A candidate also steps down if it hears from a leader in its own term (Raft paper, section
+        5.2). Following a leader restarts the timer. A leader of an older term receives this
+        server's term in the response (section 5.1). A leader never follows another leader of the
+        same term.
 
         Args:
             message: The incoming message.
@@ -399,7 +401,7 @@ class Raft:
         return self._handle(message, AppendResponse, now_ns)
 
     def on_pre_vote_request(self, message: PreVoteRequest, now_ns: int) -> Ready:
-        """Respond whether this server would vote for the sender, without changing any state.
+        """Tell the sender whether this server would vote for it, without changing any state.
 
         The server grants the pre-vote if the proposed term is higher than its own, the sender's log
         is at least as up to date as its own, and it has not heard from a leader within the minimum
@@ -441,7 +443,7 @@ class Raft:
     # Common to all handlers.
 
     def _handle(self, message: Message, kind: type[Message], now_ns: int) -> Ready:
-        """Check a message before its handler changes anything, and call the handler."""
+        """Validate a message before any state changes, and then call its handler."""
         check(message, kind, self._server, self._nodes)
         now_ns = self._advance(now_ns)
         self._raft.step(self._server, to_packet(message, kind), message.term, now_ns)

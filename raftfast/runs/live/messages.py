@@ -1,4 +1,4 @@
-"""The messages of leader election, and the validation of values that callers pass in."""
+"""Leader-election messages, and functions that validate the values passed in by callers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ...core import constants
 from ...core.primitives.functions import kind_of, make_packet, payload_of, sender_of
 
 COUNT_MAX = constants.TRANSFER_FLAG - 1
-"""The largest term and log length. The engine stores each in 64 bits together with server ids."""
+"""The largest term and log length. The engine packs each into 64 bits along with server ids."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +96,7 @@ class AppendResponse(Message):
 
 @dataclass(frozen=True, slots=True)
 class PreVoteRequest(Message):
-    """A request that asks whether the sender would get a vote in `term`.
+    """A message that asks whether the sender would get a vote in `term`.
 
     The sender has not entered that term yet.
 

@@ -17,9 +17,9 @@ class Answer:
     """What happened to a candidate's request to one voter, as far as the trace shows.
 
     Attributes:
-        state: The request was "sent", "lost" in transit, sent to a server that is "down", or
-            "received". After that, the voter may have "ignored" the request, or "granted" or
-            "refused" the vote. "answer lost" means that the response was lost.
+        state: How far the request got. Initially this is "sent", "lost" (in transit), "down" (the
+            voter was down) or "received". It may then become "ignored", "granted" or "refused",
+            depending on what the voter did. "answer lost" means that the response was lost.
         reason: Why the voter refused or ignored the request, or "" if that is unknown.
         counted: Whether the response has reached the candidate.
     """
@@ -40,7 +40,7 @@ class Campaign:
         end: How the campaign ended, or "" if the trial ended first. "won" means that a quorum
             agreed. "repeated" means that the timer expired or the server was asked to campaign
             again. "crashed" means that the server crashed, and "overtaken" that it saw a higher
-            term. "stopped" means that it lost, or followed the leader of its own term.
+            term. "stopped" means that it lost, or began to follow a leader in the same term.
         overtaken_by: The higher term that ended the campaign, if any.
     """
 
@@ -101,7 +101,7 @@ class _TracedServer:
         return ""
 
     def protection(self, is_pre: bool) -> str:
-        """Return why the server protects a leader from elections, or "" if it does not."""
+        """Return why the server would refuse votes to protect a leader, or "" if it would not."""
         if self.role == "leader":
             return "leading"
         # A server can refuse a pre-vote even if the last leader it heard from had an older term.
@@ -207,7 +207,7 @@ class _CampaignReader:
         self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer
     ) -> None:
         assert event.peer is not None and event.term is not None
-        if campaign is None or event.term < campaign.term:  # TCP can repeat old requests.
+        if campaign is None or event.term < campaign.term:  # TCP can resend old requests.
             return
         campaign.term = event.term  # With priorities, the term can rise by more than 1.
         answer = campaign.answers.setdefault(event.peer, Answer())
@@ -235,7 +235,7 @@ class _CampaignReader:
         request = server.asked.get((event.peer, is_pre))
         if request is None:
             return
-        # Only a voter that protects a leader does not adopt a higher term.
+        # A voter adopts a higher term unless it is protecting a leader.
         protects = not is_pre and event.term < request.term
         if protects and self.protocol.refusals == "silent":
             return  # It is the answer to an earlier request.
@@ -269,7 +269,7 @@ class _CampaignReader:
             answer.counted = True
 
     def _will_answer(self, server: _TracedServer) -> None:
-        """Record that `server` did not ignore the current request, because its state changed.
+        """Mark the current request as not ignored, since it changed the server's state.
 
         The server responds once the change has been written to disk.
         """

@@ -1,4 +1,4 @@
-"""The events of a traced trial, made from the rows of `core/measurement/trace_buffer.py`."""
+"""The events of a traced trial, built from the rows of `core/measurement/trace_buffer.py`."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ _ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
 
 @dataclass(frozen=True)
 class TraceEvent:
-    """One event at a server or on links. Fields that do not apply to the event are None.
+    """One server event or link event. Fields that do not apply to the event are None.
 
     The fields are the columns of `trace --format csv`. Add new fields at the end, because programs
     read the columns by position.
@@ -73,7 +73,8 @@ class TraceEvent:
             resume. Link faults are partition, heal, block, unblock, slow, isolate, partition end,
             block end, slow end and isolate end.
         term: The term of the message or of the server.
-        peer: The other server of a message, the candidate of a vote, or the receiver on a link.
+        peer: The server at the other end of a message, the candidate that received a vote, or the
+            receiver on a link.
         message: The kind of message, such as "vote request".
         role: The server's new role or, for a timeout, its current role.
         before: The server's previous role.
@@ -84,8 +85,8 @@ class TraceEvent:
         written_ms: The time at which a slow write finishes.
         groups: The servers on each side of a partition.
         add_ms: The extra latency of a slow link.
-        longer_log: For a received vote request or pre-vote request, whether the log of `server` is
-            longer than the candidate's log.
+        longer_log: For a received vote request or pre-vote request, whether the receiver's log is
+            longer than the candidate's.
     """
 
     at_ms: float
@@ -110,7 +111,7 @@ class TraceEvent:
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
 
     def place(self) -> str:
-        """Return the server of the event, such as "S1", or "" for a link fault."""
+        """Return the event's server, such as "S1", or "" for a link fault."""
         return "" if self.is_link_fault else f"S{self.server}"
 
     @property

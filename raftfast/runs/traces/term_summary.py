@@ -48,7 +48,7 @@ class Term:
 
     @property
     def is_split(self) -> bool:
-        """Whether no candidate won, although several candidates together received a quorum."""
+        """Whether no candidate won even though the candidates' votes add up to a quorum."""
         votes = sum(len(campaign.votes) for campaign in self.campaigns)
         return self.winner is None and len(self.campaigns) > 1 and votes >= self.needed
 
@@ -68,7 +68,7 @@ class Term:
         return "split vote" if self.is_split else "no majority"
 
     def words(self) -> str:
-        """Describe the candidates of the term, their votes, and who won or why nobody did."""
+        """Describe the term's candidates, their votes, and who won or why nobody did."""
         return "; ".join([*self._election(), *self._failed_pre_campaigns()])
 
     def to_dict(self) -> dict[str, Any]:
@@ -238,7 +238,7 @@ def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
 
 
 def caption(term: Term) -> str:
-    """Return the caption of a term in a plot, with the vote counts and why votes are missing."""
+    """Return a term's plot caption, with the vote counts and the reasons for missing votes."""
     if term.winner is not None:
         result = f"S{term.winner.server} wins with {counted(len(term.winner.votes), 'vote')}"
         first = _first_campaign([term])
@@ -301,7 +301,7 @@ def _in_vain(campaign: Campaign) -> str:
 
 
 def _terms(numbers: Sequence[str]) -> str:
-    """Format term numbers as in "terms 2, 3 and 4", or just count them if there are over five."""
+    """Format term numbers as in "terms 2, 3 and 4", or give a count if there are more than five."""
     if len(numbers) == 1:
         return f"term {numbers[0]}"
     return f"{len(numbers)} terms" if len(numbers) > 5 else f"terms {joined(numbers)}"

@@ -1,4 +1,4 @@
-"""Converts a trace to the bars, arrows and captions that the plot of an election shows."""
+"""Converts a trace to the bars, arrows and captions shown in an election plot."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class Caption:
 
 @dataclass(frozen=True)
 class Timeline:
-    """The contents of the plot of a trial, whose longest election is from `from_ms` to `to_ms`.
+    """The contents of a trial's plot. The longest election runs from `from_ms` to `to_ms`.
 
     `finding` explains how long that election took, and why.
     """
@@ -194,7 +194,7 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
 
 
 def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
-    """Yield the periods in which servers were paused, wrote slowly or were cut off."""
+    """Yield the periods in which servers were paused, cut off or busy with a slow write."""
     began: dict[tuple[int, str], float] = {}
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
         troubles = list(group)
@@ -309,7 +309,7 @@ class ServerState:
 def server_states(transcript: Transcript) -> Iterator[tuple[TraceEvent, list[ServerState]]]:
     """Yield each event with the states of all servers after it."""
     cluster = transcript.scenario.cluster
-    # By default, a leader from before the trial was elected in term 1.
+    # If the trial starts with a leader, assume by default that it was elected in term 1.
     term = int(any(event.broadcast_ms is not None for event in transcript.events[:1]))
     terms = enumerate(cluster.terms or [term] * cluster.nodes)
     states = [ServerState("down" if i in cluster.down else "follower", own) for i, own in terms]

@@ -28,7 +28,7 @@ class Transcript:
     Attributes:
         outcome: The trial's measurements. A missing value, such as the election_ms of a censored
             trial, is None.
-        slowest_of: The number of trials among which this trial was the slowest, or None if unknown.
+        slowest_of: The size of the run in which this trial was the slowest, or None if unknown.
     """
 
     scenario: Scenario
@@ -120,9 +120,9 @@ def trace(
 ) -> Transcript:
     """Run trial number `trial` (counted from 0) of a scenario again, and record its events.
 
-    The trial is identical to the trial that `run` simulates with the same seed. Raises InputError
-    if `trial` is negative or the seed is out of range, and RunError if the trial exceeds a limit of
-    the simulator.
+    The trial is exactly the same as the one that `run` simulates with the same seed. Raises
+    InputError if `trial` is negative or the seed is out of range, and RunError if the trial exceeds
+    a limit of the simulator.
     """
     if trial < 0:
         raise InputError(f"{trial}: must be 0 or more", key="--trial")

@@ -1,6 +1,6 @@
 """Computes the statistics of many samples at once, when every sample has censored trials.
 
-The results equal the results of `summary.summarise_censored` to the last bit. That function is too
+The results are bit-for-bit identical to those of `summary.summarise_censored`. That function is too
 slow for many small samples: one call takes as long as simulating five thousand elections.
 """
 
@@ -27,14 +27,14 @@ class Tallies(NamedTuple):
 
 
 def running_sum(amounts: Ints) -> Ints:
-    """Return the sum of the amounts before each position, followed by the sum of all."""
+    """Return the sum of the amounts before each position, followed by the grand total."""
     sums = np.zeros(amounts.size + 1, dtype=np.int64)
     np.cumsum(amounts, out=sums[1:])
     return sums
 
 
 class _Samples:
-    """Tallies with an index by sample. The entries of sample i are first[i] .. end[i] - 1."""
+    """Tallies indexed by sample. The entries of sample i are first[i] .. end[i] - 1."""
 
     def __init__(self, tallies: Tallies, count: int) -> None:
         self.samples, self.values, self.counts = tallies
@@ -46,11 +46,11 @@ class _Samples:
         self.minima, self.maxima = self.at(self.first), self.at(self.end - 1)
 
     def at(self, entries: Ints) -> Floats:
-        """Return the value of the given entry of each sample, or nan if the entry is outside it."""
+        """Return each sample's value at the given entry, or nan if the entry is out of range."""
         return self._padded[np.where((entries >= self.first) & (entries < self.end), entries, -1)]
 
     def first_where(self, holds: NDArray[np.bool_]) -> Floats:
-        """Return the smallest value of each sample for which a condition holds, or nan."""
+        """Return each sample's smallest value that meets a condition, or nan if there is none."""
         entries = np.append(np.flatnonzero(holds), self.values.size)
         return self.at(entries[entries.searchsorted(self.first)])
 
@@ -92,7 +92,7 @@ class _Curves:
             self.areas[same] += (survival * widths[entries]).sum(axis=1)
 
     def bounds(self) -> tuple[Floats, Floats]:
-        """Return the lower and the upper 95 % bounds of the curves (see `Survival.intervals`)."""
+        """Return the lower and upper 95 % bounds of the curves (see `Survival.intervals`)."""
         logs = np.log(self.survival)
         spread = np.exp(np.sqrt(self.variance) * (-Z / logs))
         has_ended = self.stays == 0
@@ -110,7 +110,7 @@ def statistics(
 ) -> tuple[Floats, Floats]:
     """Return a row of statistics for each sample, and the restricted mean of each sample.
 
-    The columns of a row are `uncensored.names(percentiles)`. Unknown statistics are nan.
+    The column names are given by `uncensored.names(percentiles)`. Unknown statistics are nan.
 
     Args:
         observed: The distinct values of the trials that ended.
@@ -130,7 +130,7 @@ def statistics(
         for share in percentiles.values()
     ]
     trials = seen.sizes + cut.sizes + at_limit
-    # If all censored trials are beyond the observed ones, the ranks of the values are known.
+    # The ranks of the observed values are known if all censored trials lie beyond them.
     overlaps = np.fmin(cut.minima, np.where(at_limit, limits, np.nan)) < seen.maxima
     bounds = curves.bounds()
     crossings = (bound <= 1 - PERCENTILES[name] for name in INTERVALS for bound in bounds)

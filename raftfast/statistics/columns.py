@@ -29,7 +29,7 @@ TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
 """The columns that hold times. Users see milliseconds, but the engine writes nanoseconds."""
 
 FINAL = ("detect_ms",)
-"""The columns whose value is exact even in a censored trial, instead of being a lower bound."""
+"""The columns whose value is exact even in a censored trial, rather than a lower bound."""
 
 FINAL_IF_LASTING = tuple(name for name in COLUMNS if name != "election_ms")
 """The columns whose values are exact if trials run for a fixed duration. In such a trial, only the
@@ -41,8 +41,8 @@ does not change all digests."""
 UNDIGESTED = COLUMNS[COLUMNS.index(_LAST_DIGESTED) + 1 :]
 
 BLOCK = 5000
-"""The number of trials in one block of a digest. The number is not a power of two, because the
-columns of a block would then compete for the same cache lines."""
+"""The number of trials in each block of a digest. A power of two is avoided because it would make a
+block's columns compete for the same cache lines."""
 
 CHUNK_MAX = 4 * BLOCK
 """The maximum number of trials that are stored or counted at once. With smaller chunks, threads
@@ -63,8 +63,7 @@ def event_size(name: str, outage_ms: float | None) -> float:
     """Return the amount that one rare event adds to a column.
 
     The amount is 1 for a count, `outage_ms` for a time without a working leader, and nan for other
-    columns. If `outage_ms` is None, the amount is always nan. `outage_ms` is None unless trials
-    have a fixed duration.
+    columns. If trials have no fixed duration, `outage_ms` is None and the amount is always nan.
     """
     if outage_ms is None or name == "leader":
         return math.nan
@@ -84,7 +83,7 @@ else:
 
 
 class _Memory:
-    """A thread-safe allocator that cuts small arrays out of a few large arrays.
+    """A thread-safe allocator that carves small arrays out of a few large arrays.
 
     numpy requests huge pages for large arrays, and huge pages are much faster to allocate and free.
     """
@@ -97,8 +96,7 @@ class _Memory:
         self._used = 0
 
     def copy(self, values: NDArray[np.int64], dtype: str) -> NDArray[np.integer]:
-        """Return a copy of `values` with another dtype, which must be wide enough for all
-        values."""
+        """Return a copy of `values` in another dtype, which must be wide enough to hold them."""
         import numpy as np
 
         size = values.size * np.dtype(dtype).itemsize
@@ -148,7 +146,7 @@ class Columns(_Arrays):
         """
         lows, highs = block.min(axis=1).tolist(), block.max(axis=1).tolist()
         packed: list[int | NDArray[np.integer]] = []
-        seen: dict[tuple[int, int], int] = {}  # The last column with each range of values.
+        seen: dict[tuple[int, int], int] = {}  # Maps each range to the last column that had it.
         for column, (low, high) in enumerate(zip(lows, highs, strict=True)):
             # Compare only times: they take the most memory, and two time columns with the same
             # range are probably equal.
@@ -176,7 +174,7 @@ class Columns(_Arrays):
         """Return the trials up to the first missing trial.
 
         Returns:
-            A new mapping with consecutive trials from trial 0 on.
+            A new mapping with consecutive trials, starting at trial 0.
         """
         whole = Columns()
         first = 0
@@ -215,7 +213,7 @@ class Columns(_Arrays):
         """Return a hash of the measurements of all trials.
 
         Returns:
-            A SHA-256 in hexadecimal. It does not depend on how the trials were divided into chunks.
+            A hexadecimal SHA-256 hash, which does not depend on how the trials were chunked.
         """
         blocks = (block_digest(weighted_sums(block)) for block in self.blocks())
         return digest_of(self.trials, blocks)
@@ -224,8 +222,8 @@ class Columns(_Arrays):
         """Yield all trials in order, with the values that the engine wrote.
 
         Yields:
-            Arrays with one row for each measurement and one column for each of `BLOCK` trials. The
-                last array may have fewer trials.
+            Arrays with one row per measurement and one column per trial. Each array holds `BLOCK`
+                trials, except that the last may hold fewer.
         """
         trials = self.trials
         for start in range(0, trials, BLOCK):
@@ -239,7 +237,7 @@ class Columns(_Arrays):
         Args:
             start: The number of the first trial.
             end: The number of the last trial, plus one.
-            buffer: A flat array whose memory the result uses. By default, new memory is allocated.
+            buffer: A flat array in which to store the result. By default, new memory is allocated.
 
         Returns:
             An array with one row for each measurement and one column for each trial.
@@ -278,8 +276,8 @@ class Columns(_Arrays):
     ) -> Iterator[tuple[slice, slice, list[int | NDArray[np.integer]]]]:
         """Yield each chunk that overlaps the trials start .. end - 1.
 
-        Each item consists of the overlap as a slice of that range, the overlap as a slice of the
-        chunk, and the chunk's columns.
+        Each item holds two slices and the chunk's columns. The first slice locates the overlap in
+        the requested range, and the second locates it in the chunk.
         """
         if len(self._firsts) != len(self._chunks):
             self._firsts = sorted(self._chunks)
@@ -338,13 +336,13 @@ def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
 
 
 def block_digest(sums: NDArray[np.uint64]) -> bytes:
-    """Return the SHA-256 of a block of trials, computed from their `weighted_sums`.
+    """Return the SHA-256 hash of a block of trials, computed from their `weighted_sums`.
 
     If the sums cover several blocks, the hashes of the blocks are concatenated.
 
-    Before hashing, the sums of every four trials are folded into one little-endian number of eight
-    bytes. That number is a polynomial in `TRIAL_WEIGHT`, modulo 2**64, with the four sums as its
-    coefficients. The first sum is the constant term, and missing sums are 0.
+    Before hashing, each group of four sums is folded into one eight-byte little-endian number. That
+    number is a polynomial in `TRIAL_WEIGHT`, modulo 2**64, with the four sums as its coefficients.
+    The first sum is the constant term, and missing sums are 0.
 
     Two blocks that differ in a single value always have different digests. Blocks with more
     differences have the same digest with a probability of 2**-64.
@@ -378,20 +376,19 @@ def _powers() -> NDArray[np.uint64]:
 
 
 def _weight(name: str) -> int:
-    """Return the first eight bytes of the SHA-256 of a name, little-endian, with the lowest bit
-    set."""
+    """Return the first 8 bytes of a name's SHA-256 hash, little-endian, with the lowest bit set."""
     return int.from_bytes(hashlib.sha256(name.encode()).digest()[:8], "little") | 1
 
 
 TRIAL_WEIGHT = _weight("trial")
-"""The variable of the polynomials in `block_digest`."""
+"""The value at which `block_digest` evaluates its polynomials."""
 
 
 def digest_of(trials: int, blocks: Iterable[bytes]) -> str:
     """Return the digest of a run, in hexadecimal.
 
-    The digest is the SHA-256 of the number of trials, written in decimal, followed by the digests
-    of the blocks. Block b starts at trial BLOCK * b.
+    The digest is a SHA-256 hash. Its input is the number of trials in decimal, followed by the
+    block digests. Block b starts at trial BLOCK * b.
     """
     sha = hashlib.sha256(str(trials).encode())
     for block in blocks:

@@ -51,4 +51,4 @@ CORRECTIONS: dict[str, Callable[[Sequence[float]], list[float]]] = {
     "bh": benjamini_hochberg,
     "none": list,
 }
-"""The correction functions, by the name with which a user selects them."""
+"""The correction functions, keyed by their user-facing names."""

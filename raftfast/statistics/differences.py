@@ -22,7 +22,7 @@ from .summary import wilson
 Ends = tuple[float | None, float | None]
 
 UNKNOWN: Ends = (None, None)
-"""An interval of which neither end is known."""
+"""An interval with both ends unknown."""
 
 ALPHA = 0.05
 """The default probability that an interval misses the true value."""
@@ -35,9 +35,9 @@ def z_of(alpha: float) -> float:
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """A statistic of two samples, and how its two values differ.
+    """The value of a statistic in each of two samples, and the difference between them.
 
-    Unknown values are None. A single end of an interval can be None, too.
+    Unknown values are None. Either end of an interval can also be None.
 
     Attributes:
         reference: The statistic of the reference sample.
@@ -47,7 +47,7 @@ class Difference:
         p: The two-sided p-value.
         ratio: `value` divided by `reference`, or None if `reference` is 0.
         ratio_ci95: The confidence interval of the ratio, at the same level.
-        testable: False if no trial differs, so that no test could have found a difference.
+        testable: False if no trial differs, in which case no test could have found a difference.
     """
 
     reference: float | None
@@ -87,7 +87,7 @@ def unchanged(number: float | None) -> Difference:
 
 
 _STEPS = 42
-"""The number of bisection steps. This many steps leave a relative error of 1e-11."""
+"""The number of bisection steps. It is enough for a relative error of 1e-11."""
 
 
 def rate_difference(
@@ -97,8 +97,8 @@ def rate_difference(
 
     Paired samples use Tango's score interval (Statist. Med. 17 (1998) 891-908), which corresponds
     to McNemar's test without continuity correction. Unpaired samples use Newcombe's interval, which
-    combines two Wilson intervals (Statist. Med. 17 (1998) 873-890, method 10). Their p-value is the
-    level at which that interval just reaches zero.
+    combines two Wilson intervals (Statist. Med. 17 (1998) 873-890, method 10). The unpaired p-value
+    is the level at which that interval just reaches zero.
 
     Both intervals have a positive width even if the event never occurred. The ratio has no
     interval.
@@ -125,7 +125,7 @@ def _unpaired_rates(
 
 
 def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Difference:
-    """Test whether (ups - downs) / trials differs from 0, with the interval of `tango`.
+    """Test whether (ups - downs) / trials differs from 0, using Tango's interval (see `tango`).
 
     `ups` and `downs` count the pairs of trials in which the value rose or fell.
     """

@@ -1,8 +1,8 @@
 """Estimates how a metric depends on each of several settings, from one value per combination.
 
 The points of a sweep usually share their random numbers, so many points may err in the same
-direction. Averaging over points is therefore not assumed to reduce the standard error, so that the
-error is never underestimated.
+direction. To avoid underestimating the standard error, this module does not assume that averaging
+over points reduces it.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Ends, z_of
 
 VALUES_MAX = 1000
-"""The maximum number of values of a setting in a grid with gaps. With more values, estimating the
-effect of the setting would take too long."""
+"""The maximum number of values that a setting may take in a grid with gaps. With more values,
+estimating the effect of the setting would take too long."""
 
 _RANK = 1e-9
 _KNOTS_MAX = 5
@@ -45,7 +45,7 @@ class Levels:
     model: Floats | None = None
 
     def spread(self, tests: int = 1) -> tuple[int, int, float, Ends]:
-        """Return the indices of the lowest and highest level, their difference, and its interval.
+        """Return the indices of the lowest and highest levels, their difference, and its interval.
 
         The interval is valid for the largest true difference, even though the two levels were
         chosen from the data. `tests` is the number of spreads whose intervals must hold
@@ -115,8 +115,8 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     own = inverse @ (filled - there * common).sum(axis=1)
     counts = there.sum(axis=1)
     means[has_value] = own + (filled.sum() - own @ counts) / counts.sum()
-    # Compute the variance of each difference between two levels, relative to the variance of a
-    # single value.
+    # Compute the variance of the difference between each pair of levels, relative to the variance
+    # of a single value.
     variances = np.add.outer(inverse.diagonal(), inverse.diagonal()) - 2 * inverse
     detours = np.ones((means.size, means.size))
     detours[np.ix_(has_value, has_value)] = np.maximum(1.0, counts.mean() * variances / 2)
@@ -157,19 +157,19 @@ def knots_of(numbers: Floats, settings: int) -> Floats:
 def levels_of_scattered(
     values: Floats, errors: Floats, settings: Sequence[tuple[Floats, Floats]]
 ) -> list[Levels | None]:
-    """Return the mean at the knots of each setting, when several settings vary at once.
+    """Return the mean at each setting's knots, for points where several settings vary at once.
 
-    This is the case in a random sample. The model assumes that the effects of the settings add up,
+    Such points arise in a random sample. The model assumes that the effects of the settings add up,
     and that each effect is linear between its knots. Variation that the model does not explain
     widens the intervals.
 
     Args:
         values: The metric at each point.
         errors: The standard error of each value.
-        settings: For each setting, its value at each point, and its knots.
+        settings: One pair per setting, holding its values at the points and its knots.
 
     Returns:
-        The levels of each setting, or None for a setting that the other settings determine. All
+        The levels of each setting, or None for a setting that is determined by the others. All
             entries are None if there are too few points.
     """
     bases, design = _design(settings)
@@ -228,14 +228,15 @@ def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Fl
 
 
 def _is_independent(design: Floats, own: NDArray[np.intp]) -> bool:
-    """Return whether the columns `own` are independent enough of the other columns.
+    """Return whether the columns listed in `own` are sufficiently independent of the others.
 
-    The other columns must leave enough variance unexplained in every linear combination of `own`.
+    Every linear combination of these columns must have enough variance that the others cannot
+    explain.
     """
     others = np.delete(design, own, axis=1)
     mine = design[:, own] - design[:, own].mean(axis=0)
     rest = mine - others @ np.linalg.lstsq(others, mine, rcond=None)[0]
-    # Change to coordinates in which the columns `own` are uncorrelated.
+    # Change to coordinates in which the columns in `own` are uncorrelated.
     sizes, axes = np.linalg.eigh(mine.T @ mine)
     if not own.size or sizes[0] <= _RANK * sizes[-1]:
         return False

@@ -1,7 +1,7 @@
 """Computes quantiles of Student's t and ranks of order statistics, for 95 % confidence intervals.
 
-This module avoids scipy because `raftfast run` needs it, and importing scipy takes longer than a
-short run.
+This module is part of every `raftfast run`, so it avoids scipy, which takes longer to import than a
+short run takes to finish.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import math
 import numpy as np
 
 PERCENTILES = {"p10": 0.10, "p50": 0.50, "p90": 0.90, "p95": 0.95, "p99": 0.99, "p99.9": 0.999}
-"""The quantiles of every metric, by their names in the output."""
+"""The quantiles reported for every metric, keyed by their names in the output."""
 
 INTERVALS = ("p50", "p99", "p99.9")
 """The quantiles that have a confidence interval."""
@@ -33,8 +33,8 @@ interval is narrowed."""
 def t_quantile(df: int) -> float:
     """Return the .975 quantile of Student's t with `df` >= 1 degrees of freedom.
 
-    Small `df` use a table, and the others an expansion in 1/df (Abramowitz and Stegun 26.7.5). The
-    error is below 3e-5.
+    The result comes from a table if `df` is small, and otherwise from an expansion in 1/df
+    (Abramowitz and Stegun 26.7.5). The error is below 3e-5.
     """
     if df <= len(T_SMALL):
         return T_SMALL[df - 1]
@@ -64,8 +64,8 @@ def quantile_ranks(size: int, share: float) -> tuple[int | None, int | None]:
     An end is None if the sample is too small to determine it. The lower end is never above numpy's
     estimate of the quantile.
     """
-    # Ignore ranks beyond ten standard deviations, whose binomial probabilities are too small to
-    # affect a double.
+    # Ignore ranks more than ten standard deviations away. Their binomial probabilities are
+    # negligible in double precision.
     centre, reach = size * share, 10 * math.sqrt(size * share * (1 - share)) + 40
     first, last = max(0, math.floor(centre - reach)), min(size, math.ceil(centre + reach))
     hits = np.arange(first + 1, last + 1)

@@ -24,7 +24,7 @@ from .differences import (
 )
 
 _ROUNDING = 1e-14
-"""The fraction of the means below which a standard error is treated as a rounding error."""
+"""A standard error smaller than this fraction of the means is treated as rounding error."""
 
 
 def mean_difference(
@@ -34,8 +34,8 @@ def mean_difference(
 
     Both samples must be finite and non-empty, and paired samples must have the same size. Paired
     samples use Student's t on the differences within each pair. Unpaired samples use Welch's t
-    (Biometrika 34 (1947) 28-35). The ratio gets Fieller's interval with the same quantile of t (J.
-    R. Statist. Soc. B 16 (1954) 175-185). That interval is unknown if the reference's mean could be
+    (Biometrika 34 (1947) 28-35). The ratio uses Fieller's interval with the same t quantile (J.
+    R. Statist. Soc. B 16 (1954) 175-185). That interval is unknown if the reference mean could be
     0.
 
     If the difference is the same in every trial, Student's t would report certainty even for two
@@ -94,8 +94,7 @@ def _welch(*samples: Floats) -> tuple[list[float], float]:
 
 
 def _student(difference: float, error: float, df: float, alpha: float) -> tuple[float, float]:
-    """Return the two-sided p of Student's t, and the quantile of t for an interval of level 1 -
-    alpha."""
+    """Return the two-sided p-value of Student's t, and the t quantile for a 1 - alpha interval."""
     from scipy import special
 
     reach = float(special.stdtrit(df, 1 - alpha / 2))
@@ -130,7 +129,7 @@ def restricted_mean_difference(
     replacing each censored trial by the mean of the observed trials. The second part is the
     proportion of censored trials, multiplied by the distance from that mean to the limit.
 
-    The first part gets Student's interval, and the second part Tango's or Newcombe's interval. The
+    The first part uses Student's interval, and the second uses Tango's or Newcombe's interval. The
     MOVER method combines the two intervals, allowing for the correlation of the parts (Zou,
     Psychol. Methods 12 (2007) 399-413). The p-value is the level at which the combined interval
     just reaches zero. The ratio has no interval.
@@ -169,7 +168,7 @@ def restricted_mean_difference(
 def _shares_apart(
     cut: list[NDArray[np.bool_]], *, paired: bool
 ) -> Callable[[float], tuple[float, float]]:
-    """Return a function that gives the interval for the difference of the censored proportions.
+    """Return a function that gives the interval for the difference in censoring rates.
 
     The function takes the half-width of the interval in standard errors.
     """
@@ -202,10 +201,10 @@ def superiority(
 
     Ties count as one half. Values may be inf, and two infinite values tie.
 
-    For paired samples, the estimate is a proportion of the trials, with the interval and test of
-    `balance`. For unpaired samples, it is the Mann-Whitney U divided by the number of pairs. Its
-    variance is then Brunner and Munzel's, which allows the samples to have different spreads (Biom.
-    J. 42 (2000) 17-25; in R: lawstat::brunner.munzel.test).
+    For paired samples, the estimate is a proportion of the trials, and `balance` provides the
+    interval and the test. For unpaired samples, it is the Mann-Whitney U divided by the number of
+    pairs. The variance then comes from Brunner and Munzel's method, which allows the samples to
+    have different spreads (Biom. J. 42 (2000) 17-25; in R: lawstat::brunner.munzel.test).
     """
     if paired:
         ups, downs = int(np.sum(other < reference)), int(np.sum(other > reference))
@@ -241,12 +240,12 @@ def log_rank(
 ) -> Difference:
     """Return the hazard ratio, other / reference, and test it against 1 with the log-rank test.
 
-    A ratio above 1 means that the trials of the other side end sooner. The ratio is Peto's estimate
+    A ratio above 1 means that the trials in `other` end sooner. The ratio is Peto's estimate
     exp((O - E) / V), which is accurate for ratios near 1 (Peto et al., Br. J. Cancer 35 (1977)
     1-39). If no trial ended, the ratio is None and p is 1.
 
     `reference` and `other` hold the time at which each trial ended or was censored, and `ended` and
-    `other_ended` mark the trials that ended. A censored trial is still at risk at the time at which
+    `other_ended` mark the trials that ended. A censored trial still counts as at risk at the moment
     it is censored.
 
     Unpaired samples use the hypergeometric variance V (in R: survival::survdiff). Paired samples
@@ -291,8 +290,8 @@ def _at_risk(place: NDArray[np.intp], moments: int) -> NDArray[np.int64]:
 def _parts(place: NDArray[np.intp], ended: Bools, weight: Floats, hazard: Floats) -> Floats:
     """Return each trial's contribution to the log-rank statistic.
 
-    The contribution is the trial's weight, or 0 if the trial was censored, minus the weight that is
-    expected up to the trial's time.
+    The contribution is the observed weight minus the weight expected up to the trial's time. The
+    observed weight of a censored trial is 0.
     """
     expected = np.cumsum(weight * hazard)
     return np.asarray(np.where(ended, weight[place], 0.0) - expected[place])

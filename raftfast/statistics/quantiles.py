@@ -3,7 +3,7 @@
 The number of values below a true quantile is binomially distributed. This gives each sample a
 confidence distribution for its quantile, which maps every standard normal score to a value. The
 interval of the difference covers the middle 95 % of the differences over all pairs of scores. The
-scores of a pair are correlated as strongly as the samples are (Xie and Singh, Int. Statist. Rev. 81
+two scores in a pair are as strongly correlated as the samples (Xie and Singh, Int. Statist. Rev. 81
 (2013) 3-39).
 
 The method needs no random numbers, and is valid for any distribution, including those with gaps,
@@ -45,15 +45,16 @@ _CUTS = np.linspace(-1.5, 1.5, 31)
 rank."""
 
 _DISCORDANT = 0.2
-"""A pseudocount that is added to the number of discordant pairs at each cut. Observing no
-discordant pair does not prove that the samples always agree."""
+"""A pseudocount that is added to the number of discordant pairs at each cut. The absence of
+discordant pairs does not prove that the samples always agree."""
 
 _CORRELATION_MAX = 1 - 1e-12
 
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """A sample's values, both in trial order and sorted. A trial censored at `limit` is inf."""
+    """A sample's values, both in trial order and sorted, with inf for trials censored at
+    `limit`."""
 
     by_trial: Floats
     ascending: Floats
@@ -76,7 +77,7 @@ class Sample:
         return int(np.searchsorted(self.ascending, np.inf))
 
     def quantile(self, share: float) -> float | None:
-        """Return the same estimate of a quantile as `summarise`, or None if it is beyond the limit.
+        """Estimate a quantile as `summarise` does, or return None if it is beyond the limit.
 
         Without censored trials, this is numpy's default quantile. Otherwise it is the Kaplan-Meier
         estimate: the smallest value with at least `share` of the trials at or below it.
@@ -142,13 +143,13 @@ def quantile_difference(
 def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
     """Return the interval that leaves out alpha / 2 of the weight on each side.
 
-    `lows` and `highs` hold the lower and the upper bound of the statistic at each pair of scores.
+    `lows` and `highs` hold the lower and upper bounds of the statistic at each pair of scores.
     An infinite end is returned as None.
     """
     ends = []
     up = lows.argsort()
-    # Sort only once if the bounds are equal, as they are in large samples. Sorting takes half of
-    # the time of a comparison.
+    # Sort only once if the bounds are equal, as they are in large samples. Sorting accounts for
+    # half the time needed to compare two samples.
     down = up[::-1] if np.array_equal(lows, highs) else (-highs).argsort()
     for values, order in ((lows, up), (highs, down)):
         index = int(np.searchsorted(_WEIGHTS[order].cumsum(), alpha / 2))
@@ -158,7 +159,7 @@ def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
 
 
 def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Floats, Floats]:
-    """Return the lower and the upper bound of the quantile at each normal score.
+    """Return the lower and upper bounds of the quantile at each normal score.
 
     The two differ only where the quantile may lie beyond all values of the sample.
     """
@@ -174,7 +175,7 @@ def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Fl
 
 @lru_cache(maxsize=64)
 def _rank_scores(size: int, share: float) -> tuple[int, Floats]:
-    """Return `first` and the normal scores of the order statistics from rank first + 1 on.
+    """Return an offset, `first`, and the normal scores of the ranks from first + 1 onwards.
 
     Score i corresponds to the probability that at most first + i of `size` values are below the
     quantile. Ranks whose probability is negligible in double precision are left out.
@@ -190,7 +191,7 @@ def _rank_scores(size: int, share: float) -> tuple[int, Floats]:
 
 
 def _correlation(reference: Sample, other: Sample, share: float) -> float:
-    """Return the correlation between the two samples in whether a trial is below the quantile.
+    """Return the correlation between the samples' indicators of being below the quantile.
 
     The correlation is averaged over several ranks around the quantile, because too few pairs are
     discordant at any single rank.

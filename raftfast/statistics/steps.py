@@ -1,6 +1,6 @@
 """Finds the change points at which a series of estimates moves to another level.
 
-The method is binary segmentation. A series is split where the means on both sides differ most,
+The method is binary segmentation. A series is split where the means on either side differ most,
 provided that the difference is significant after correcting for the number of possible splits. Each
 part is then searched in the same way.
 """
@@ -17,8 +17,8 @@ from .._util.array_types import Floats
 _RUNS_MIN = 6
 """The minimum number of runs from which the noise between runs can be estimated."""
 _OUTLYING = 5.0
-"""The multiple of the median difference above which a difference between consecutive runs is
-treated as a possible step instead of noise."""
+"""If consecutive runs differ by more than this multiple of the median difference, the change is
+treated as a possible step rather than as noise."""
 
 
 def with_noise(values: Floats, variances: Floats) -> tuple[Floats, float]:
@@ -47,8 +47,8 @@ def find_steps(
 ) -> list[int]:
     """Return the index of the first value after each step, including the `known` steps.
 
-    If the series has no steps, the probability of finding any is at most `alpha`. `degrees` is the
-    number of degrees of freedom of the variances.
+    If the series has no steps, the probability of finding any is at most `alpha`. `degrees` gives
+    the degrees of freedom of the variance estimates.
     """
     from scipy import special
 

@@ -32,7 +32,7 @@ RATES = {
 which the column exceeds the threshold."""
 
 LEVELS_MAX = 1 << 16
-"""The range below which a sample of integers is counted instead of sorted, which is faster."""
+"""A sample of integers with a smaller range than this is counted, which is faster than sorting."""
 
 SURVIVAL_SLACK = 1e-10
 """The tolerance for rounding errors in a survival curve. It is far smaller than one step of the
@@ -43,8 +43,8 @@ curve, even with ten million trials."""
 class Ordered:
     """A sample in ascending order.
 
-    Without `cumulative`, `values` has every value of the sample. With it, `values` are distinct,
-    and cumulative[i] values of the sample are at or below values[i].
+    If `cumulative` is None, `values` holds the whole sample. Otherwise it holds the distinct
+    values, and cumulative[i] is the number of observations at or below values[i].
     """
 
     values: Floats
@@ -85,11 +85,11 @@ class Ordered:
 
 
 def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float | None]:
-    """Return the mean and the standard deviation (ddof=1), which is None for a single value.
+    """Return the mean and standard deviation (ddof=1). The latter is None for a single value.
 
     `weights` holds the number of times that each value occurs.
     """
-    # Use sums instead of dot products, because the order in which BLAS adds depends on the number
+    # Use sums instead of dot products, because BLAS's order of summation depends on the number
     # of threads.
     size = values.size if weights is None else int(weights.sum())
     mean = float((values if weights is None else values * weights).sum()) / size
@@ -101,8 +101,7 @@ def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float |
 
 
 def order(values: Floats) -> Ordered:
-    """Return the sample without nans, in ascending order. Raises ValueError for an infinite
-    value."""
+    """Return the sorted sample without nans. Raises ValueError if a value is infinite."""
     if values.size and math.isnan(values.min()):
         values = values[~np.isnan(values)]
     if not values.size:
@@ -138,7 +137,8 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
 def _rank_interval(seen: Ordered, share: float, size: int) -> IntervalEnds:
     """Return the interval of a quantile from order statistics.
 
-    There are `size` trials in all. The trials that are not in `seen` must exceed all its values.
+    There are `size` trials in all. Any trial that is not in `seen` must exceed every value in
+    `seen`.
     """
     ranks = quantile_ranks(size, share)
     return interval(*(seen.at(k) if k is not None and k <= seen.size else None for k in ranks))
@@ -181,8 +181,7 @@ class Survival:
         return [float(self.values[i]) if i < self.values.size else None for i in ranks]
 
     def area(self, horizon: float) -> float:
-        """Return the area under the curve from 0 to the horizon. The curve is flat after the last
-        value."""
+        """Return the area under the curve from 0 to `horizon`, holding its last level constant."""
         ends = np.full(self.values.size + 1, horizon, dtype=np.float64)
         np.minimum(self.values, horizon, out=ends[:-1])
         return float(ends[0]) + float((self.survival * (ends[1:] - ends[:-1])).sum())
@@ -219,7 +218,8 @@ def summarise_complete(
 ) -> dict[str, Any]:
     """Return the summary entry of a metric without censored trials (see `summarise`).
 
-    If `seen` is exact only at the ranks of its quantiles, pass the exact `moments` as `known`.
+    If `seen` is exact only at the ranks of its quantiles, pass the exact mean and standard
+    deviation as `known`.
     """
     if not seen.size:
         return uncensored.entry(uncensored.nothing())
@@ -261,7 +261,7 @@ def summarise(
     limit: float | None = None,
     event: float = math.nan,
 ) -> dict[str, Any]:
-    """Return the entry of one metric in "metrics", as a dict that is valid in strict JSON.
+    """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.
 
     The keys are count (the number of values), mean, sd (ddof=1), min, p10 to p99.9, max and ci95.
     ci95 holds the intervals of the mean and of the quantiles in INTERVALS, as computed by
@@ -317,7 +317,7 @@ def rate(hits: int, trials: int) -> dict[str, Any]:
 
 
 def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
-    """Return proportions and both ends of their Wilson score intervals of `z` standard errors.
+    """Return proportions and the ends of their Wilson score intervals, at `z` standard errors.
 
     The arguments may be numbers or arrays. The results are nan where an array has 0 trials.
     """
@@ -331,7 +331,7 @@ def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
 
 
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:
-    """Return the fraction of the time in which clients are served, as {"value", "ci95"}.
+    """Return the fraction of time during which clients are served, as {"value", "ci95"}.
 
     `unavailable` is the summary entry of `unavailable_ms`, and every trial must last `duration_ms`.
     The interval is [0, 1] if the interval of the mean is unknown, for example after a single trial
@@ -343,7 +343,7 @@ def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str
 
 
 def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) -> list[Any]:
-    """Return the availability and both ends of its interval, given the mean time unavailable.
+    """Return the availability and both ends of its interval, given the mean downtime.
 
     The arguments may be numbers or arrays. `low_ms` and `high_ms` are the ends of the mean's
     interval, and may be nan. If the duration is nan, the results are nan.
@@ -360,8 +360,8 @@ def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
     of that range, the last bin holds the whole tail and ends at inf. The tail starts at p99.9 or at
     p90 + 10 * (p90 - median), whichever is smaller.
 
-    nan is ignored. If there are no values, the edges run from 0 to 1. Raises ValueError if bins <
-    1.
+    Any nan values are ignored. If there are no values, the edges run from 0 to 1. Raises ValueError
+    if `bins` is less than 1.
     """
     sample = order(values)
     edges = histogram_edges(sample, bins)
@@ -369,7 +369,7 @@ def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
 
 
 def histogram_edges(sample: Ordered, bins: int) -> Floats:
-    """Return the edges of the `histogram` of a sample."""
+    """Return the bin edges that `histogram` uses for a sample."""
     if bins < 1:
         raise ValueError(f"a histogram needs at least one bin, not {bins}")
     if not sample.size:
@@ -387,7 +387,7 @@ def histogram_edges(sample: Ordered, bins: int) -> Floats:
 
 
 def histogram_counts(sample: Ordered, edges: Floats) -> Ints:
-    """Return the counts of the `histogram` of a sample.
+    """Return the bin counts that `histogram` gives for a sample.
 
     Each bin includes its lower edge. The last finite bin also includes its upper edge.
     """

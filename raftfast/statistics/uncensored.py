@@ -26,15 +26,15 @@ ENDS = [f"{name}.{end}" for name in WITH_INTERVAL for end in ("low", "high")]
 
 
 def names(percentiles: Mapping[str, float] = PERCENTILES) -> list[str]:
-    """Return the names of the columns of `statistics`."""
+    """Return the names of the columns that `statistics` produces."""
     return ["count", "mean", "sd", "min", *percentiles, "max", *ENDS]
 
 
 def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
     """Return the quantiles of one sample, or one row of quantiles for each of many samples.
 
-    The results equal np.quantile. That function is avoided because it imports numpy.ma, which would
-    take a tenth of the time of `raftfast run`.
+    The results match those of np.quantile. That function is avoided because it imports numpy.ma,
+    which would account for a tenth of the time that `raftfast run` takes.
     """
     places = np.multiply.outer(sizes - 1, shares)
     low, high = pick(np.array([np.floor(places), np.ceil(places)], dtype=np.int64) + 1)
@@ -62,11 +62,11 @@ def statistics(
     events: Floats,
     percentiles: Mapping[str, float] = PERCENTILES,
 ) -> Floats:
-    """Return one row for each sample, with the columns of `names` and nan for unknown values.
+    """Return one row per sample, with the columns listed by `names` and nan for unknown values.
 
-    Quantiles equal numpy's default to the last bit, and the ends of their intervals are order
-    statistics. A mean gets the interval of `_event_interval`, or Student's interval if the event
-    size is nan.
+    Quantiles match numpy's default method bit for bit, and the ends of their intervals are order
+    statistics. The interval of a mean comes from `_event_interval`, or from Student's t if the
+    event size is nan.
 
     Args:
         sizes: The number of values in each sample, at least 1.
@@ -110,7 +110,7 @@ def _event_interval(
 
 
 def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) -> dict[str, Any]:
-    """Convert a row of `statistics` or `nothing` to a summary entry (see `summary.summarise`)."""
+    """Convert a row from `statistics` or `nothing` to an entry as in `summary.summarise`."""
     cells: dict[str, Any] = {
         name: None if math.isnan(value) else value
         for name, value in zip(names(percentiles), row, strict=True)

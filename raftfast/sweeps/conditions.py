@@ -33,7 +33,7 @@ class Condition:
         text: The condition as the user wrote it.
         column: The full name of the column.
         sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
-        operand: The number to compare with, or for "=", "==" and "!=" a set of values.
+        operand: The number to compare with, or a set of values if `sign` is "=", "==" or "!=".
 
     Example:
         >>> with sweep({"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}) as points:
@@ -57,7 +57,7 @@ class Condition:
             One flag for each value. A value of None never meets a condition.
 
         Raises:
-            InputError: The condition compares with a number, but a value is not a number.
+            InputError: The comparison is numeric, but a value is not a number.
         """
         if self.sign not in _ORDERS:
             wanted = self.sign != "!="
@@ -81,7 +81,7 @@ def parse_conditions(
     Args:
         where: One or more strings with conditions. Numbers may have units.
         column: A function that returns the full name of a column, or raises InputError.
-        keys: The columns that are scenario keys. Their values are written as for the option -L.
+        keys: The columns that are scenario keys. Their values are written as for the -L option.
 
     Raises:
         InputError: A condition is invalid.
@@ -145,7 +145,7 @@ def _is_time(column: str) -> bool:
 
 
 def order(value: Any) -> tuple[tuple[bool, float, str], ...]:
-    """Return a sort key that orders numbers by value and before strings.
+    """Return a sort key that orders numbers by value and puts them before strings.
 
     Lists and tables are compared entry by entry in the same way.
     """

@@ -34,7 +34,7 @@ class TimeEstimate(NamedTuple):
 
 
 def estimate(spec: Spec, points: Sequence[int]) -> TimeEstimate:
-    """Estimate the time to run `points`, which must not be empty, by briefly running a few."""
+    """Estimate the time to run `points`, which must not be empty, by timing a few of them."""
     chosen = sorted({points[i * (len(points) - 1) // (_POINTS - 1)] for i in range(_POINTS)})
     measured = [_measure(spec.simulated(point), min(spec.trials, BLOCK)) for point in chosen]
     trial_s = sum(seconds / (trials or 1) for trials, seconds in measured) / len(chosen)

@@ -30,7 +30,7 @@ def export(
     columns: Sequence[str] = (),
     where: Sequence[str] = (),
 ) -> None:
-    """Write the finished points that meet `where` to a file in one of FORMATS.
+    """Write the finished points that meet `where` to a file, in a format listed in FORMATS.
 
     By default all columns are written, except that Markdown uses MARKDOWN_COLUMNS. In CSV and
     Markdown, lists are written as JSON and missing values are empty. JSON is a single list of

@@ -1,4 +1,4 @@
-"""The results of some trials of a point."""
+"""The results of a range of a point's trials."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from ..statistics.columns import BLOCK
 from ..statistics.histograms.histograms import Histograms
 
 DIGEST_BYTES = 32
-"""The size of the digest of one block of trials, in bytes."""
+"""The size in bytes of the digest for one block of trials."""
 
 
 class Part(NamedTuple):
-    """The results of consecutive trials of one point of a sweep.
+    """The results of consecutive trials at one point in a sweep.
 
     Attributes:
         point: The number of the point.

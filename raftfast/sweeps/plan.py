@@ -43,7 +43,7 @@ def join(parts: Sequence[Part]) -> tuple[Part, Histograms]:
     blocks = first.blocks
     before = first.first // BLOCK
     for part in parts[1:]:
-        # A part that begins within a block has the digest of that whole block.
+        # A part that begins within a block holds the digest of the whole block.
         blocks = blocks[: (part.first // BLOCK - before) * DIGEST_BYTES] + part.blocks
     trials = parts[-1].first + parts[-1].trials - first.first
     elapsed = sum(part.elapsed_s for part in parts)
@@ -86,7 +86,7 @@ class PointProgress:
     Attributes:
         point: The number of the point.
         target: The number of trials that the point needs.
-        finished: The number of initial trials that are already stored as a finished point.
+        finished: How many of the first trials are already stored as a finished point.
         parts: The results so far, in order.
         issued: The number of trials that are done or running.
     """
@@ -98,8 +98,7 @@ class PointProgress:
     issued: int = 0
 
     def add(self, part: Part) -> Part:
-        """Add the result of a piece, and return the part that now contains it. Any order is
-        fine."""
+        """Add a piece's result, in any order, and return the part that now contains it."""
         return insert(self.parts, part, self.finished)
 
     @property
@@ -114,15 +113,14 @@ class PointProgress:
 
 
 class Plan:
-    """Hands out the pieces of some points of a sweep, in order.
+    """Splits the given points of a sweep into pieces, and hands the pieces out in order.
 
-    Trials that are already in the store are not run again. With [adaptive], the number of trials of
-    a point is doubled until its interval is narrow enough, and every stage is stored as a finished
-    point.
+    Trials that are already in the store are not run again. With [adaptive], a point's trial count
+    is doubled until its interval is narrow enough, and every stage is stored as a finished point.
 
     Attributes:
         done: The points that already had enough trials at the start.
-        already_done: The points in `done` that were skipped since the last commit.
+        already_done: The points in `done` that have been skipped since the last commit.
     """
 
     def __init__(self, spec: Spec, points: Sequence[int], store: Store) -> None:
@@ -152,7 +150,7 @@ class Plan:
     def take(self, seconds: float, workers: int) -> list[Piece]:
         """Return pieces that keep a worker busy for about `seconds`, or [] if no work is left.
 
-        Towards the end, tasks get smaller, so that all `workers` finish at about the same time.
+        Towards the end, tasks get smaller, so that all workers finish at about the same time.
         """
         left = self._unopened * (POINT_S + self.spec.trials / self.rate)
         left += sum(point.target - point.issued for point in self._waiting) / self.rate
@@ -209,8 +207,7 @@ class Plan:
         return point
 
     def trials_left(self) -> int:
-        """Return the number of trials not yet returned by workers, without future adaptive
-        stages."""
+        """Return how many trials workers have yet to return, excluding future adaptive stages."""
         open_points = self.open.values()
         lacking = sum(x.target - sum(part.trials for part in x.parts) for x in open_points)
         return self._unopened_trials + lacking
@@ -226,7 +223,7 @@ class Plan:
         return self.spec.trials if done < self.spec.trials else self._doubled(done)
 
     def update_rate(self, trials: int, elapsed_s: float) -> None:
-        """Update the estimate of the trials that a worker runs per second."""
+        """Update the estimate of how many trials a worker runs per second."""
         if elapsed_s > 0:
             self.rate += _RATE_WEIGHT * (trials / elapsed_s - self.rate)
 

@@ -22,7 +22,7 @@ _OUTAGE = [_NAMES.index(f"unavailable_ms.mean{end}") for end in ("", ".low", ".h
 
 
 class Rows(NamedTuple):
-    """The result rows of some points, without their swept values.
+    """The result rows for a set of points, without their swept values.
 
     Attributes:
         counts: For each point, the values of `rows.COUNTS`.
@@ -36,8 +36,7 @@ class Rows(NamedTuple):
 def rows_of(
     block: HistogramBlock, digests: Sequence[bytes], scenarios: Sequence[Simulated]
 ) -> Rows:
-    """Compute the rows of a block's points. `digests` has each point's concatenated block
-    digests."""
+    """Compute a row for each point in a block. `digests` holds each point's `Part.blocks`."""
     outages_ms = [scenario.outage_ms for scenario in scenarios]
     summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
     table, restricted = summary.statistics()

@@ -31,7 +31,7 @@ OVERDUE_S = 2.0
 """The time in seconds after which a task returns early, so that its finished pieces can be
 stored."""
 
-_FAILURES = (RaftfastError, MemoryError)  # These errors fail only one point.
+_FAILURES = (RaftfastError, MemoryError)  # These errors cause only one point to fail.
 # Summarise about this many bins at a time, so that they fit into the CPU caches.
 _BLOCK_BINS = 60_000
 
@@ -46,14 +46,14 @@ class Piece(NamedTuple):
 
 @dataclass
 class Outcome:
-    """The results of the pieces of a task, in any order.
+    """The results of a task's pieces, in any order.
 
     Attributes:
         parts: The result of each finished piece, with the digest of every block that the piece
-            overlaps. The first digest covers its block from the start, even if the piece starts
-            later.
-        rows: One row for each part. If the part has all trials of its point, this is the point's
-            row.
+            overlaps. The first digest covers its block from the beginning, even if the piece starts
+            partway through.
+        rows: One row for each part. If the part covers all of its point's trials, this is the
+            point's row.
         samples: Tuples of (point, first, count, compressed samples), if the sweep keeps samples.
         failures: The pieces that failed, each with its error message.
     """
@@ -64,7 +64,7 @@ class Outcome:
     failures: list[tuple[Piece, str]] = field(default_factory=list)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # Plain tuples are pickled several times as fast as named ones.
+        # Plain tuples are pickled several times as fast as named tuples.
         return _unpickled, ([*map(tuple, self.parts)], self.rows, self.samples, self.failures)
 
     def fail(self, piece: Piece, error: Exception) -> None:
@@ -101,7 +101,7 @@ class Runner:
         self._sums = np.empty(BLOCK, dtype=np.uint64)
 
     def stop(self) -> None:
-        """Make `run` return soon with the finished pieces. May be called by another thread."""
+        """Make `run` return soon with the finished pieces. Safe to call from another thread."""
         self.stopped.set()
         if (worker := self._worker) is not None:
             worker.stop()
@@ -115,7 +115,7 @@ class Runner:
         """Run the pieces of a task.
 
         The remaining pieces are left out of the outcome once `stop` is called or the task has run
-        for `overdue_s`.
+        for `overdue_s` seconds.
         """
         outcome = Outcome()
         block: list[_Counted] = []
@@ -198,18 +198,18 @@ class Runner:
         return _Counted(piece, scenario, digests, elapsed_s, events)
 
     def _count_block(self, values: NDArray[np.int64], skipped: int) -> bytes:
-        """Count the trials of a block except the first `skipped`; return the block's digest."""
+        """Count a block's trials, omitting the first `skipped` trials, and return its digest."""
         count_block(self._builder, values, self._sums, skipped)
         if skipped:
             self._sums[:skipped] = weighted_sums(values[:, :skipped])
-        # Compute the same as `block_digest`, but avoid its numpy calls, which take as long as fifty
-        # trials.
+        # Compute the same result as `block_digest`, but without its numpy calls, which take as long
+        # as fifty trials.
         size = self._builder.fold(self._sums.data, values.shape[1], TRIAL_WEIGHT)
         return hashlib.sha256(self._sums[:size].astype("<u8", copy=False).data).digest()
 
 
 def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:
-    """Add the parts and the rows of some pieces to an outcome."""
+    """Add the parts and rows for the given pieces to an outcome."""
     pieces, scenarios, digests, *facts = zip(*block, strict=True)
     outcome.rows.append(rows_of(histograms, digests, scenarios))
     outcome.parts += map(Part, *zip(*pieces, strict=True), pack(histograms), digests, *facts)

@@ -29,7 +29,7 @@ from .specs.spec import Spec, has_enough, needed_columns
 from .storage.point_table import DERIVED, PointTable
 from .storage.store import RowBlock, Store
 
-_SHORT_S = 1e-9  # Only a file that was tampered with has a shorter session.
+_SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
 
 
 class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
@@ -199,7 +199,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
         Args:
             points: The numbers of the points. Unfinished points are skipped.
-            derived: Ranges or parts of ranges to add as columns, if they are not swept.
+            derived: Timeout ranges, or parts of them, to add as columns if they are not swept.
 
         Returns:
             One dict for each finished point, in the order of `points`.
@@ -301,7 +301,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             column: The name of the statistic, such as "election_ms.p99".
 
         Returns:
-            The columns of the lower and the upper end, or [] if the statistic has no interval.
+            The columns for the lower and upper ends, or [] if the statistic has no interval.
         """
         ends = [f"{column}.low", f"{column}.high"]
         return ends if ends[0] in self.columns[self.table.head_size :] else []
@@ -315,7 +315,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return self._store.reading()
 
     def without_election(self, column: str) -> set[int]:
-        """Return the points in which a column is 0 only because no election took place.
+        """Return the points at which a column is 0 only because no election took place.
 
         This happens to the statistics of election_ms if the trials start with a leader.
 
@@ -354,7 +354,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             name: The name of a column, or of a measurement such as "messages".
 
         Returns:
-            The name itself, or for a measurement the column of its mean, such as "messages.mean".
+            The name itself if it is a column. For a measurement, the column that holds its mean,
+                such as "messages.mean".
 
         Raises:
             InputError: The name is unknown. The message suggests a similar name if there is one.
@@ -401,7 +402,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return {"metrics": metrics, "rates": rates}
 
     def samples(self, point: int) -> Columns:
-        """Return the measurements of every trial of a finished point.
+        """Return a finished point's measurements for every trial.
 
         Args:
             point: The number of the point, from 0.
@@ -427,8 +428,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         if stored != trials:
             problem = f"point {point} has samples of {stored:,} of its {trials:,} trials: not every"
             raise InputError(f"{problem} run was with --samples", source=self._store.path)
-        # Check the memory first, because a few bytes in a damaged file can claim thousands of
-        # trials.
+        # Check first that there is enough memory, because a few bytes in a damaged file can claim
+        # to hold thousands of trials.
         check_memory(trials, len(COLUMNS))
         columns = Columns()
         for first, count, packed in blocks:
@@ -440,14 +441,14 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return columns
 
     def write_samples(self, point: int, path: str | os.PathLike[str]) -> None:
-        """Write the measurements of every trial of a finished point to a file.
+        """Write a finished point's per-trial measurements to a file.
 
         Args:
             point: The number of the point, from 0.
             path: The file to write. Its suffix selects the format: .csv, .npz or .parquet.
 
         Raises:
-            InputError: `samples` fails, or the file cannot be written.
+            InputError: The samples cannot be loaded (see `samples`), or the file cannot be written.
         """
         sample_files.write(self.samples(point), path)
 
@@ -458,14 +459,14 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     @property
     def failures(self) -> dict[int, str]:
-        """The error message of each failed point, by the number of the point."""
+        """The error message of each failed point, keyed by point number."""
         return self._store.failures()
 
     def status(self) -> dict[str, Any]:
         """Return the progress of the sweep.
 
-        A point is done when it has the requested number of trials. With [adaptive], it must also
-        need no further trials.
+        A point is done when it has the requested number of trials. With [adaptive], it must also be
+        precise enough or have reached `max_trials`.
 
         Returns:
             A dict with the keys name, fingerprint, points, done, failed, left, trials, violations,
@@ -497,5 +498,5 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
 
 def _own(value: Any) -> Any:
-    """Return a copy of a list or dict, which rows share, so that the caller may change it."""
+    """Copy a value if it is a list or dict, so that changing it does not affect other rows."""
     return deepcopy(value) if isinstance(value, list | dict) else value

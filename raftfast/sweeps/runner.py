@@ -1,4 +1,4 @@
-"""Runs the points of a sweep on workers, and stores finished points so that it can be resumed."""
+"""Runs a sweep's points on workers, and stores finished points so that the sweep can be resumed."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _CHECKPOINT_S = 2.0
 _LOCK_TIMEOUT_S = 0.2  # How long a commit waits if another program has locked the file.
 _LAST_S = 10.0  # How long the final commit waits for such a lock.
 _SHUTDOWN_S = 0.7
-_ALONE_S = 3.0  # How long the sweep may be without workers before it warns.
+_ALONE_S = 3.0  # How long the sweep waits without workers before issuing a warning.
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class SweepProgress:
             unfinished points.
         trials_left: The number of trials that workers have yet to return. With [adaptive], it grows
             whenever a point begins another stage.
-        trials_running: How many of `trials_left` the workers have already run, but not returned.
+        trials_running: How many of the remaining trials have been run but not yet returned.
 
     Example:
         >>> reports = []
@@ -77,7 +77,7 @@ class SweepProgress:
 
 
 OnProgress = Callable[[SweepProgress], None]
-"""A function that receives the progress of a sweep regularly, in the thread that called `sweep`."""
+"""A function that receives regular progress reports, in the thread that called `sweep`."""
 
 
 def sweep(
@@ -104,13 +104,14 @@ def sweep(
         path: The results file. If it already holds the same sweep, only the missing trials are
             run. Without a path, the results stay in memory.
         jobs: The number of workers, by default one for each core.
-        executor: "processes", "threads" or "dask". It does not change the results.
+        executor: "processes", "threads" or "dask". The choice does not affect the results.
         scheduler: The address of a Dask scheduler; by default, a local cluster is started.
-        shard: (k, n) runs every n-th point, beginning with the k-th. k counts from 1.
+        shard: A pair (k, n) that selects every n-th point, starting with the k-th. The value of k
+            counts from 1.
         samples: Whether to keep the measurements of every trial.
         fail_fast: Whether to stop at a point that fails, instead of storing its error.
         progress: A function that is called regularly with a `SweepProgress`.
-        strategy: The strategy of all points, as for `run`. The results file records a hash of its
+        strategy: The strategy for all points, as for `run`. The results file records a hash of its
             source, and the sweep can only be resumed with the same source.
 
     Returns:
@@ -119,7 +120,7 @@ def sweep(
     Raises:
         InputError: The sweep is invalid, or the file holds another sweep or cannot be opened.
         RunError: Another sweep is writing to the file, the file cannot be written or has been
-            replaced, or a point has failed with `fail_fast`.
+            replaced, or a point has failed and `fail_fast` is set.
         KeyboardInterrupt: Ctrl-C was pressed. The message says how many points are stored.
 
     Example:
@@ -199,7 +200,7 @@ class _Sweep:
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
-        # Use the order of keys in the file, which may differ from the order in the sweep.
+        # Use the file's key order, which may differ from the sweep's.
         names = self.store.header()
         self.keys = names[1 : names.index("trials")]
         self.pending: dict[Future[Outcome], _Task] = {}
@@ -243,7 +244,7 @@ class _Sweep:
                 index, error = self.unsaved.failures[0]
                 raise RunError(f"point {index}: {error}")
             if time.monotonic() - self.saved > _COMMIT_S:
-                # While another program locks the file, results wait for the next commit.
+                # If another program has locked the file, keep the results for the next commit.
                 with suppress(BusyError):
                     self._save()
                 if self.store.lost():
@@ -305,7 +306,7 @@ class _Sweep:
             self._retry(task)
             return
         self._take(outcome)
-        # A worker that was asked to end, or whose task is overdue, returns only some pieces.
+        # A worker returns only some pieces if it was asked to stop or its task is overdue.
         received = {part[:3] for part in outcome.parts} | {piece for piece, _ in outcome.failures}
         left = [piece for piece in task.pieces if piece not in received]
         for half in filter(None, (left[::2], left[1::2])):

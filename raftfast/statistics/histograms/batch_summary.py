@@ -40,12 +40,12 @@ class BatchSummary:
 
     Args:
         block: The histograms of the points.
-        outages_ms: For each point, the argument `outage_ms` of `Histograms.summary`.
-        limits_ms: For each point, the argument `limit_ms` of `Histograms.summary`.
+        outages_ms: Each point's `outage_ms`, as for `Histograms.summary`.
+        limits_ms: Each point's `limit_ms`, as for `Histograms.summary`.
 
     Attributes:
-        trials: The number of trials of each point.
-        censored: The number of censored trials of each point.
+        trials: The number of trials at each point.
+        censored: The number of censored trials at each point.
         is_cut: For each point and metric, whether the metric has censored values.
     """
 
@@ -61,7 +61,7 @@ class BatchSummary:
         self.trials = self._count(self._first_series).ravel() + self.censored
         large_series = block.large_series
         if self.censored.any():
-            # Values that are final in a censored trial move to the series of the ended trials.
+            # Move values that are exact despite censoring into the series for trials that ended.
             is_final = _IS_FINAL[[int(ms is not None) for ms in outages_ms]].ravel()
             series, bins = np.divmod(block.keys, HISTOGRAM_BINS)
             keys = block.keys - (is_final[series] & (bins > 0)) * HISTOGRAM_BINS
@@ -88,28 +88,28 @@ class BatchSummary:
         return self._keys.searchsorted(series * HISTOGRAM_BINS + first_bin)
 
     def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
-        """Return the number of values of each series, in all bins or from `first_bin` on."""
+        """Return the number of values in each series, in all bins or from `first_bin` onwards."""
         first = self._starts[series] if first_bin is None else self._find(series, first_bin)
         return self._before[self._starts[series + 1]] - self._before[first]
 
     def totals(self, column: str) -> list[int]:
-        """Return the sum of a column of counts over all trials of each point."""
+        """Return each point's total for a column of counts, summed over all its trials."""
         series = (self._first_series + 2 * COLUMNS.index(column) + np.arange(2)).ravel()
         sums = self._small_sums(series) + self._large_sums(series)
         totals: list[int] = sums[0].reshape(-1, 2).sum(axis=1).tolist()
         return totals
 
     def rates(self) -> Floats:
-        """Return an array of points x RATES x 3, with each rate and both ends of its interval."""
+        """Return each rate and both ends of its interval, in a points x RATES x 3 array."""
         series = self._first_series + _RATE_SERIES
         hits = self._count(series, _RATE_LIMITS + 2) + self._count(series + 1, _RATE_LIMITS + 2)
         return np.stack(wilson(hits, self.trials[:, np.newaxis]), axis=-1)
 
     def statistics(self) -> tuple[Floats, Floats]:
-        """Return the statistics and the restricted means of all metrics of all points.
+        """Return the statistics and restricted means of every metric at every point.
 
-        The statistics are an array of points x METRICS x `uncensored.names(PERCENTILES)`. Unknown
-        statistics are nan. Only points with a censored trial have restricted means.
+        The statistics are an array of shape points x METRICS x `uncensored.names(PERCENTILES)`.
+        Unknown statistics are nan. Only points with a censored trial have restricted means.
         """
         sizes = self._count(self._series, 1)
         table = np.tile(uncensored.nothing(PERCENTILES), (*sizes.shape, 1))
@@ -132,7 +132,7 @@ class BatchSummary:
     def _repeats_first_point(
         self, is_complete: NDArray[np.bool_], sizes: Ints
     ) -> NDArray[np.bool_]:
-        """Return which metrics of which points are constant and equal to the first point's metric.
+        """Return a mask of each point's metrics that are constant and match the first point's.
 
         This is true of most metrics, whose statistics can then be copied instead of computed.
         """
@@ -150,7 +150,7 @@ class BatchSummary:
         least, most = self._ranges[:, series, np.newaxis]
 
         def pick(ranks: Ints) -> Floats:
-            """Return the values at some ranks.
+            """Return the values at the given ranks.
 
             The minimum, the maximum and values below EXACT_END are exact. Other values are within
             0.05 %.
@@ -159,7 +159,7 @@ class BatchSummary:
             for matrix in bins.reshape(-1, series.size * bins.shape[-1]):
                 self._block.table.bins_of_ranks(series.data, series.size, matrix.data, matrix.size)
             values = bin_centers().take(bins)
-            # The center of a bin may lie beyond the minimum or the maximum.
+            # The centre of a bin may lie beyond the minimum or the maximum.
             large = np.minimum(np.maximum(values, least), most)
             np.copyto(large, most, where=ranks == sizes[:, np.newaxis])
             np.copyto(large, least, where=ranks == 1)
@@ -171,7 +171,7 @@ class BatchSummary:
         return uncensored.statistics(sizes, means, sds, pick, self._events[chosen], PERCENTILES)
 
     def _moments(self, series: Ints, sizes: Ints, units: Ints) -> Floats:
-        """Return the means and the standard deviations of some series."""
+        """Return the means and standard deviations of the given series."""
         totals, squares = small = self._small_sums(series)
         with np.errstate(invalid="ignore", divide="ignore"):
             spread = sizes * squares - totals * totals
@@ -185,16 +185,16 @@ class BatchSummary:
         return moments
 
     def _large_sums(self, series: Ints) -> NDArray[np.object_]:
-        """Return the sum and the sum of squares of each series' values that share bins."""
+        """For each series, return the sum and sum of squares of the values that share bins."""
         places = np.where(self._ranges[1, series] > 0, self._with_sums.searchsorted(series), -1)
         return self._sums[:, places]
 
     def _small_sums(self, series: Ints) -> Ints:
-        """Return the sum and the sum of squares of each series' values below EXACT_END."""
+        """For each series, return the sum and sum of squares of the values below EXACT_END."""
         owners, entries = _entries(self._starts[series], self._find(series, EXACT_END + 1))
         values = np.maximum(self._keys[entries] - series[owners] * HISTOGRAM_BINS - 1, 0)
         weighted = values * self._counts[entries]
-        # Running sums may overflow; their differences are correct all the same.
+        # Running sums may overflow, but their differences are still correct.
         bounds = owners.searchsorted(np.arange(series.size + 1))
         return np.array([np.diff(running_sum(x)[bounds]) for x in (weighted, weighted * values)])
 
@@ -212,9 +212,9 @@ class BatchSummary:
         )
 
     def _tallies(self, series: Ints, units: Ints, *, is_censored: bool) -> Tallies:
-        """Return the values of some series, with their counts.
+        """Return the values of the given series, with their counts.
 
-        An observed value is represented by the center of its bin, except that the minimum and the
+        An observed value is represented by the centre of its bin, except that the minimum and the
         maximum are exact. If a bin covers several values, half of its censored trials count as
         censored before its observed values and half after them, as in a life table. Otherwise all
         quantiles would be too high.
@@ -231,7 +231,7 @@ class BatchSummary:
             early = (so_far // 2 - (so_far - counts) // 2) * is_shared
             early = np.where(is_first, np.maximum(early, 1), early)
             early = np.where(is_last, np.minimum(early, counts - 1), early)
-            # A bin that is 2**k wide starts between 2**(k + 10) and 2**(k + 11).
+            # A bin of width 2**k starts between 2**(k + 10) and 2**(k + 11).
             reach = (np.ldexp(1.0, np.frexp(centers)[1] - 11) - 1) / 2 * is_shared
             places = [np.clip(centers + side * reach, least, most) for side in (-1, 1)]
             shares = [early, counts - early]
@@ -246,7 +246,7 @@ class BatchSummary:
 
 
 def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
-    """Concatenate the ranges first[i] .. end[i] - 1. Return each number's i, and the numbers."""
+    """Concatenate the ranges first[i] .. end[i] - 1; return (range indices, numbers)."""
     sizes = end - first
     owners = np.arange(sizes.size).repeat(sizes)
     return owners, np.arange(owners.size) + (end - sizes.cumsum())[owners]

@@ -15,7 +15,8 @@ from ..summary import Ordered
 class LargeValues(NamedTuple):
     """The minimum, maximum, sum and sum of squares of a series' large values.
 
-    A value is large if it shares its bin with other values, which is the case from EXACT_END on.
+    A value is large if it shares its bin with other values, as all values from EXACT_END upwards
+    do.
     """
 
     minimum: int
@@ -24,7 +25,7 @@ class LargeValues(NamedTuple):
     squares: int
 
     def joined(self, other: LargeValues) -> LargeValues:
-        """Return the minimum, maximum and sums of both sets of values together."""
+        """Return the minimum, maximum and sums of the two sets of values combined."""
         return LargeValues(
             min(self.minimum, other.minimum),
             max(self.maximum, other.maximum),
@@ -33,7 +34,7 @@ class LargeValues(NamedTuple):
         )
 
     def clip(self, value: float) -> float:
-        """Limit the center of a bin to the range of the values."""
+        """Clamp the centre of a bin to the range of the values."""
         return min(max(value, self.minimum), self.maximum)
 
 
@@ -53,7 +54,7 @@ def series_starts(series_count: int) -> Ints:
 
 @functools.cache
 def bin_centers() -> Floats:
-    """Return the value that represents each bin: the center of the integers in the bin."""
+    """Return the value that represents each bin: the midpoint of the integers in the bin."""
     plain = np.arange(constants.HISTOGRAM_BINS) - 1
     shifts = np.maximum(plain // constants.OCTAVE_BINS - 1, 0)
     centers: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
@@ -71,7 +72,7 @@ def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
 
 
 def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
-    """Return the distinct keys in ascending order, and the sum of the counts of each."""
+    """Return the distinct keys in ascending order, and the total count for each key."""
     order = keys.argsort(kind="stable")  # A stable sort is fast on runs that are already sorted.
     keys = keys[order]
     (starts,) = np.diff(keys, prepend=-1).nonzero()
@@ -134,7 +135,7 @@ class BinnedSeries:
         return mean, sd if self.size > 1 else None
 
     def ordered(self) -> Ordered:
-        """Return the values as a sample, with exact minimum and maximum."""
+        """Return the values as a sample, with an exact minimum and maximum."""
         values, counts = bin_centers()[self.bins], self.counts
         if self.large is not None:
             values, counts = _with_ends(values, counts, self.first_shared, self.large)
@@ -142,7 +143,7 @@ class BinnedSeries:
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
     def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
-        """Return the sample with the value `instead` added for each missing value of this series.
+        """Return the sample, with one copy of `instead` added per missing value in this series.
 
         If `instead` is None, the sample is returned unchanged.
         """
@@ -154,7 +155,7 @@ class BinnedSeries:
 
 
 def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:
-    """Give the exact minimum and maximum of the large values their own entries.
+    """Add separate entries for the exact minimum and maximum of the large values.
 
     `first` is the index of the first bin with large values.
     """

@@ -1,4 +1,4 @@
-"""The histograms of many points in a few flat arrays, so that numpy can work on all at once."""
+"""Holds many points' histograms in a few flat arrays, so that numpy can process them together."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ..columns import COLUMNS
 from .bins import series_starts
 
 SERIES_COUNT = 2 * len(COLUMNS)
-"""The number of series of a point. Each column has two series: series 2 * column holds the values
+"""The number of series per point. Each column has two series: series 2 * column holds the values
 of the trials that ended, and series 2 * column + 1 the values of the censored trials."""
 
 POINT_KEYS = SERIES_COUNT * HISTOGRAM_BINS
@@ -35,7 +35,7 @@ class HistogramBlock:
         keys: The non-empty bins in ascending order, each as series * HISTOGRAM_BINS + bin.
         counts: The number of values in each of these bins.
         large_series: The series that have large values, in ascending order.
-        large: One row for each field of `LargeValues`, and one column for each of `large_series`.
+        large: One row for each field of `LargeValues`, and one column per series in `large_series`.
             The numbers are Python integers, because sums can exceed 64 bits.
     """
 
@@ -52,7 +52,7 @@ class HistogramBlock:
 
     @cached_property
     def before(self) -> Ints:
-        """The sum of the counts before each key, followed by the sum of all counts."""
+        """The sum of the counts before each key, followed by the total count."""
         return running_sum(self.counts)
 
     @cached_property
@@ -89,7 +89,7 @@ class Collector:
         self._size += 1
 
     def take(self) -> HistogramBlock:
-        """Return the block of the points collected so far, and start a new block."""
+        """Return a block with the points collected so far, and start a new block."""
         keys = np.array(self._keys[: self.bins], dtype=np.int64)
         counts = np.array(self._counts[: self.bins], dtype=np.int64)
         sums = np.array(self._sums[: self._sums_end], dtype=np.int64).reshape(-1, _SUMS).T
@@ -99,7 +99,7 @@ class Collector:
 
 
 def _grown(numbers: memoryview, used: int, needed: int) -> memoryview:
-    """Return a buffer for more than `needed` numbers, with a copy of the first `used` numbers.
+    """Copy the first `used` numbers into a new buffer with room for more than `needed` numbers.
 
     The spare capacity uses no physical memory until it is written to.
     """

@@ -2,8 +2,8 @@
 
 The first pass counts the trials into histograms. These give exact counts, means and standard
 deviations, but they round large values. The second pass collects the exact values in the few bins
-that contain a quantile or an end of its confidence interval. All values of a column are collected
-and sorted only if its censored values lie among its observed values.
+that contain a quantile or an end of its confidence interval. A column is collected and sorted in
+full only if its censored values lie among its observed values.
 """
 
 from __future__ import annotations
@@ -38,13 +38,13 @@ from .bins import BinnedSeries, bin_edges, merged_bins
 from .histograms import Histograms, count_block, merge, new_builder
 
 _TASK_TRIALS = 25 * CHUNK_MAX
-"""The number of trials in one task of a worker, which takes a few hundredths of a second."""
+"""The number of trials in each worker task. A task takes a few hundredths of a second."""
 
 _STEP_TRIALS = 5 * CHUNK_MAX
-"""The number of values of a column that are filtered at a time, few enough to stay in the cache."""
+"""The number of values to filter at a time. It is small enough for them to stay in the cache."""
 
 _SIEVE_BITS = 16
-"""The number of index bits of the lookup table that quickly rejects most unwanted values."""
+"""The index width, in bits, of the lookup table that quickly rejects most unwanted values."""
 
 
 class ExactSummary:
@@ -68,10 +68,10 @@ class ExactSummary:
     def summary(
         self, *, limit_ms: float, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the "metrics" and the "rates" of `run --format json`.
+        """Return the "metrics" and "rates" entries that `run --format json` prints.
 
-        `summary.summarise` describes the entry of each metric. The columns in FINAL, or for trials
-        of a fixed duration in FINAL_IF_LASTING, do not count as censored if they have a value.
+        `summary.summarise` describes the entry of each metric. The columns in FINAL do not count as
+        censored if they have a value. For fixed-duration trials, FINAL_IF_LASTING is used instead.
         Rates refer to all trials.
 
         Args:
@@ -143,7 +143,7 @@ class ExactSummary:
         """Return a series as a sorted sample that is exact at the given ranks.
 
         Args:
-            name: The column from which the series was counted.
+            name: The column whose values the series counts.
             series: The histogram of the series.
             ranks: The ranks whose values must be exact, or None for all ranks.
             censored: 0 if the series covers the trials that ended, 1 if it covers the censored
@@ -192,7 +192,7 @@ class ExactSummary:
         return merge(histograms for histograms, _ in parts), digest
 
     def _collect(self, name: str, edges: Ints, censored: int | None) -> tuple[Ints, Ints]:
-        """Return the distinct values of a column in some ranges, and how often each occurs.
+        """Return a column's distinct values within the given ranges, and how often each occurs.
 
         `edges` alternates between the start and the exclusive end of each range, in ascending
         order.
@@ -205,7 +205,7 @@ class ExactSummary:
                 sieve[low : end + 1] = True
             task = partial(self._collect_part, name, edges, censored, sieve, shift)
             parts = map_on_cores(task, self._tasks, self._jobs)
-            # Each worker then joins the values between two borders.
+            # Each worker then merges the values that lie between two adjacent borders.
             borders = [*edges[:: 2 * math.ceil(edges.size / 2 / len(parts))], edges[-1]]
             joined = map_on_cores(partial(_tally, parts), [*pairwise(borders)], self._jobs)
             values, counts = map(np.concatenate, zip(*joined, strict=True))

@@ -1,16 +1,16 @@
-"""Reads the histograms and samples in results files of format 2 and in baselines of format 1.
+"""Reads the histograms and samples in format 2 results files and format 1 baselines.
 
 A histogram starts with one byte for its version and four bytes for the CRC-32 of the rest. The rest
 is compressed with deflate, and contains the following, in order.
 
 1. The number of series, the number of trials that ended, and the number of censored trials.
 2. For each series, its number of bins and its first bin.
-3. For every other bin, the distance from the previous bin minus one, and the count minus one.
+3. For each later bin, the distance from the previous bin minus one, and the count minus one.
 4. For each series with large values, the fields of `LargeValues`.
 
-The count of a first bin is not stored: it is the number of trials minus the other counts of the
-series. Numbers are little-endian. An array stores the lowest bytes of all its numbers first, then
-the next bytes, and so on.
+The count in the first bin of a series is not stored: it is the number of trials minus the counts in
+the other bins. Numbers are little-endian. An array stores the lowest bytes of all its numbers
+first, then the next bytes, and so on.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ _VERSION = 2
 _COLUMNS = 17
 _SERIES = 2 * _COLUMNS
 _COPIES = ((1, 25), (0, 24))
-"""Pairs of an `election_ms` series and an `unavailable_ms` series. If the two are equal, the second
-series is not stored."""
+"""Each pair identifies an `election_ms` series and an `unavailable_ms` series. If the two are
+equal, the second series is not stored."""
 
 _HEAD = struct.Struct("<HQQ")
 _LONG = 255  # A byte with this value is a placeholder for a larger number that is stored later.
@@ -105,7 +105,7 @@ class _Reader:
         return _with_copies(keys, counts, large)
 
     def _row(self, count: int, width: int) -> Ints:
-        """Read `count` one-byte numbers, and replace each placeholder by its full number."""
+        """Read `count` one-byte numbers, and replace each placeholder with the full value."""
         numbers = self._numbers(count, 1)
         (long,) = (numbers == _LONG).nonzero()
         numbers[long] = self._numbers(long.size, width)

@@ -1,8 +1,8 @@
 """The distribution of every column over many trials, as histograms of a few kilobytes.
 
-Each value below 2048 has its own bin. Larger values share bins, and are within 0.05 % of the center
+Each value below 2048 has its own bin. Larger values share bins, and are within 0.05 % of the centre
 of their bin. The sums, the minimum and the maximum are exact integers, so merging the histograms of
-subsets of the trials gives exactly the histograms of all trials.
+several subsets gives exactly the same result as counting all the trials at once.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def new_builder(engine: str) -> Any:
 
 
 def count_block(builder: Any, block: Ints, sums: NDArray[np.uint64], first: int = 0) -> None:
-    """Count the trials of a block (int64, columns x count) from trial `first` on.
+    """Count the trials of a block (int64, columns x count), starting at trial `first`.
 
     Their `columns.weighted_sums` are written to sums[first:count].
     """
@@ -50,7 +50,7 @@ def count_block(builder: Any, block: Ints, sums: NDArray[np.uint64], first: int 
 
 @dataclass(frozen=True, eq=False)
 class Histograms:
-    """The immutable histograms of all measurements of some trials.
+    """Immutable histograms of every measurement over a set of trials.
 
     Each column has two series: one for the trials that ended, and one for the censored trials.
     Equal histograms serialise to equal bytes.
@@ -164,7 +164,7 @@ class Histograms:
         """Return the approximate values of a column, one for each trial.
 
         Each column is sorted separately, so the same index in two columns does not refer to the
-        same trial. Values that share a bin are replaced by its center. When two samples are
+        same trial. Values that share a bin are replaced by its centre. When two samples are
         compared, such values tie, so that neither sample wrongly appears smaller.
 
         Args:
@@ -178,7 +178,7 @@ class Histograms:
         start, end = self.bounds[series], self.bounds[series + 2]
         bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
         values = bin_centers()[bins] / (NS_PER_MS if name in TIMES else 1)
-        if not bins.all():  # The missing values of each series come first here, and belong last.
+        if not bins.all():  # Move each series' missing values from the front to the end.
             values[bins == 0] = np.nan
             order = np.lexsort((bins == 0, self.keys[start:end] // constants.HISTOGRAM_BINS))
             values, counts = values[order], counts[order]
@@ -202,8 +202,8 @@ class Histograms:
         below 2048 in the engine's unit, and within 0.05 % above that.
 
         If a bin contains both observed and censored values, their order is unknown. The survival
-        curve is then estimated as in a life table, and a quantile may be a neighbour of the exact
-        quantile. This happens only for counts of 2048 or more, and for `unavailable_ms` if trials
+        curve is then estimated as in a life table, and a quantile may be a value next to the exact
+        one. This happens only for counts of 2048 or more, and for `unavailable_ms` if trials
         continue after the first leader is elected.
 
         Args:
@@ -219,8 +219,8 @@ class Histograms:
         entries = [uncensored.entry(row, PERCENTILES) for row in table[0].tolist()]
         for i, mean in enumerate(restricted[0].tolist() if self.censored else ()):
             items = [*entries[i].items()]
-            # Keep the order of a run's summary, where the restricted mean follows the mean and the
-            # standard deviation that it replaces.
+            # Keep the key order of a run's summary, where the restricted mean comes after the mean
+            # and standard deviation that it replaces.
             place = 3 if batch.is_cut[0, i] else len(items)
             items.insert(place, ("restricted_mean", None if math.isnan(mean) else mean))
             entries[i] = dict(items)
@@ -230,7 +230,7 @@ class Histograms:
         """Return the rates of events, such as split votes, over all trials.
 
         Returns:
-            For the name of each rate, a dict with its "value" and its interval "ci95".
+            A mapping from each rate's name to a dict with its "value" and its interval, "ci95".
         """
         return {
             name: summary.rate(self._above(column, most), self.trials)
@@ -238,9 +238,9 @@ class Histograms:
         }
 
     def availability(self, duration_ms: float) -> dict[str, Any]:
-        """Return the fraction of the time in which clients are served. Deprecated.
+        """Return the fraction of time during which clients are served. Deprecated.
 
-        Use the rate "availability" of `Result.summary` instead. Its interval also allows for
+        Use the "availability" rate from `Result.summary` instead. Its interval also allows for
         outages that are too rare to have occurred in the trials.
 
         Args:
@@ -260,7 +260,7 @@ class Histograms:
             final: The columns whose values are exact even in censored trials.
 
         Returns:
-            Histograms in which these values have moved to the series of the trials that ended.
+            Histograms in which these values have moved to the series for trials that ended.
         """
         moved = [2 * COLUMNS.index(name) + 1 for name in final]
         series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
@@ -287,7 +287,7 @@ class Histograms:
         return BinnedSeries(places, self.counts[start:end], self.large.get(series), unit)
 
     def _above(self, name: str, most: int) -> int:
-        """Return in how many trials a column exceeds `most`, which must be below EXACT_END."""
+        """Count the trials in which a column exceeds `most`, which must be below EXACT_END."""
         return sum(int(series.counts[series.bins - 1 > most].sum()) for series in self.both(name))
 
 

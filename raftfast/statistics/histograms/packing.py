@@ -23,14 +23,14 @@ TRIALS_MAX = 1 << 40
 int64."""
 
 _LEVEL = 1  # Higher zlib levels take several times as long and save only a tenth of the size.
-# Records with fewer bytes are not compressed, because that would take longer than simulating their
-# trials.
+# Records smaller than this are not compressed, because compression would take longer than
+# simulating their trials.
 _COMPRESSED_MIN = 2048
 _LARGE_BYTES = 18  # Bytes per field of `LargeValues`. Sums of squares are below 2**142.
 # Bytes per field if a value reaches LONG_VALUE. Sums of squares are then below 2**160.
 _LONG_BYTES = 20
 _COLUMNS_MIN = 17  # The number of columns in the first release. Later columns may be missing.
-# Bins per series if no value reaches LONG_VALUE, which is true of all records of older versions.
+# Bins per series if no value reaches LONG_VALUE, as in all records written by older versions.
 _BINS = 43009
 
 _THREE_FIELDS = b"\x93"  # The first byte of a `_Stored` in MessagePack.
@@ -57,7 +57,7 @@ def pack(block: HistogramBlock) -> list[bytes]:
     """Serialise the histograms of each point of a block, in the format that `unpack` reads."""
     is_long = np.zeros(block.size, dtype=bool)
     is_long[block.large_series[block.large[1] >= constants.LONG_VALUE] // SERIES_COUNT] = True
-    # A gap has up to 5 bytes, a count up to 9, and the length of each list up to 5.
+    # A gap takes up to 5 bytes, a count up to 9, and the length of each list up to 5.
     out = memoryview(bytearray(14 * int(np.diff(block.starts[::SERIES_COUNT]).max()) + 10))
     records = []
     for point, (long, sums) in enumerate(zip(is_long.tolist(), _sums(block, is_long), strict=True)):
@@ -70,7 +70,7 @@ def pack(block: HistogramBlock) -> list[bytes]:
 
 
 def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, bytes]]:
-    """Return `_Stored.large` of each point."""
+    """Return the `_Stored.large` field for each point."""
     points, series = np.divmod(block.large_series, SERIES_COUNT)
     sizes = np.where(is_long[points], _LONG_BYTES, _LARGE_BYTES)
     bits = (8 * sizes).astype(object)
@@ -100,7 +100,7 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     trial. Raises ValueError if the bytes are not a valid result of `pack`.
     """
     bins_max = series_count * constants.HISTOGRAM_BINS
-    # A gap has up to 5 bytes in MessagePack, a count up to 9.
+    # In MessagePack, a gap takes up to 5 bytes and a count up to 9.
     raw = inflate(data, 14 * bins_max + series_count * 100)
     try:
         stored = msgspec.msgpack.decode(raw, type=_Stored)
@@ -152,8 +152,8 @@ def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints
 def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> LargeValues:
     """Read and check the `LargeValues` of a series.
 
-    `ends` holds the first and the last bin of the `count` large values. Each field has `size`
-    bytes.
+    `ends` holds the first and last bins of the `count` large values. Each field is `size` bytes
+    long.
     """
     _require(len(data) == 4 * size, "the sums have the wrong length")
     minimum, maximum, total, squares = (
@@ -164,7 +164,7 @@ def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> 
         and (bin_of(minimum), bin_of(maximum)) == ends,
         "the smallest or the largest value is not in its bin",
     )
-    # Check the sums, or a standard deviation could be the root of a negative number.
+    # Check the sums, since invalid ones could give a negative variance.
     others = count - 1
     _require(
         minimum * others + maximum <= total <= minimum + maximum * others

@@ -1,4 +1,4 @@
-"""The names and the order of the statistics in the row of a sweep's point."""
+"""The names and order of the statistics in each row of a sweep's results."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from ..uncensored import ENDS
 METRICS = summary.METRICS
 
 PERCENTILES = {**intervals.PERCENTILES, "p99.99": 0.9999}
-"""The quantiles of every metric of a point. Unlike a run, a point also reports p99.99, because a
-point may have many more trials."""
+"""The quantiles that a point reports for every metric. Unlike a run, a point also reports p99.99,
+because a point may have many more trials."""
 
 STATISTICS = ("count", "mean", "sd", "min", *PERCENTILES, "max", "restricted_mean")
 """The statistics of each metric. Each has one column in a row, such as "election_ms.p99"."""

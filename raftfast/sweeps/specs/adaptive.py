@@ -21,9 +21,9 @@ class Adaptive:
     Attributes:
         metric: "rate.NAME", or a measurement followed by .mean, .p50, .p99 or .p99.9.
         precision: The target for the half-width of the 95 % interval, relative to the metric's
-            value. If the value is 0, as for the rate of an event that never occurred, the target is
-            absolute, in the unit of the metric.
-        max_trials: The maximum total number of trials of a point.
+            value. The target is absolute, in the metric's unit, if the value is 0 (for example, the
+            rate of an event that never occurred).
+        max_trials: The maximum total number of trials per point.
         source: The name of the sweep file, for error messages.
     """
 
@@ -34,7 +34,7 @@ class Adaptive:
 
     @classmethod
     def read(cls, table: object, trials: int, source: str | None) -> Adaptive:
-        """Read an [adaptive] table. `trials` is the initial number of trials of each point.
+        """Read an [adaptive] table. `trials` is the initial number of trials per point.
 
         Raises InputError if the table is invalid.
         """

@@ -1,4 +1,4 @@
-"""The axes of a sweep, from [sweep], [[zip]] and the options -P and -L."""
+"""The axes of a sweep, from [sweep], [[zip]] and the -P and -L options."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class Axis:
 
     @cached_property
     def comparable(self) -> AxisValues:
-        """The columns in a form in which values that count as equal compare equal."""
+        """The columns, normalised so that equivalent values compare equal."""
         return tuple([*map(comparable, column)] for column in self.columns)
 
     def values(self, position: int) -> dict[str, Any]:
@@ -105,13 +105,13 @@ def scenario_key(key: str) -> str:
 def layer_key(key: str) -> str:
     """Return the key under which a layer stores the value of a swept key.
 
-    Parts of ranges and parameters keep their own key. All other keys use their `scenario_key`.
+    Parameters and parts of ranges keep their own keys. All other keys use their `scenario_key`.
     """
     return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
 
 
 def parts_of(key: str) -> list[str]:
-    """Return the names after the `layer_key`: ["plus"] for network.latency_ms.plus."""
+    """Return the names after the `layer_key`, such as ["plus"] for network.latency_ms.plus."""
     return key[len(layer_key(key)) :].split(".")[1:]
 
 
@@ -121,7 +121,7 @@ def round_to_12_digits(number: float) -> float:
 
 
 def comparable(value: Any) -> object:
-    """Return a form of a value for equality tests, as in [[exclude]].
+    """Normalise a value for equality tests, such as those in [[exclude]].
 
     Floats are rounded to 12 significant digits.
     """
@@ -216,12 +216,12 @@ def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
 
 
 def _axis_of(key: str, written: object, at: Origin) -> Axis:
-    """Return the axis for one key and its list or range. Raises InputError if that is invalid."""
+    """Return the axis for one key and its list or range. Raises InputError if it is invalid."""
     return _one_axis((key,), (expand(key, written, at),), at)
 
 
 def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
-    """Create an axis. Raises InputError if two positions are equal, which would repeat points."""
+    """Create an axis. Raises InputError for duplicate values, which would repeat points."""
     rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
     are_numbers = all(type(row) in (int, float) for row in rows)  # Numbers compare much faster.
     if not are_numbers or len({*rows}) < len(rows):
@@ -341,10 +341,10 @@ def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
 
 
 def parse_range(text: str) -> Axis:
-    """Parse the value of an option `-P KEY=START..STOP[:STEP]`. The range includes STOP.
+    """Parse the value of a `-P KEY=START..STOP[:STEP]` option. The range includes STOP.
 
-    The numbers may have units, as for -p. STEP defaults to 1 in the unit of both ends. Raises
-    InputError with the source "-P" if the value is invalid.
+    The numbers may have units, as for -p. STEP defaults to 1, in the unit that both ends share.
+    Raises InputError with the source "-P" if the value is invalid.
     """
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     match = _RANGE.fullmatch(written)
@@ -377,7 +377,7 @@ def _unit_of(text: str) -> str | None:
 
 
 def parse_list(text: str) -> Axis:
-    """Parse the value of an option `-L KEY=A,B,C`.
+    """Parse the value of a `-L KEY=A,B,C` option.
 
     Each value is written as for -p. Commas inside brackets or quotes do not separate values. Raises
     InputError with the source "-L" if the list is invalid.

@@ -23,7 +23,7 @@ from ...scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
 
 Layers = tuple[Layer, ...]
-"""Layers of a scenario, the lowest first."""
+"""The layers of a scenario, from lowest to highest."""
 
 _SELF = "."
 """The name used for a scenario file that serves as the sweep file. No real file has this name."""
@@ -54,8 +54,8 @@ class Base:
         source: The name of the sweep file, for error messages.
         folder: The folder that file names are relative to.
         presets: The layers of each preset that has been read so far.
-        files: The layers of each file that has been read so far. A file that names a preset has the
-            preset's layers below its own.
+        files: The layers of each file that has been read so far. If a file names a preset, the
+            preset's layers come below the file's layer.
     """
 
     sources: BaseSources
@@ -126,8 +126,7 @@ class Base:
         return sources
 
     def read_sources(self, axes: Iterable[Axis], points: Iterable[Mapping[str, Any]]) -> None:
-        """Read the presets and files that [base] or any point names. Raises InputError on
-        failure."""
+        """Read the presets and files named by [base] or any point, or raise InputError."""
         self.sources_of({})
         for axis in axes:
             for key, column in zip(axis.keys, axis.columns, strict=True):
@@ -137,7 +136,7 @@ class Base:
             self.sources_of(values)
 
     def _folder_to_read(self, key: str, name: str) -> Path:
-        """Return the folder of the sweep file, in order to read a preset or file.
+        """Return the sweep file's folder, so that a preset or file can be read from it.
 
         Raises InputError if the sweep was loaded from a results file. A results file contains
         everything that it needs, and an untrusted file must not make raftfast read other files.
@@ -155,7 +154,7 @@ class Base:
             raise Origin("file", self.source).wrong(name, str(error)) from None
 
     def with_layers(self, replaced: Mapping[str | None, Layer]) -> Base:
-        """Return a copy in which layers of presets and files are replaced, matched by source."""
+        """Return a copy with preset and file layers replaced. Layers are matched by source."""
 
         def with_replaced(layers: Layers) -> Layers:
             return tuple(replaced.get(layer.source, layer) for layer in layers)
@@ -167,7 +166,7 @@ class Base:
     def below(self, sources: BaseSources) -> Layers:
         """Return the layers of the preset and the file, both of which must have been read already.
 
-        Raises InputError if a preset is given although the file names its own preset.
+        Raises InputError if a preset is given but the file already names one.
         """
         preset, file = self.source_layers(sources)
         if preset and len(file) > 1:
@@ -181,8 +180,7 @@ class Base:
         return preset, () if sources.file is None else self.files[sources.file]
 
     def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
-        """Return the layer of a built-in scenario, which depends on the cluster and its
-        timeouts."""
+        """Return a built-in scenario's layer, which depends on the cluster and its timeouts."""
         own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
         longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
         with Origin("under", self.source).blamed():
@@ -196,11 +194,11 @@ class Base:
         return from_keys(keys, source=self.source, folder=self.folder)
 
     def above(self, own: Mapping[str, Any]) -> Layers:
-        """Return the layers of [base]'s keys, of the -p options, and of a point's own values."""
+        """Return the layers for the keys in [base], the -p options and a point's own values."""
         return (self.own, *self.over, self.layer_of(own))
 
     def layers(self, own: Mapping[str, Any]) -> Layers:
-        """Return all layers of a point that sets the values `own`. Raises InputError if invalid."""
+        """Return all layers of a point, given its own values. Raises InputError if invalid."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
         below, above = self.below(sources), self.above(own)
         if sources.under is None:
@@ -214,7 +212,7 @@ class Base:
         return (*below, self._builtin_layer(sources.under, values), *above)
 
     def all_layers(self) -> Iterator[Layer]:
-        """Yield the layers of all presets and files read so far, then of [base] and of -p."""
+        """Yield the layers of all presets and files read so far, then the [base] and -p layers."""
         for layers in (*self.presets.values(), *self.files.values()):
             yield from layers
         yield from (self.own, *self.over)

@@ -26,7 +26,7 @@ from .axes import BASE_KEYS, canonical
 def read(
     values: Iterable[tuple[str, object]], source: str | None, folder: PurePath, known: ParsedFiles
 ) -> None:
-    """Read the files that some (key, value) pairs name, and add their contents to `known`.
+    """Read the files named in the given (key, value) pairs, and add their contents to `known`.
 
     Unreadable files are skipped. The error is raised later, by the scenario that needs the file.
     """
@@ -68,8 +68,7 @@ class _Entry(Struct, rename={"distribution": "law"}):
 
     @property
     def is_valid(self) -> bool:
-        """Whether a valid file could have these contents. Invalid contents could crash the
-        engine."""
+        """Whether a valid file could have these contents. Invalid ones could crash the engine."""
         if self.distribution is not None:
             return is_valid(self.distribution)
         rows = self.matrix or ()
@@ -114,5 +113,5 @@ def comparable_value(
 
 
 def digest(value: object) -> str:
-    """Return the SHA-256 of a value's `canonical` string."""
+    """Return the SHA-256 hash of a value's `canonical` string."""
     return hashlib.sha256(canonical(value).encode()).hexdigest()

@@ -17,17 +17,17 @@ if TYPE_CHECKING:
 
 Excludes = tuple[Mapping[str, Any], ...]
 
-# These limits on the comparisons of values and of points keep [[exclude]] within a few seconds.
+# Limit the number of value and point comparisons, so that [[exclude]] takes only a few seconds.
 _COMPARED_MAX = 50_000_000
 _EXCLUDED_MAX = 20_000_000_000
 
 
 class Grid:
-    """All combinations of the axes that are not excluded. The last axis varies fastest.
+    """All combinations of the axes, except those that are excluded. The last axis varies fastest.
 
     A grid without axes has no points. The constructor raises InputError if all combinations are
-    excluded, or if there are more than POINTS_MAX combinations. It checks their number before
-    building any.
+    excluded, or if there are more than POINTS_MAX combinations. It counts the combinations before
+    building any of them.
     """
 
     def __init__(self, axes: Sequence[Axis], excludes: Excludes, source: str | None) -> None:
@@ -57,7 +57,7 @@ class Grid:
 
     @property
     def combinations(self) -> NDArray[np.integer]:
-        """For each point, its index among all combinations, including the excluded combinations."""
+        """The index of each point among all combinations, including those that are excluded."""
         import numpy as np
 
         return np.arange(self.total) if self._included is None else self._included
@@ -132,9 +132,9 @@ def read_excludes(
 ) -> Excludes:
     """Read the [[exclude]] tables. Each table excludes the points that have all of its values.
 
-    `written` holds the axes of the sweep file, and `axes` the axes after applying -P and -L. Raises
-    InputError if a table excludes nothing, because one of its keys does not vary or no point has
-    its values.
+    `written` holds the axes of the sweep file, and `axes` holds the axes after -P and -L are
+    applied. Raises InputError if a table excludes nothing, because one of its keys does not vary or
+    no point has its values.
     """
     excludes = []
     swept = [key for axis in axes for key in axis.keys]

@@ -1,5 +1,4 @@
-"""Collects everything that determines a sweep's results, so that sweeps can be hashed and
-compared."""
+"""Collects everything that determines a sweep's results, for hashing and comparing sweeps."""
 
 from __future__ import annotations
 
@@ -93,9 +92,9 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
 
 
 def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
-    """Return the values that determine the keys controlled by settings, or {} without settings.
+    """Return the values behind the keys that settings control, or {} if there are no settings.
 
-    Such a key depends on the order of the layers, so each layer is listed separately.
+    These keys depend on the order of the layers, so each layer is listed separately.
     """
     layers = [layer.values for layer in base.all_layers()]
     if not any(map(is_setting, {*map(scenario_key, varied)}.union(*layers))):
@@ -110,7 +109,7 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
 
 
 def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
-    """Yield each key that the layers set, its `comparable_value`, and its layer's number from 1."""
+    """Yield each key that the layers set, its `comparable_value` and its 1-based layer number."""
     merged = merge_layers(layers)
     for key, value in merged.values.items():
         if key in merged and key not in _ELSEWHERE:
@@ -118,13 +117,13 @@ def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple
             comparable = comparable_value(key, value, layer.source, layer.folder, known)
             is_below = key == _LOSS and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
             if is_below and names_file(_LATENCY, merged.values[_LATENCY]):
-                # The loss measured in a ping file overrides a loss that is set in a lower layer.
+                # The loss measured in a ping file overrides any loss set in a lower layer.
                 comparable = {f"below {_LATENCY}": value}
             yield key, comparable, merged.rank[key]
 
 
 def fingerprint(parts: Identity) -> str:
-    """Return the SHA-256, in hex, of an identity."""
+    """Return the hexadecimal SHA-256 hash of an identity."""
     return digest(parts)
 
 

@@ -158,8 +158,8 @@ class SpecParser:
     def _top(self, base: Base, over: Layers) -> dict[str, Any]:
         """Return the name, the seed and the number of trials.
 
-        Options take precedence over the sweep file. If neither sets the seed or the trials, these
-        come from the file or preset that [base] names.
+        Options take precedence over the sweep file. If neither sets the seed or the number of
+        trials, that value comes from the file or preset that [base] names.
         """
         top = asdict(Top())
         preset, file = base.source_layers(base.sources)
@@ -173,8 +173,8 @@ class SpecParser:
     def _replaced(self, written: Sequence[Axis], axes: Sequence[Axis]) -> list[Axis]:
         """Combine the axes of the sweep file with the axes from the command line.
 
-        An axis from the command line replaces the file's axis for the same key, or else is
-        appended.
+        An axis from the command line replaces the file's axis for the same key. If the file has no
+        such axis, the new one is appended.
         """
         both = list(written)
         for axis in (_from_folder(given, self.folder) for given in axes):

@@ -1,8 +1,8 @@
 """The [sample] table, which draws random points or a Latin hypercube as one axis of a sweep.
 
 All draws come from `random.Random.random`, whose sequence is the same in every version of Python.
-Each key has its own generator, seeded with its name and the seed, so that adding a key does not
-change the values of the others.
+Each key has its own generator, seeded with the key's name and the table's `seed`, so that adding a
+key does not change the values of the others.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The definition of a sweep: what all points share, what varies, and the scenario of each point.
 
-The module `parser` reads the tables of a sweep file. It uses `base` for [base], `axes` for lists
-and ranges, and `sampling` for [sample]. The module `grid` numbers the points. None of these modules
+The `parser` module reads the tables of a sweep file. It uses `base` for [base], `axes` for lists
+and ranges, and `sampling` for [sample]. The `grid` module numbers the points. None of these modules
 simulates anything.
 """
 
@@ -99,13 +99,11 @@ class Spec:
         self.name = parts.name
         """The name of the sweep, or an empty string."""
         self.source = parts.base.source
-        """The name of the sweep in error messages. This is the path of its file as given, or
-        None."""
+        """The sweep file's path as given, or None. It identifies the sweep in error messages."""
         self.seed = parts.seed
-        """The random seed. It defaults to the seed of the file or preset that [base] names, or to
-        1."""
+        """The random seed. It defaults to the seed in the file or preset named in [base], or 1."""
         self.trials = parts.trials
-        """The number of trials of each point, before [adaptive] adds any. It defaults to the number
+        """The number of trials per point, before [adaptive] adds any. It defaults to the number
         in the file or preset that [base] names, or to 10,000."""
         self.common_random_numbers = parts.common_random_numbers
         """Whether all points use the seed of the sweep. Otherwise each point's seed is derived from
@@ -113,8 +111,7 @@ class Spec:
         self.adaptive = parts.adaptive
         """The rule for adding trials to a point, or None if no trials are added."""
         self.is_scenario = parts.base.is_scenario
-        """Whether the sweep was read from a scenario file, so that only options define what
-        varies."""
+        """Whether the sweep came from a scenario file, in which case options define what varies."""
         self._base = parts.base
         self._grid = Grid(parts.axes, parts.excludes, parts.base.source)
         self._is_valid = False
@@ -183,8 +180,8 @@ class Spec:
             folder: The folder that file names in `tables` are relative to.
             overrides: Strings of the form "KEY=VALUE", as for -p. They replace keys of [base], or
                 the sweep's `name`, `seed` and `trials`. A key that varies cannot be overridden.
-            axes: Axes such as `parse_range` and `parse_list` return. If [sweep] has the same key,
-                the axis takes its place. Other axes are appended, and so vary faster.
+            axes: Axes, such as those returned by `parse_range` and `parse_list`. Each replaces any
+                axis in [sweep] with the same key. Other axes are appended, and so vary faster.
             under: The name of a built-in scenario for all points. It replaces `under` in [base].
 
         Returns:
@@ -198,7 +195,7 @@ class Spec:
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:
-        """Restore a sweep without reading any file, so that this works on any machine.
+        """Restore a sweep. No files are read, so this works on any machine.
 
         Args:
             stored: The result of `to_dict`.
@@ -214,17 +211,17 @@ class Spec:
         return cls(from_stored(stored))
 
     def replace(self, *, seed: int | None = None, trials: int | None = None) -> Spec:
-        """Return a copy of the sweep with another seed or number of trials.
+        """Return a copy of the sweep with a different seed or number of trials.
 
         Args:
             seed: The new seed, or None to keep the current seed.
-            trials: The new number of trials of each point, or None to keep the current number.
+            trials: The new number of trials per point, or None to keep the current number.
 
         Returns:
             The changed copy.
 
         Raises:
-            InputError: A number is invalid, or a seed is given although the sweep varies `seed`.
+            InputError: A number is invalid, or a seed is given for a sweep that varies `seed`.
         """
         if seed is not None and "seed" in self.keys:
             raise varying_key_error("seed", seed, None, self.source)
@@ -259,7 +256,7 @@ class Spec:
         """Return the sweep with the code of its strategies attached.
 
         Args:
-            codes: The loaded code, by the reference with which a strategy names it.
+            codes: The loaded code, keyed by the reference that a strategy uses to name it.
 
         Returns:
             A changed copy, or this sweep if `codes` is empty.
@@ -289,8 +286,7 @@ class Spec:
 
     @cached_property
     def keys(self) -> tuple[str, ...]:
-        """The keys that vary. The keys of the axes come first, then keys that only a [[point]]
-        sets."""
+        """The keys that vary: first those of the axes, then any that only a [[point]] sets."""
         explicit = (key for _, values in self.parts.points for key in values)
         return tuple(dict.fromkeys((*self._grid.keys, *explicit)))
 
@@ -328,12 +324,12 @@ class Spec:
             index: The number of the point, from 0.
 
         Returns:
-            The value of each of `keys`, written as in a scenario file. The value is None for an
-                unset key, including "preset", "file" and "under" if the point has none.
+            The value of each key in `keys`, written as in a scenario file. An unset key has the
+                value None. This also applies to "preset", "file" and "under".
 
         Raises:
             IndexError: The sweep has no such point.
-            InputError: The point's scenario is needed and is invalid.
+            InputError: A value must be read from the point's scenario, which is invalid.
         """
         own = self.point(index).values
         if all(key in own for key in self.keys):
@@ -355,7 +351,7 @@ class Spec:
         return values
 
     def in_force(self, index: int) -> dict[str, Any]:
-        """Call `effective_values`. This is the deprecated name of that method."""
+        """Call `effective_values`, for which this method is a deprecated alias."""
         warn_renamed("Spec.in_force", "Spec.effective_values")
         return self.effective_values(index)
 
@@ -460,8 +456,7 @@ class Spec:
 
     @cached_property
     def _tables(self) -> list[tuple[Callable[[Sequence[int]], Any], dict[Any, Any]]]:
-        """The cache of each scenario table, as a key function and a dict of the structs built so
-        far.
+        """A cache for each scenario table: a key function and a dict of the structs built so far.
 
         The key function selects a point's positions on the axes that affect the table.
         """
@@ -493,8 +488,7 @@ class Spec:
         return values
 
     def _scenario(self, values: Mapping[str, Any]) -> Scenario:
-        """Build a point's scenario, reusing parts of the previous scenario, which is usually
-        similar."""
+        """Build a point's scenario, reusing parts of the previous one, which is usually similar."""
         *below, own = self._base.layers(values)
         top = {**own.values, "seed": self._seed(values), "trials": self.trials}
         layers = (*below, Layer(own.source, own.folder, top))
@@ -530,8 +524,7 @@ class Spec:
             progress: A function that receives the progress, as for `validate`.
 
         Returns:
-            The sweep without these points, and one line for each of them that explains the
-                conflict.
+            The sweep without these points, and a line explaining each point's conflict.
 
         Raises:
             InputError: A point is invalid for another reason.
@@ -565,8 +558,7 @@ class Spec:
         return self._first_points(each_axis | {*map(self._axes_of, CHECKS.values())})
 
     def _first_points(self, groups: Iterable[tuple[int, ...]]) -> list[int]:
-        """Return the first point for each combination within each group of axes, and every
-        [[point]]."""
+        """Return the first point for each combination in each group of axes, and each [[point]]."""
         import numpy as np
 
         firsts = map(self._grid.first_points, groups if self._grid.axes else ())
@@ -574,7 +566,7 @@ class Spec:
         return sorted({*np.concatenate([*firsts, explicit]).tolist()})
 
     def _axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
-        """Return the axes that set any of these tables and keys."""
+        """Return the axes that set any of these tables or keys."""
         names = {*BASE_KEYS, *concerned}
         return tuple(
             i
@@ -620,7 +612,7 @@ class Spec:
 
     @cached_property
     def identity(self) -> identity.Identity:
-        """Everything that determines the results, which `fingerprint` hashes.
+        """Everything that determines the results. This is what `fingerprint` hashes.
 
         Raises InputError if a file that the sweep names is unreadable.
         """
@@ -633,7 +625,7 @@ class Spec:
         results with the same fingerprint.
 
         Returns:
-            A SHA-256 in hexadecimal.
+            A hexadecimal SHA-256 hash.
         """
         return identity.fingerprint(self.identity)
 
@@ -650,8 +642,7 @@ class Spec:
         return identity.differences(self.identity, other.identity, places)
 
     def _seed(self, values: Mapping[str, Any]) -> int:
-        """Return a point's seed, which is the sweep's seed or a hash of it and the point's
-        values."""
+        """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
         seed: int = checked("seed", values["seed"], self.source) if "seed" in values else self.seed
         if self.common_random_numbers:
             return seed
@@ -672,7 +663,7 @@ class Spec:
         return self._comparable[at]
 
     def _point_error(self, point: Point, error: InputError) -> InputError:
-        """Return the error with the point added, and with the option that gave the wrong value."""
+        """Return a new error that also names the point and any option that gave the bad value."""
         source = error.source
         for axis in self.parts.axes:
             keys = tuple(map(scenario_key, axis.keys))
@@ -688,7 +679,8 @@ class Spec:
     def _is_conflict(self, point: Point) -> bool:
         """Return whether a point is invalid only because of the combination of its values.
 
-        This is the case if at least two axes can each make the point valid by changing alone.
+        This is the case if at least two axes each offer a fix: changing that axis alone makes the
+        point valid.
         """
 
         def is_valid(values: Mapping[str, Any]) -> bool:

@@ -27,7 +27,7 @@ from .base import Base, BaseSources
 from .parser import SpecParts
 
 FORMAT = 1
-"""The version of the form in which results files store a sweep's definition."""
+"""The version of the format used to store a sweep's definition in a results file."""
 
 _SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
 """The fields of `SpecParts` that are stored without conversion."""
@@ -66,10 +66,11 @@ class _StoredSpec(Struct, kw_only=True):
     """The stored form of a sweep.
 
     Attributes:
-        base: The scenario of [base] alone, for people who inspect the file. None if it is invalid.
-        ways: The preset, the scenario file and the built-in scenario of [base].
-        own: The keys of [base].
-        over: The keys of the -p options.
+        base: The scenario that [base] alone defines, or None if it is invalid. It is stored for
+            people who inspect the file.
+        ways: The names of the preset, scenario file and built-in scenario that [base] builds on.
+        own: The values set in [base] itself.
+        over: The values set by -p options.
     """
 
     format: int
@@ -139,8 +140,7 @@ def _read(layer: _Layer) -> Layer:
 
 
 def parse(text: str) -> Any:
-    """Parse JSON from an untrusted results file. Raises InputError if it is invalid or too
-    large."""
+    """Parse JSON from an untrusted file. Raises InputError if it is invalid or too large."""
     if text.count("[") + text.count("{") > _CONTAINERS_MAX:
         raise InputError("has too many lists and tables", key="spec")
     try:

@@ -1,1 +1,1 @@
-"""Reads and writes the results file of a sweep, an SQLite database, and migrates older formats."""
+"""Reads and writes a sweep's SQLite results file, and migrates older formats."""

@@ -26,7 +26,7 @@ _NETWORK_KINDS = (
     "sshfs", "9p",
 )  # fmt: skip
 _MAGIC = b"SQLite format 3\0"
-# These words indicate damage in errors that have no specific code.
+# In an error without a specific code, these words indicate that the file is damaged.
 _DAMAGE = ("no such", "decode", "overflow")
 _PROBLEMS = {
     sqlite3.SQLITE_NOTADB: "is not a raftfast results file",
@@ -83,7 +83,7 @@ def is_on_network(path: str) -> bool:
             mounts = [line.split()[1:3] for line in file]
     except OSError:  # Only Linux has this list.
         return place.startswith("\\\\")
-    # If two file systems are mounted on the same folder, the later mount hides the earlier.
+    # If two file systems are mounted on the same folder, the later mount hides the earlier one.
     kinds = {re.sub(r"\\([0-7]{3})", lambda x: chr(int(x[1], 8)), at): kind for at, kind in mounts}
     nearest = next((str(x) for x in PurePath(place).parents if str(x) in kinds), "")
     return kinds.get(nearest, "").removeprefix("fuse.") in _NETWORK_KINDS

@@ -1,4 +1,4 @@
-"""Migrates results files from format 2, which the first release wrote, to format 3.
+"""Migrates results files from the first release's format 2 to format 3.
 
 Both formats have the same tables, but they encode histograms, samples and checksums differently.
 """
@@ -39,7 +39,7 @@ def migrate(db: sqlite3.Connection) -> None:
 
 
 def _update(db: sqlite3.Connection, table: str, columns: Sequence[str], convert: _Convert) -> None:
-    """Replace some columns of every row by what `convert` returns for the whole row."""
+    """Pass each whole row to `convert`, and store the results in the given columns."""
     change = ", ".join(f"{column} = ?" for column in columns)
     for (number,) in db.execute(f"SELECT rowid FROM {table}").fetchall():
         row = db.execute(f"SELECT * FROM {table} WHERE rowid = ?", (number,)).fetchone()

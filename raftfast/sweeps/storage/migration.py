@@ -1,8 +1,8 @@
 """Migrates results files from earlier formats to the current format.
 
 Adding a metric requires no change here, because older files get empty columns for it automatically.
-For any other change, add a module like `format_2` that contains the code needed to read the old
-format, such as its checksum.
+For any other change, add a module like `format_2` with the code needed to read the old format, such
+as its checksum function.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def migrate(db: sqlite3.Connection, version: int) -> None:
 
 
 def _add_metrics(db: sqlite3.Connection) -> None:
-    """Add the columns of metrics that are newer than the file."""
+    """Add columns for the metrics introduced since the file was written."""
     old = header_of(db)
     head = old.index(rows.COUNTS[-1]) + 1
     new = rows.header(old[1 : head - len(rows.COUNTS)])

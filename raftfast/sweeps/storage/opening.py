@@ -1,4 +1,4 @@
-"""Opens a results file for writing, by one sweep at a time, and merges results files."""
+"""Opens a results file so that only one sweep can write to it, and merges results files."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ def open_locked(
     The context yields the two results of `open_for`, and a function that each forked worker must
     call. On exit the lock is released, but the file stays open unless an exception was raised.
 
-    Raises RunError if another sweep is writing to the file, and InputError as `open_for` does.
+    Raises RunError if another sweep is writing to the file, and InputError in the same cases as
+    `open_for`.
     """
     if path is None:
         yield *open_for(spec, None), None
@@ -66,7 +67,7 @@ def open_for(
         if store.meta()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
-        # The same sweep may now ask for another number of trials.
+        # The same sweep may now ask for a different number of trials.
         store.set_spec(spec_json)
     return store, spec
 
@@ -123,8 +124,7 @@ class Lock:
         self._file = file
 
     def _take(self) -> int | None:
-        """Try to lock the file, and return its descriptor, or None if another sweep holds the
-        lock."""
+        """Lock the file and return its descriptor, or None if another sweep holds the lock."""
         import fcntl
 
         try:
@@ -134,7 +134,7 @@ class Lock:
             raise InputError(f"cannot be written: {error.strerror}", source=self._shown) from None
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            # The last owner may have deleted the file after we opened it.
+            # The previous owner may have deleted the file after we opened it.
             if os.path.samestat(os.fstat(file), os.stat(self._path)):
                 return file
         except (BlockingIOError, FileNotFoundError):
@@ -146,8 +146,7 @@ class Lock:
         return None
 
     def release(self) -> None:
-        """Release the lock. In a forked worker, only close the descriptor, so the parent keeps
-        it."""
+        """Release the lock. A forked worker only closes its copy, so the parent keeps the lock."""
         if self._file is None:
             return
         if self._owner == os.getpid():
@@ -160,8 +159,7 @@ class Lock:
 
 
 def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) -> SweepResult:
-    """Copy the points of several results files of the same sweep into `out`, and return the
-    results.
+    """Merge several results files from the same sweep into `out`, and return the results.
 
     `out` is created if it is missing. If several files contain a point, the version with the most
     trials is kept. Unfinished points are not copied. The error of a failed point is copied only if
@@ -190,7 +188,7 @@ def _copy(source: Store, store: Store) -> None:
     """Copy the points that are missing from `store`, or that have more trials in `source`."""
     theirs = source.header()
     trials, digest = theirs.index("trials"), theirs.index("digest")
-    # The keys of a [[point]] may be in another order.
+    # The keys of a [[point]] may be in a different order.
     head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
     columns = store.columns(["point", "trials", "digest"])
     existing = {row[0]: row[1:] for row in zip(*columns, strict=True)}

@@ -53,8 +53,7 @@ class PointTable:
         return self._store.spec()
 
     def columns(self, names: Sequence[str], also: Sequence[str] = ()) -> list[Sequence[Any]]:
-        """Return the values of some columns. The lists are shared, so the caller must not change
-        them.
+        """Return the values of the given columns, as shared lists that must not be modified.
 
         Reading one column takes almost as long as reading several. Columns are therefore cached
         until the file changes, and the columns in `also` are read at the same time for later use.
@@ -75,7 +74,7 @@ class PointTable:
         return [self._kept[name] for name in names]
 
     def numbers(self, name: str, also: Sequence[str] = ()) -> Floats | None:
-        """Return a column as a shared array with nan for None, or None if it is not numeric."""
+        """Return a column as a shared array (nan if a value is missing), or None if not numeric."""
         (values,) = self.columns([name], also)
         if name not in self._arrays:
             is_statistic = self._places.get(name, 0) >= self.head_size
@@ -86,7 +85,7 @@ class PointTable:
     def meet(
         self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
     ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
-        """Return which points meet all conditions, and the columns "point" and `names`."""
+        """Return a mask of points meeting all conditions, plus the "point" and named columns."""
         compared = [condition.column for condition in conditions]
         columns = self.columns(["point", *names, *compared], also)
         meets = np.ones(len(columns[0]), dtype=bool)
@@ -95,15 +94,14 @@ class PointTable:
         return meets, columns[: 1 + len(names)]
 
     def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
-        """Yield the complete rows of all points or of the given points, verifying their
-        checksums."""
+        """Yield the complete rows of the given points (by default all), verifying the checksums."""
         for block in self._store.blocks(points):
             by_column = zip(self.header, zip(*block.heads, strict=True), strict=False)
             columns = (self._values(name, cells) for name, cells in by_column)
             yield block._replace(heads=[*zip(*columns, strict=True)])
 
     def rows(self, block: RowBlock, names: Sequence[str]) -> list[Sequence[Any]]:
-        """Return the values of some columns in each row of a block."""
+        """Return the values of the given columns in each row of a block."""
         parts = zip(block.heads, block.cells, strict=True)
         rows: list[Sequence[Any]] = [(*head, *cells) for head, cells in parts]
         if names == self.header:

@@ -16,7 +16,7 @@ from ...statistics.histograms import rows
 from ..part import Part
 
 APPLICATION = 0x52414654
-"""SQLite's application_id of results files: "RAFT" in ASCII."""
+"""The SQLite application_id of a results file: "RAFT" in ASCII."""
 
 _METRICS_OF_3 = 15
 
@@ -29,7 +29,8 @@ OBJECTS = "SELECT type, name, tbl_name, sql FROM sqlite_master"
 
 _CHECKSUM = "checksum INTEGER NOT NULL"
 
-# Declare the column types, because SQLite stores whole floats compactly only in a typed column.
+# Declare the column types, because SQLite stores whole-number floats compactly only in a typed
+# column.
 _TYPES = {name: " INTEGER" if name.endswith(".count") else " REAL" for name in rows.statistics()}
 
 _TABLES = f"""
@@ -53,7 +54,7 @@ CREATE TABLE session (
 
 SESSION = ("id", "started_at", "elapsed_s", "points", "trials", "workers", "version", "backend",
            "machine")  # fmt: skip
-"""The columns of the table `session`."""
+"""The columns of the `session` table."""
 
 
 def statements(header: Sequence[str]) -> list[str]:
@@ -67,13 +68,13 @@ def statements(header: Sequence[str]) -> list[str]:
 
 
 def result_table(header: Sequence[str]) -> str:
-    """Return the SQL that creates the table of the points' rows."""
+    """Return the SQL that creates the `result` table, which has one row per point."""
     columns = ", ".join(f"{quoted(name)}{_TYPES.get(name, '')}" for name in header[1:])
     return f"CREATE TABLE result (point INTEGER PRIMARY KEY, {columns}, {_CHECKSUM})"
 
 
 def metrics_of(version: int) -> tuple[str, ...]:
-    """Return the metrics that files of a format contain. Newer metrics are always appended."""
+    """Return the metrics stored in a given format version. Newer metrics are always appended."""
     return rows.METRICS[: _METRICS_OF_3 + max(version - 3, 0)]
 
 
@@ -112,8 +113,8 @@ def insert_rows(head_size: int, statistics: NDArray[np.float64]) -> tuple[str, l
     """Return an SQL statement that inserts rows, and the indices of the statistics to bind.
 
     The parameters of the statement are the cells before the statistics, the statistics at these
-    indices, and the checksum. The other statistics are constant or equal to another column, as most
-    are. They are not bound, because binding a value takes longer than storing it.
+    indices, and the checksum. Most statistics are constant or equal to another column. These are
+    not bound, because binding a value takes longer than storing it.
     """
     first = statistics[0]
     is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
@@ -143,5 +144,5 @@ def part_checksum(part: Part) -> int:
 
 
 def text_checksum(key: str, value: str) -> int:
-    """Return the checksum of a row of the table `meta`."""
+    """Return the checksum of a row in the `meta` table."""
     return crc32(f"{key}\0{value}".encode())

@@ -31,7 +31,7 @@ from . import database, sql_schema
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
 
-# The pages of a file with more bytes are not checked, because that would take seconds.
+# Pages are checked only in files of up to this many bytes. Larger files would take seconds.
 _CHECKED_MAX = 1 << 28
 # Readers check pages only up to this file size. Above it, the check takes longer than a query.
 _CHECKED_TO_READ_MAX = 1 << 25
@@ -103,13 +103,13 @@ class RowBlock(NamedTuple):
 class Store:
     """An open results file, whose tables are defined in `sql_schema`.
 
-    A file of an earlier format is migrated when it is opened for writing. When it is opened for
+    A file in an earlier format is migrated when it is opened for writing. When it is opened for
     reading, a temporary copy is migrated instead, and the file stays unchanged.
 
-    The table `result` holds the row of each finished point, as `raftfast export` writes it, and
-    `distribution` holds the histograms behind that row. The table `part` holds the trials of
-    unfinished points, and `failure` holds the errors of failed points. The table `sample` holds the
-    measurements of every trial, if the sweep keeps them. The table `session` records when, where
+    The `result` table holds the row of each finished point, as `raftfast export` writes it, and
+    `distribution` holds the histograms behind that row. The `part` table holds the trials of
+    unfinished points, and `failure` holds the errors of failed points. The `sample` table holds the
+    measurements of every trial, if the sweep keeps them. The `session` table records when, where
     and how fast the sweep ran, and `meta` holds the sweep's definition.
 
     Methods raise InputError if the file is damaged or is not a results file. They raise RunError
@@ -156,16 +156,16 @@ class Store:
         """Open a file for writing, and create it if necessary.
 
         For a new file, `header` lists the columns of a row, starting with `point`, and `points` is
-        the expected number of rows. Raises InputError as `open` does.
+        the expected number of rows. Raises InputError in the same cases as `open`.
         """
         source = os.fspath(path)
         store = cls(database.connect(source, "mode=rwc"), source)
         with store.closed_on_error(), store._translate_errors():
-            # A process killed while it created the tables leaves an empty file, or one that
+            # A process killed while creating the tables leaves an empty file, or one that
             # SQLite rolls back to empty at the first query.
             (pages,) = store._db.execute("PRAGMA page_count").fetchone()
             if not pages and (source == database.MEMORY or not os.path.getsize(source)):
-                # A default page holds only two rows, and wastes a fifth of its space.
+                # A page of the default size holds only two rows, and a fifth of it is wasted.
                 if points >= _MANY_POINTS:
                     store._db.execute("PRAGMA page_size = 16384")
                 store._create_tables(meta, header)
@@ -228,15 +228,14 @@ class Store:
         """Return whether a query has taken more steps than the size of the file can explain.
 
         SQLite calls this method regularly, and aborts the query if the result is true. This guards
-        against damaged files in which many pages refer to the same page, and which are too large
-        for a full check.
+        against a damaged file in which many pages refer to the same page, when the file is too
+        large to check in full.
         """
         self._steps += _STEPS
         return self._steps > _STEPS_A_BYTE * max(_CHECKED_MAX, os.path.getsize(self._place))
 
     def _check_format(self) -> int:
-        """Return the file's format number. Raises InputError if it is not a supported results
-        file."""
+        """Return the format number. Raises InputError unless this is a supported results file."""
         (application,) = self._db.execute("PRAGMA application_id").fetchone()
         (version,) = self._db.execute("PRAGMA user_version").fetchone()
         (pages,) = self._db.execute("PRAGMA page_count").fetchone()
@@ -258,12 +257,12 @@ class Store:
             (verdict,) = self._db.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
                 raise self._damaged(verdict)
-        if size <= _READ_MAX:  # Reading checks every row.
+        if size <= _READ_MAX:  # Reading the rows also verifies them.
             deque(self.blocks(), maxlen=0)
             deque(self._wholes(), maxlen=0)
 
     def _check_tables(self, metrics: Sequence[str]) -> None:
-        """Raise InputError unless the file defines exactly the tables of `sql_schema`.
+        """Raise InputError unless the file defines exactly the tables in `sql_schema`.
 
         Other objects are dangerous: a query on a view may never finish, and triggers run on writes.
         """
@@ -306,7 +305,7 @@ class Store:
     # Reading.
 
     def meta(self) -> dict[str, str]:
-        """Return the sweep's definition and fingerprint, and the raftfast version that began it."""
+        """Return the sweep's definition, fingerprint and original raftfast version."""
         query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
         rows = list(self._select(query, (str, str, _Count), *_META))
         for key, value, checksum in rows:
@@ -357,8 +356,7 @@ class Store:
         return {"point": _Count, **swept, **_COUNTS, **others}
 
     def _compare(self, name: str, stored: int, checksum: int) -> None:
-        """Raise InputError if the two checksums differ. `name` identifies the data in the
-        message."""
+        """Raise InputError if the checksums differ. `name` identifies the data in the message."""
         if stored != checksum:
             raise self._damaged(f"{name} does not match its checksum")
 
@@ -381,13 +379,13 @@ class Store:
             yield RowBlock(heads, cells, statistics)
 
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
-        """Return the cells of some columns, in the order of the sweep and from a single snapshot.
+        """Return the cells of the given columns, in sweep order, from a single snapshot.
 
         Checksums are not verified, because they cover whole rows.
         """
         query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
         with self._translate_errors():
-            # Slices of one flat list take a third less time than transposing a list of rows.
+            # Slicing one flat list takes a third less time than transposing a list of rows.
             flat = [*chain.from_iterable(self._db.execute(query))]
         columns: list[Sequence[Any]] = [flat[i :: len(names)] for i in range(len(names))]
         for name, cells in zip(names, columns, strict=True):
@@ -412,7 +410,7 @@ class Store:
             return self._db.execute("PRAGMA data_version").fetchone()[0], self._db.total_changes
 
     def trials_begun(self) -> dict[int, int]:
-        """Return the number of stored trials of each unfinished point."""
+        """Return the number of stored trials for each unfinished point."""
         query = "SELECT point, sum(trials) FROM part GROUP BY point"
         return dict(self._select(query, (_Count, _Count)))
 
@@ -422,7 +420,7 @@ class Store:
         return [self._part(row) for row in self._select(query, _PART, point)]
 
     def whole(self, point: int) -> Part | None:
-        """Return the results of all trials of a point, or None if the point is not finished."""
+        """Return the results of all of a point's trials, or None if the point is not finished."""
         return next(self._wholes("WHERE d.point = ?", point), None)
 
     def _wholes(self, chosen: str = "", *points: int) -> Iterator[Part]:
@@ -446,8 +444,7 @@ class Store:
         return dict(self._select(query, (_Count, str)))
 
     def samples(self, point: int) -> list[tuple[int, int, bytes]]:
-        """Return the samples of a point in order, as tuples of (first, count, compressed
-        columns)."""
+        """Return a point's samples in order, as (first, count, compressed columns) tuples."""
         query = "SELECT first, count, columns FROM sample WHERE point = ? ORDER BY first"
         return list(self._select(query, (_Count, _Count, bytes), point))
 
@@ -507,8 +504,7 @@ class Store:
                 self._db.executemany(f"DELETE FROM {table} WHERE point = ?", numbers)
 
     def keep_parts(self, parts: Iterable[Part]) -> None:
-        """Store parts of unfinished points. Each part replaces the stored parts that it
-        contains."""
+        """Store parts of unfinished points. Each replaces any stored parts that it contains."""
         for part in parts:
             within = (part.point, part.first, part.first + part.trials - 1)
             self._db.execute("DELETE FROM part WHERE point = ? AND first BETWEEN ? AND ?", within)
@@ -571,10 +567,9 @@ class Store:
         return "replaced" if now else "deleted"
 
     def rescue(self) -> str | None:
-        """Save a deleted or replaced file as `path`.saved, and return that path, or None on
-        failure."""
+        """Save a deleted or replaced file as `path`.saved. Return that path, or None on failure."""
         copy = f"{self._place}.saved"
-        # The handler would look up the size of the lost file.
+        # Remove the progress handler, which would look up the size of the lost file.
         self._db.set_progress_handler(None, 0)
         try:
             self._db.execute("VACUUM INTO ?", (copy,))
@@ -590,8 +585,7 @@ class Store:
         if self._logs:
             with suppress(sqlite3.Error):
                 self._db.execute("PRAGMA busy_timeout = 0")
-                # An open reader prevents changing the journal mode, but does not prevent a
-                # checkpoint.
+                # An open reader blocks a change of journal mode, but not a checkpoint.
                 self._db.execute("PRAGMA wal_checkpoint(PASSIVE)")
                 # Changing the mode deletes the log by name, so first check that the log is ours. If
                 # the file was replaced, the log may belong to the new file.

@@ -124,7 +124,7 @@ def _public(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    """Return the public names for tab completion, including names that are not imported yet."""
+    """Return the public names for tab completion, including names not yet imported."""
     return sorted({*globals(), *_MODULES, "backend"})
 
 

@@ -54,7 +54,7 @@ class Draw(_FirstFields):
             comparisons use common random numbers.
         nodes: The number of servers.
         term: The server's current term.
-        previous_ms: The server's previous timeout, or 0 if this timeout is its first.
+        previous_ms: The server's previous timeout, or 0 if it has not had one yet.
         campaign_ms: The duration of the server's last campaign, including the pre-vote, or 0 if the
             server has not campaigned yet.
         gap_ms: The moving average of the time between the heartbeats that the server has received.
@@ -140,7 +140,7 @@ class Callback:
 
     def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
         """Return the timeout in ms. `first` and `later` together hold the fields of a `Draw`."""
-        # Bypass `Draw.__new__` for speed. The ten or so calls per trial dominate a trial's time.
+        # Bypass `Draw.__new__` for speed. A trial spends most of its time in about ten such calls.
         draw = _new_tuple(Draw, first)
         draw._later = later
         server = first[0]
@@ -216,7 +216,7 @@ def name_of(strategy: object) -> str:
 
 
 def refusal(name: str, wait_ms: object, inputs: str = "") -> InputError:
-    """Return the error for an invalid timeout from a strategy. `inputs` describes the call."""
+    """Return the error for a strategy's invalid timeout. `inputs` describes the call."""
     problem = f"{name} returned a timeout of {wait_ms} ms; must be above 0 and at most 1e9 ms"
     return InputError(f"{problem} ({inputs})" if inputs else problem, key="strategy")
 

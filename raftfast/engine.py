@@ -16,10 +16,10 @@ PYTHON = "python"
 
 PORTABLE = "portable"
 VECTOR_WIDTHS = {"avx512": 8, "avx2": 4, PORTABLE: 1}
-"""The number of trials that each vector instruction set computes at once, fastest set first.
+"""The number of trials that each vector instruction set computes at once, fastest first.
 
-A *vector path* is the build of the lanes shortcut (core/shortcuts/lanes.py) for one of these
-instruction sets.
+The lanes shortcut (core/shortcuts/lanes.py) is built once for each of these instruction sets. Each
+build is called a *vector path*.
 """
 
 
@@ -28,7 +28,7 @@ def name() -> str:
     """Return the name of the backend in use, "compiled" or "python".
 
     The environment variable RAFTFAST_PURE=1 selects the Python backend. If the Python backend is
-    used, a `Notice` warns once that it is slow, and explains how to get the compiled backend.
+    used, a one-time `Notice` warns that it is slow and explains how to get the compiled backend.
     """
     if not _is_set("RAFTFAST_PURE"):
         with suppress(ImportError):
@@ -56,9 +56,10 @@ def _missing() -> str:
 
 
 def simulates_every_event() -> bool:
-    """Return whether the simulator's shortcuts are disabled, which does not change any result.
+    """Return whether the simulator's shortcuts are disabled. Results are the same either way.
 
-    The environment variable RAFTFAST_EVERY_EVENT=1 disables the shortcuts, in order to test them.
+    The environment variable RAFTFAST_EVERY_EVENT=1 disables the shortcuts so that tests can verify
+    them.
     """
     return _is_set("RAFTFAST_EVERY_EVENT")
 
@@ -81,8 +82,8 @@ def vector_path(backend: str | None = None) -> str:
     """Return the name of the vector instruction set that a backend uses, such as "avx2".
 
     The result is the fastest entry of `vector_paths`. The environment variable RAFTFAST_VECTORS
-    names the fastest instruction set that is allowed. Raises InputError if that variable is not a
-    key of VECTOR_WIDTHS.
+    names the fastest instruction set that may be used. Raises InputError if its value is not a key
+    of VECTOR_WIDTHS.
     """
     names = [*VECTOR_WIDTHS]
     limit = os.environ.get("RAFTFAST_VECTORS") or names[0]
@@ -100,7 +101,7 @@ def vector_paths(backend: str | None = None) -> list[str]:
 def _has_path(backend: str, path: str) -> bool:
     if path == PORTABLE:
         return True
-    # Check the processor first, because importing a module that it cannot run crashes the process.
+    # Check the processor first, because importing an unsupported module crashes the process.
     if backend == PYTHON or not load(COMPILED).runs_width(VECTOR_WIDTHS[path]):
         return False
     try:
@@ -112,7 +113,7 @@ def _has_path(backend: str, path: str) -> bool:
 
 
 def load_vectorised(backend: str) -> Any:
-    """Import `Lanes` and `HistogramBuilder` for a backend's `vector_path`; return their module."""
+    """Return the module that defines `Lanes` and `HistogramBuilder` for a backend's vector path."""
     path = vector_path(backend)
     if path == PORTABLE:
         return load(backend)

@@ -23,7 +23,7 @@ class RaftfastError(Exception):
 
 
 class Notice(UserWarning):
-    """A warning about something that the user should know, but that does not stop the work.
+    """A warning that tells the user something important without stopping the work.
 
     The `raftfast` command prints each notice as one line on stderr.
 
@@ -42,7 +42,7 @@ class InputError(RaftfastError):
     The message is one line of the form "source: key: problem". The source and the key are optional.
 
     Attributes:
-        problem: A description of what is wrong and what would be right.
+        problem: A description of what is wrong and what was expected.
         key: The key, option or argument that has the invalid value, or None.
         source: The file or option that contains the invalid value, or None.
 
@@ -60,7 +60,7 @@ class InputError(RaftfastError):
         self.problem = problem
         self.key = key
         self.source = source
-        # Shorten the key, because a key from a file can have any length.
+        # Shorten the key, because a key from a file can be arbitrarily long.
         short = key if key is None or len(key) <= _KEY_MAX else f"{key[:_KEY_MAX]}..."
         parts = (source, short, problem)
         super().__init__(" ".join(": ".join(part for part in parts if part).split()))
@@ -90,7 +90,7 @@ class BaselineError(RaftfastError):
 
 
 class RunError(RaftfastError):
-    """The error for a run that failed, for example because a queue of the simulator overflowed.
+    """The error for a run that failed, for example because a simulator queue overflowed.
 
     The command exits with code 1.
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 FilePath = str | os.PathLike[str]
 
 Progress = Callable[[int, int], None]
-"""A callback that receives the amount of finished work and the total amount of work.
+"""A callback that receives the amount of work done so far and the total amount.
 
 The callback is called periodically, in the caller's thread.
 """

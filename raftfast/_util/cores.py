@@ -52,7 +52,7 @@ def start_method() -> str:
 
     A method that the program has already set takes precedence. Otherwise the method is "fork" where
     forking is available and safe, and "spawn" elsewhere. Forking is not safe on macOS. A forked
-    worker does not import the main module, so any script can start one.
+    worker does not import the main module, so forking works from any script.
     """
     import multiprocessing  # Imported late, because most commands start no other process.
 

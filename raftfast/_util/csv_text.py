@@ -1,4 +1,4 @@
-"""Writes CSV whose cells a spreadsheet does not execute as formulas."""
+"""Writes CSV in a way that stops spreadsheets from treating cells as formulas."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warnings for names from earlier releases, which continue to work."""
+"""Warnings for deprecated names that still work."""
 
 from __future__ import annotations
 

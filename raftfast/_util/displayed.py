@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Displayed:
-    """The base class of all results, which lets users print, plot and tabulate them."""
+    """The base class that lets users print, plot and tabulate any result."""
 
     viewer: ClassVar[partial[ModuleType]]
     """A function that imports and returns the module `output.pages.notebook`.
@@ -29,7 +29,7 @@ class Displayed:
     def __str__(self) -> str:
         """Return the text that the command line prints for this result.
 
-        If there is no such text, as for a closed sweep, return the `repr`.
+        If there is no such text (for a closed sweep, for example), return the `repr`.
         """
         text: str | None = self.viewer().text(self)
         return text or repr(self)
@@ -54,8 +54,8 @@ class Displayed:
     def to_pandas(self) -> pd.DataFrame:
         """Return the result as a pandas data frame.
 
-        So that you can group by any column, lists become tuples, such as (150, 300), and TOML
-        tables become strings, written as in a scenario file.
+        Lists become tuples, such as (150, 300), and TOML tables become strings in scenario-file
+        syntax. This lets you group by any column.
 
         Returns:
             A data frame with one row for each trial of a run, each point of a sweep, each option of

@@ -11,7 +11,7 @@ from ..errors import InputError
 
 
 class Origin(NamedTuple):
-    """The place where the user gave a value: its dotted key, and the file or option."""
+    """The place where the user specified a value: a dotted key in a file or option."""
 
     key: str | None
     source: str | None = None
@@ -21,7 +21,7 @@ class Origin(NamedTuple):
         return Origin(f"{self.key}.{name}", self.source)
 
     def item(self, index: int) -> Origin:
-        """Return the origin of the item with this index in the list at this origin."""
+        """Return the origin of item `index` in the list at this origin."""
         return Origin(f"{self.key}[{index}]", self.source)
 
     def error(self, problem: str) -> InputError:
@@ -38,7 +38,7 @@ class Origin(NamedTuple):
 
     @contextmanager
     def blamed(self) -> Iterator[None]:
-        """Re-raise any InputError from the `with` block with the key and source of this origin."""
+        """Attach this origin's key and source to any InputError raised in the `with` block."""
         try:
             yield
         except InputError as error:
@@ -64,7 +64,7 @@ class Origin(NamedTuple):
 
 
 def show(value: object, width: int = 60) -> str:
-    """Return a value as JSON on one line for an error message, cut to `width` characters."""
+    """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:
         text = json.dumps(value, ensure_ascii=False, default=str)
     except (TypeError, ValueError):  # Python refuses to print integers of over 4300 digits.
@@ -101,14 +101,14 @@ def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:
 def unknown_key(name: object, known: Collection[str], where: str) -> str:
     """Return the error text for an unknown key.
 
-    The text suggests a similar key if there is one, and otherwise lists the `known` keys of the
-    table `where`.
+    The text suggests a similar key if there is one, and otherwise lists the keys in `known`.
+    `where` names the table that they belong to.
     """
     return "unknown key; " + hint(name, known, f"{where} has {', '.join(known)}")
 
 
 def suggestions(word: str, known: Sequence[str]) -> list[str]:
-    """Return the known names that begin with `word`, then similar names, the closest first."""
+    """Return the known names that begin with `word`, followed by similar names, closest first."""
     from difflib import get_close_matches
 
     starting = [name for name in known if word and name.startswith(word)]

@@ -8,11 +8,11 @@ from typing import Any
 from ..errors import InputError
 
 _PACKAGES = {"dask": "dask distributed", "python_calamine": "python-calamine"}
-"""The packages to install for a library, if they do not have the name of the library."""
+"""The packages to install for each library whose import name differs from its package names."""
 
 
 def load(module: str, key: str | None = None) -> Any:
-    """Import a module of an optional library. Raises InputError with `key` if it is missing."""
+    """Import a module from an optional library. Raises InputError for `key` if it is missing."""
     try:
         return importlib.import_module(module)
     except ImportError:
@@ -20,7 +20,7 @@ def load(module: str, key: str | None = None) -> Any:
 
 
 def check(library: str, path: str, key: str) -> None:
-    """Raise InputError if the library that is needed to write `path` is not installed.
+    """Raise InputError if the library needed to write `path` is not installed.
 
     Call this function before a long computation, so that the user does not lose its result.
     """

@@ -25,19 +25,19 @@ def read_text(
 ) -> str:
     """Return the contents of a text file.
 
-    The file must be in UTF-8, or in UTF-16 with a byte order mark, which PowerShell writes.
+    The file must be in UTF-8, or in UTF-16 with a byte order mark (as written by PowerShell).
 
     Args:
         path: The file to read.
         what: A description of the expected file for error messages, such as "a baseline".
         most_mib: The maximum size of the file, in MiB.
         pipes: Whether the file may be a pipe or a device.
-        any_encoding: Whether to read a file that is not valid UTF-8 as Windows-1252. A wrong guess
-            only garbles names in other alphabets.
+        any_encoding: Whether to fall back to Windows-1252 if the file is not valid UTF-8. At worst,
+            a wrong guess garbles names in other alphabets.
 
     Raises:
         InputError: The file is unreadable, too large or not text, or it is a pipe that delivers no
-            data for 15 s. The source of the error is the path.
+            data for 15 s. The error names the path as its source.
     """
     refused = partial(InputError, source=os.fspath(path))
     try:
@@ -65,7 +65,7 @@ def read_text(
 
 
 def unreadable(error: OSError | ValueError) -> str:
-    """Return the error text for an unreadable file. A NUL in a path causes the ValueError."""
+    """Return the error text for an unreadable file. A ValueError means a NUL in the path."""
     if isinstance(error, FileNotFoundError):
         return "no such file"
     return f"cannot be read: {getattr(error, 'strerror', None) or error}"
@@ -97,7 +97,7 @@ def is_special(path: FilePath) -> bool:
 
 
 def check_name(path: str, suffixes: Sequence[str], key: str) -> None:
-    """Raise InputError with `key` if an output file has the wrong suffix or no directory.
+    """Raise InputError for `key` if an output file's suffix is wrong or its folder is missing.
 
     Call this function before a long computation, so that the user does not lose its result.
     """
@@ -112,7 +112,7 @@ def whole_file(path: FilePath, key: str | None = None) -> Iterator[BinaryIO]:
     """Open a temporary file that replaces `path` if the `with` block ends without an exception.
 
     If `path` is a symbolic link, its target is replaced. Devices and pipes are written to directly.
-    Raises InputError with `key` if the file cannot be written, in which case an existing file is
+    Raises InputError for `key` if the file cannot be written, in which case any existing file is
     left unchanged.
     """
     try:

@@ -20,7 +20,7 @@ _GRACE_S = 1.0
 
 
 class Background(threading.Thread, Generic[T]):
-    """A thread that calls `work`. If `work` raises an exception, it is stored in `error`."""
+    """A thread that calls `work` and stores any exception in `error`."""
 
     def __init__(self, work: Callable[[], T]) -> None:
         super().__init__(daemon=True)
@@ -45,7 +45,7 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
 
     `work` runs in another thread, because Python handles signals only between bytecode
     instructions, and a single instruction can sort a hundred million numbers. Exceptions from
-    `work` are raised in the caller. On KeyboardInterrupt, `stop` is called to end `work`. Without
+    `work` propagate to the caller. On KeyboardInterrupt, `stop` is called to end `work`. Without
     `stop`, the thread continues in the background until it finishes or the process exits.
     """
     thread = Background(work)
@@ -67,9 +67,9 @@ def in_threads(
 ) -> list[T]:
     """Run all functions at once, each in its own thread, and return their results.
 
-    `poll` is called every POLL_S seconds, and when a thread that is being waited for ends. `stop`
-    is always called at the end, including after Ctrl-C or an exception in any thread. It must make
-    the functions that are still running return soon.
+    `poll` is called every POLL_S seconds, and whenever the thread currently being awaited ends.
+    `stop` is always called at the end, including after Ctrl-C or an exception in any thread. It
+    must cause any functions that are still running to return promptly.
     """
     threads = [Background(work) for work in works]
     try:

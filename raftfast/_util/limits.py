@@ -1,4 +1,4 @@
-"""Numbers that every layer needs."""
+"""Numeric constants that every layer needs."""
 
 NS_PER_MS = 10**6
 INT64_MAX = 2**63 - 1

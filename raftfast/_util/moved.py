@@ -35,7 +35,7 @@ MODULES = {
     "sweeps.sweeping": "sweeps.runner",
     "tuning.tune": "tuning.api",
 }
-"""The current path of each module that has moved, by its old path, relative to `raftfast`.
+"""A map from each moved module's old path to its current path, both relative to `raftfast`.
 
 The table lists the old paths that appeared in documentation, in pickles or in public types.
 """
@@ -49,7 +49,7 @@ _NAMES = {
 
 
 class _Importer:
-    """An import hook that makes an old module path forward to the current module."""
+    """An import hook that redirects an old module path to the current module."""
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         package, _dot, old = name.partition(".")

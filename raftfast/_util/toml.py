@@ -16,7 +16,7 @@ def file_text(sections: Iterable[list[str]]) -> str:
 
 
 def pairs(table: Mapping[str, Any]) -> list[str]:
-    """Return a line `key = value` for each key of a table. Keys are quoted if necessary."""
+    """Return a `key = value` line for each key in a table. Keys are quoted if necessary."""
     return [
         f"{key if _BARE_KEY.fullmatch(key) else inline(key)} = {inline(value)}"
         for key, value in table.items()

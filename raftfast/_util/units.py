@@ -1,6 +1,6 @@
 """Parses quantities as people write them, with units and thousands separators.
 
-This one parser reads options, scenario files, thresholds, table cells and the durations in logs.
+The same parser reads options, scenario files, thresholds, table cells and the durations in logs.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def readings(number: str) -> tuple[str, str] | None:
 
 
 def ambiguous(text: str) -> str | None:
-    """Return the error text for an ambiguous number such as "1.000", or None if it is clear."""
+    """Return the error text for an ambiguous number such as "1.000", or else None."""
     both = readings(text.strip())
     return None if both is None else f"could be {both[0]} or {both[1]}; write one of these"
 
@@ -88,8 +88,8 @@ def decimal_mark(number: str) -> str | None:
 def value_of(number: str, decimal: str = ".") -> float | None:
     """Return the value of a number, or None if the string is not a number.
 
-    A thousands separator must be followed by exactly three digits. If the number is ambiguous, such
-    as "1.000", `decimal` specifies the decimal mark.
+    A thousands separator must be followed by exactly three digits. For an ambiguous number such as
+    "1.000", `decimal` specifies the decimal mark.
     """
     if _PLAIN.fullmatch(number) and (decimal in number or not readings(number)):
         return float(number.replace(",", "."))
@@ -99,9 +99,9 @@ def value_of(number: str, decimal: str = ".") -> float | None:
 
 
 def compound_ms(text: str) -> float | None:
-    """Return the milliseconds in a time such as "1m1.5s" or "1 h 30 min".
+    """Convert a duration such as "1m1.5s" or "1 h 30 min" to milliseconds.
 
-    Return None if the text is not such a time, or if its units are not in descending order.
+    Return None if the text is not such a duration, or if its units are not in descending order.
     """
     total_ms, longer_ms, at = 0.0, float("inf"), 0
     while match := _PART.match(text, at):
@@ -113,13 +113,13 @@ def compound_ms(text: str) -> float | None:
 
 
 def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
-    """Return the number in a quantity, multiplied by the factor of its unit.
+    """Return the number in a quantity, multiplied by the unit's conversion factor.
 
     A time such as "3M" is read as minutes, with a warning that it does not mean months.
 
     Args:
         text: The quantity, such as "1.5 s".
-        units: The factor of each allowed unit.
+        units: The conversion factor for each allowed unit.
         bare: The factor for a number without a unit, or None if a unit is required.
 
     Returns:
@@ -166,5 +166,5 @@ def whole(value: Any) -> Any:
 
 
 def time_symbol(unit_ms: float) -> str:
-    """Return the usual symbol of the time unit that is `unit_ms` long, such as "min"."""
+    """Return the usual symbol for a time unit, such as "min", given its length in ms."""
     return _TIME_NAMES[unit_ms].partition(" ")[0]

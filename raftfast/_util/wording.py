@@ -8,13 +8,13 @@ from typing import Any
 
 
 def plural(noun: str, count: float | None = None) -> str:
-    """Return the plural of a noun such as "crash" or "run of bytes", unless `count` is 1."""
+    """Pluralise a noun such as "crash" or "run of bytes", unless `count` is 1."""
     head, of, rest = noun.partition(" of ")
     return noun if count == 1 else f"{head}{'es' if head.endswith('sh') else 's'}{of}{rest}"
 
 
 def number(value: float, digits: int = 3) -> str:
-    """Format a number with `digits` significant digits, but keep all digits before the point."""
+    """Format a number to `digits` significant digits, but keep all digits before the point."""
     return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
 
 
@@ -37,10 +37,11 @@ _DECIMALS_MAX = 6
 
 
 def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> int:
-    """Return the number of decimal places that suits the precision of some intervals.
+    """Return the number of decimal places that suits the precision of the given intervals.
 
-    The result is enough to show half the width of the narrowest interval with `digits` significant
-    digits. It is at least `least` and at most 6. If no interval has a width, the result is 1.
+    The result is enough to show the narrowest interval's half-width to `digits` significant digits.
+    It is at least `least` and at most 6. If no interval has a known, positive width, the result is
+    1.
     """
     halves = [
         (high - low) / 2
@@ -53,7 +54,7 @@ def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> 
 
 
 def numbers(values: Sequence[float | None], places: int, width: int) -> list[str]:
-    """Format values with `places` decimals, or with fewer to fit in `width`. None becomes "-"."""
+    """Format values to `places` decimals, or fewer if needed to fit `width`. None becomes "-"."""
     for kept in range(places, -1, -1):
         texts = ["-" if value is None else f"{value:.{kept}f}" for value in values]
         if max(map(len, texts)) <= width:
@@ -73,7 +74,7 @@ def between(interval: Interval, places: int, unit: str = "") -> str:
 
 
 def percent(rate: dict[str, Any]) -> tuple[str, str]:
-    """Format a rate and its interval as percentages, as precisely as the interval justifies."""
+    """Format a rate and its interval as percentages, to a precision that suits the interval."""
     if rate["value"] is None:
         return "-", ""
     ends = [100 * end for end in rate["ci95"]]

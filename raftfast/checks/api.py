@@ -42,12 +42,12 @@ class Verdict:
 
     @property
     def results(self) -> list[CheckResult]:
-        """The result of each threshold, with its `scenario`, `metric`, `status` and values."""
+        """The result for each threshold, with its `scenario`, `metric`, `status` and values."""
         return [result for result in self._report.results if result.status != CHANGED]
 
     @property
     def breaches(self) -> list[CheckResult]:
-        """The results of the breached thresholds."""
+        """The results for the breached thresholds."""
         return self._report.breaches
 
     def assert_passed(self) -> None:
@@ -88,9 +88,10 @@ def check(
         checks: The path of a TOML file with scenarios and their thresholds.
         against: The path of a baseline, or "REVISION:PATH" for a baseline in git.
         measured: The path of a file of measured elections, a list of election times in ms, or a
-            dict of such lists by benchmark name. Use inf for an election that produced no leader.
-        thresholds: The thresholds for the measured elections, written as in the table
-            [measured.thresholds].
+            dict of such lists keyed by benchmark name. Use inf for an election that produced no
+            leader.
+        thresholds: The thresholds for the measured elections, in the same form as the
+            [measured.thresholds] table.
         save: The path to which the results are written as a new baseline.
         allow_changed: Whether to compare a scenario even if it has changed since the baseline was
             saved.

@@ -50,10 +50,10 @@ FORMAT = 2
 
 _MIB_MAX = 16
 _TRIALS_MAX = 4_000_000
-"""The maximum number of trials in a baseline's record, unless the new run has just as many.
+"""The maximum number of trials in a baseline record, unless the new run has at least as many.
 
-The limit protects memory. A comparison needs about 200 bytes per trial, and even a small file can
-claim any number of trials.
+The limit keeps memory use in check. A comparison needs about 200 bytes per trial, and even a small
+file can claim any number of trials.
 """
 
 
@@ -70,7 +70,7 @@ class StaleError(BaselineError):
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
-    """The stored results of one scenario: its `identity`, its summary and base64 histograms."""
+    """The stored results of one scenario: its `identity`, summary and base64-encoded histograms."""
 
     fingerprint: str
     scenario: dict[str, Any]
@@ -169,7 +169,7 @@ class _Format(msgspec.Struct):
 
 
 _Times = list[Annotated[float, msgspec.Meta(ge=0, le=MS_MAX)] | None]
-"""The times of measured elections in ms. None stands for an election that produced no leader."""
+"""Measured election times in ms. None stands for an election that produced no leader."""
 
 
 class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -254,8 +254,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     def parse(cls, data: str | bytes, source: str, *, whole: bool = True) -> Baseline:
         """Parse the contents of a baseline file. Raises InputError for the same reasons as `load`.
 
-        If `whole` is False, the records are neither converted from an older format nor verified,
-        which is enough for a caller that needs no histograms.
+        If `whole` is False, the records are neither converted from an older format nor verified.
+        Such records are sufficient for a caller that needs no histograms.
         """
         if isinstance(data, bytes):
             is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
@@ -272,8 +272,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
         Raises:
             BaselineError: The baseline has no record of the scenario, or the record has too many
-                trials. Also raised if `changed` is False and the keys, seed or number of trials
-                differ.
+                trials. The error is also raised if `changed` is False and the keys, seed or number
+                of trials differ.
         """
         record = self.scenarios.get(scenario.name)
         where = f"{self.source}: scenario {show(scenario.name)}"
@@ -351,8 +351,8 @@ def identity(scenario: Scenario) -> Identity:
 def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
     """Return the differences between a scenario and its record, as two lists of lines.
 
-    The first list has the changes that the user made. The second list has the changes that result
-    from raftfast correcting a preset after the record was saved.
+    The first list contains the user's own changes. The second contains the changes caused by
+    corrections to raftfast's presets since the record was saved.
     """
     differing = _differences(scenario, record)
     own = differing
@@ -362,16 +362,16 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
 
 
 def _differences(scenario: Scenario, record: Record) -> list[str]:
-    """Return one line for each difference. A key that is missing counts as its default value."""
+    """Return one line for each difference. A missing key is treated as having its default."""
     default = identity(Scenario.from_dict({}))
     sides = record.scenario, identity(scenario)
     keys = {*sides[0], *sides[1]}
     then, now = ({key: side.get(key, default.get(key)) for key in keys} for side in sides)
     for side in (then, now) if STRATEGY in keys else ():
-        # Ignore the hash of the strategy's code, because the check exists to test changes to it.
+        # Ignore the strategy's source hash, because the check is meant to test code changes.
         side[STRATEGY] = side[STRATEGY] and str(side[STRATEGY]).partition("@")[0]
     if then["stop.on"] == now["stop.on"] == "duration":
-        # Ignore stop.limit_ms, which has no effect here and had another default in old releases.
+        # Ignore stop.limit_ms. It has no effect here, and its default differed in old releases.
         then["stop.limit_ms"] = now["stop.limit_ms"]
     before = {"seed": record.seed, "trials": record.trials}
     after = {"seed": scenario.seed, "trials": scenario.trials}

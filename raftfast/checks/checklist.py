@@ -43,7 +43,7 @@ class Checklist:
 
     Attributes:
         source: The path of the file, as the user wrote it.
-        entries: The scenarios, in the order of the file.
+        entries: The scenarios, in file order.
         measured: The thresholds for measured elections.
     """
 
@@ -62,8 +62,8 @@ class Checklist:
     ) -> Checklist:
         """Read a checklist from a TOML file. Paths in the file are relative to its folder.
 
-        The number of trials and the seed come from the first of these places that sets them: the
-        arguments, the [[scenario]] table, the top of the checklist, and the scenario's file or
+        The number of trials and the seed are looked up in this order: the arguments, the
+        [[scenario]] table, the top level of the checklist, and finally the scenario's file or
         preset.
 
         Args:
@@ -85,7 +85,7 @@ class Checklist:
         return cls(source, entries, reader.measured())
 
     def needs_baseline(self, *, is_measured: bool) -> bool:
-        """Return whether all thresholds are relative, so that they all need a baseline."""
+        """Return whether every threshold is relative and therefore needs a baseline."""
         every = [threshold for entry in self.entries for threshold in entry.thresholds]
         every += self.measured if is_measured else ()
         return all(threshold.is_relative for threshold in every)
@@ -149,13 +149,13 @@ class _ChecklistReader:
         for metric in own:
             if not _has(scenario, metric):
                 raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
-        # A threshold of a metric that the scenario does not have must not replace the defaults.
+        # A threshold for a metric that the scenario lacks must not replace the defaults.
         common = {key: threshold for key, threshold in self.common.items() if _has(scenario, key)}
         off = frozenset(metric for metric, limits in (common | own).items() if not limits)
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:
-        """Build the scenario for a table. The table's keys override its file and its preset."""
+        """Build the scenario for a table. The table's keys override the file and the preset."""
         keys = {key: value for key, value in table.items() if key not in (*_OWN, *BASE_KEYS)}
         with of_preset(table.get("preset")):
             layer = from_keys(keys, source=at, folder=self.folder)
@@ -179,7 +179,7 @@ def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry
 
 
 def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
-    """Return the values of `trials` and `seed`, as far as the table sets them."""
+    """Return the table's values for `trials` and `seed`, omitting any that it does not set."""
     return {key: checked(key, table[key], source) for key in _NUMBERS if key in table}
 
 

@@ -1,6 +1,6 @@
 """Evaluates a run of a scenario against its thresholds and against the baseline.
 
-If the digests of the run and the baseline are equal, nothing changed and no statistics are needed.
+If the run and the baseline have the same digest, nothing has changed and no statistics are needed.
 Otherwise the two distributions are compared. Runs with the same seed use the same random numbers,
 but a baseline stores only histograms, so its trials cannot be paired with the new trials. The runs
 are therefore compared as independent samples, which makes the intervals wider than necessary, but
@@ -56,7 +56,7 @@ CHANGED = "changed"
 """The status of a metric that has no threshold, but differs from its value in the baseline."""
 
 ADVICE = "advice"
-"""The status of a throughput that has no threshold and is reported only for information."""
+"""The status of a throughput result that has no threshold and is purely informational."""
 
 NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
 
@@ -76,18 +76,18 @@ class CheckResult:
         metric: The name of the metric, such as "election_ms.p99".
         threshold: The threshold, or None if the metric has no threshold.
         status: "ok", "breached", "undecided" or "unchecked". A metric without a threshold has the
-            status "changed" or "advice". A status that depends on the number of intervals in the
-            whole check is empty until `settled` is called.
+            status "changed" or "advice". If the status depends on the total number of intervals in
+            the check, it stays empty until `settled` is called.
         reference: The value in the baseline, or None.
         value: The value in this run, or None.
-        ends: The 95 % interval of the change (value - reference). If there is no reference, the
-            interval of the value itself.
+        ends: The 95 % interval of the change (value - reference). If there is no reference, this is
+            the interval of the value itself.
         words: An explanation, such as why the result is undecided. Before `settled` is called, this
             is the reason to show if the result turns out to be undecided.
         more_trials: The number of additional trials that would settle an undecided result, or None.
         evidence: The estimate, interval and bounds from which `settled` derives the status.
         trials: The number of trials on which the evidence is based.
-        counted: The word for the trials in messages, "trials" or "elections".
+        counted: What messages call the trials, either "trials" or "elections".
 
     Example:
         >>> verdict = check(measured=[410, 380, 450], thresholds={"election_ms.mean": "<= 100"})
@@ -109,14 +109,14 @@ class CheckResult:
     counted: str = "trials"
 
     def settled(self, factor: float) -> CheckResult:
-        """Decide the status from the evidence. The results that `check` returns are settled.
+        """Decide the status from the evidence. Results from `check` are already settled.
 
         Args:
-            factor: The factor by which the interval is widened to allow for the other intervals of
-                the check, from `interval_factor`.
+            factor: The factor by which the interval is widened to allow for the other intervals in
+                the check. It comes from `interval_factor`.
 
         Returns:
-            A copy with its status, or this result itself if it already has a status.
+            A copy with the status set, or this result itself if it already has a status.
         """
         if self.status:
             return self
@@ -149,8 +149,8 @@ class CheckResult:
     def values(self) -> str:
         """The baseline's value and the new value, such as "246.9 -> 301.2 ms".
 
-        Without a baseline, the string has the new value and its interval. Without any value, the
-        string is empty.
+        Without a baseline, the string shows the new value and its interval. If neither value is
+        known, the string is empty.
         """
         if self.value is self.reference is None:
             return ""
@@ -173,7 +173,7 @@ class CheckResult:
 
 
 def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
-    """Format the change in a metric and the interval of that change, in per cent if possible."""
+    """Format the change in a metric and its interval, as percentages if possible."""
     scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
     ends = [None if end is None else scale * end for end in interval]
     middle = None if value is None else scale * (value - reference)
@@ -194,7 +194,7 @@ def unit_of(metric: str) -> str:
 
 
 def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
-    """Return the number of decimals, 1 to 6, that shows the first digit of an interval's width."""
+    """Return how many decimals (1 to 6) show the first digit of an interval's width."""
     low, high = ends
     width = abs(high - low) if low is not None and high is not None else 0.0
     width = width or max((abs(x) for x in numbers), default=0.0)
@@ -219,7 +219,7 @@ class _Evaluation(ABC):
         trials: The number of trials.
         is_compared: Whether there is a baseline.
         same: Whether the results equal the results in the baseline.
-        counted: The word for the trials in messages.
+        counted: What messages call the trials.
     """
 
     name: str
@@ -249,7 +249,7 @@ class _Evaluation(ABC):
         return difference.reference, difference.value
 
     def results(self) -> Iterator[CheckResult]:
-        """Yield a result for each threshold in order, then for changed metrics that have none.
+        """Yield a result for each threshold in order, then for each changed metric without one.
 
         Throughput thresholds are skipped, because the runner evaluates them separately.
         """
@@ -417,7 +417,7 @@ class MeasuredEvaluation(_Evaluation):
 def _why_undecided(
     threshold: Threshold, evidence: ThresholdEvidence, trials: int, counted: str
 ) -> str:
-    """Return why an absolute threshold may be undecided, apart from a wide interval.
+    """Return any reason besides a wide interval why an absolute threshold may be undecided.
 
     Return an empty string if there is no such reason.
     """
@@ -464,7 +464,8 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
     """Estimate a metric from a set of trials and their `Result.summary`.
 
     Censored trials are treated as in `metric_rows.find`: a missing time counts as longer than the
-    limit. In that case the mean is the restricted mean, and a quantile may have only a lower bound.
+    limit. If any trial is censored, the mean is the restricted mean, and a quantile may have only a
+    lower bound.
     """
     column, _, statistic = metric.partition(".")
     if column == "rate":
@@ -500,7 +501,7 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
 def throughput_result(
     scenario: str, threshold: Threshold | None, now: Throughput, before: Throughput | None
 ) -> CheckResult:
-    """Evaluate a throughput threshold. Without a threshold, return a result for information.
+    """Evaluate a throughput threshold. If there is none, return an informational result.
 
     `before` is the throughput in the baseline, or None if there is no baseline.
     """
@@ -522,8 +523,8 @@ def throughput_result(
 def _throughput_change(before: Throughput, now: Throughput) -> tuple[float, float]:
     """Return the 95 % interval of the difference between two throughputs.
 
-    A slower machine scales throughput by a factor, so the calculation uses logarithms. The two
-    intervals are combined with the MOVER method (Zou and Donner, Statist. Med. 27 (2008)
+    Machine speed has a multiplicative effect on throughput, so the calculation uses logarithms. The
+    two intervals are combined with the MOVER method (Zou and Donner, Statist. Med. 27 (2008)
     1693-1702).
     """
     middle = math.log(now.value / before.value)

@@ -26,7 +26,7 @@ class Commit(NamedTuple):
 
 
 def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
-    """Run git and return its output. If git fails, raise InputError with its first error line."""
+    """Run git and return its output. On failure, raise InputError with git's first error line."""
     try:
         done = subprocess.run(
             ["git", "--literal-pathspecs", "-C", folder or ".", *words],
@@ -66,7 +66,7 @@ def is_shallow(folder: str) -> bool:
 
 
 def commits(path: str) -> list[Commit]:
-    """Return the commits in the first-parent history that wrote a file, oldest first.
+    """Return the first-parent commits that added or changed a file, oldest first.
 
     The history follows the file through renames. Raises InputError if git does not track the file.
     """

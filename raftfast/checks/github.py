@@ -15,16 +15,16 @@ from .runner import CheckedElections, CheckedScenario, CheckRun
 _STATISTICS = ("mean", "p50", "p99", "p99.9")
 
 _Values = Iterator[tuple[str, str, float | None, Any]]
-"""A series of metrics, each as a tuple of name, unit, value and interval."""
+"""A series of metrics, each given as a tuple of name, unit, value and interval."""
 
 
 def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
     """Return the values of a check in github-action-benchmark's customSmallerIsBetter format.
 
     Each row has the keys name, unit, value, range and extra. A scenario has rows for election_ms,
-    messages, the rates, every metric that a threshold names, and the time per trial in yardsticks
-    (see throughput.py). The rows for measured elections come last. Metrics without a value are
-    omitted.
+    messages, the rates, every metric that a threshold names, and the time per trial relative to the
+    zlib yardstick (see throughput.py). The rows for measured elections come last. Metrics without a
+    value are omitted.
     """
     rows = []
     for part in report.parts:

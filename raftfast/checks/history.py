@@ -31,11 +31,11 @@ _ALPHA = 0.05
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
 """The false-alarm probabilities allowed when searching measured elections for steps.
 
-The first probability applies to the test of the fastest elections (see _BODY). The second applies
-to the tests of the mean and of the failure rate.
+The first probability applies to the test on the fastest elections (see _BODY). The second applies
+to the tests on the mean and the failure rate.
 """
 _BODY = 0.7
-"""The fraction of elections, counted from the fastest, that best reveals a changed timeout."""
+"""The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
@@ -75,8 +75,8 @@ class HistoryStep(NamedTuple):
     """A sudden change in a metric. `version` is the index of the first version after the change.
 
     For a scenario, `before` and `after` are the values in the previous version and in this version.
-    Measured elections are noisy, so their `before` and `after` are averaged over all versions up to
-    the neighbouring step on each side.
+    Measured elections are noisy, so for them each value is an average over all versions between
+    this step and the previous or next step.
     """
 
     version: int
@@ -176,7 +176,7 @@ def of_file(path: str, name: str, subject: str = "") -> Version:
 def trends(
     versions: Sequence[Version], checklist: Checklist | None, metrics: Sequence[str] = ()
 ) -> list[Trend]:
-    """Return the trend of each metric in `metrics`, for each scenario and benchmark.
+    """Return the trend in each of the given metrics, for each scenario and benchmark.
 
     `metrics` defaults to the metrics that have thresholds in the checklist. If there are no such
     thresholds, the main metrics are used.
@@ -223,7 +223,7 @@ def _of_scenario(
         places = find_steps(values, _variances(new), _ALPHA / len(metrics))
         jumps = [HistoryStep(b.version, a.value, b.value) for a, b in pairwise(new)]
         own = [jumps[i - 1] for i in places]
-        # The trend is a drift if the small changes between the steps add up to a significant one.
+        # The trend is a drift if the small changes between steps add up to a significant change.
         rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
         is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * _variances(new).mean())
         yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
@@ -278,8 +278,8 @@ def _of_measured(
     are_means = any(run.are_means for run in runs.values())
     has_failures = any(run.sample.seen < run.sample.size for run in runs.values())
 
-    # All time metrics share the same steps. The fastest elections locate a step best, so search
-    # them first. A second search, in the mean, finds any remaining steps.
+    # All time metrics share the same steps. Steps show most clearly in the fastest elections, so
+    # search those first. Then search the overall mean for any remaining steps.
     places: list[int] = []
     for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
         values, variances = np.array([_log_mean(runs[i], share) for i in versions]).T
@@ -311,7 +311,7 @@ def _of_measured(
 
 
 def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bool:
-    """Return whether a straight line fits the values better than the levels between the steps."""
+    """Return whether a straight line fits the values better than a step function does."""
     if not steps or len(points) < 2 * len(steps) + 4:
         return False
     versions, values = np.array([point[:2] for point in points], dtype=np.float64).T

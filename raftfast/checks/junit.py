@@ -1,4 +1,4 @@
-"""Writes a check as JUnit XML, which most CI systems display. Each threshold is a test case."""
+"""Writes check results as JUnit XML for CI systems, with one test case per threshold."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ def document(report: CheckRun) -> bytes:
     baseline, and one case for each threshold. The suite for measured elections has only the
     threshold cases.
 
-    A breached threshold is a failure, and a safety violation is an error. A threshold that could
-    not be checked, for example without a baseline, is skipped. Undecided thresholds and changed
-    metrics pass, with a message.
+    A breached threshold is a failure, and a safety violation is an error. A threshold is skipped if
+    it could not be checked, for example because there is no baseline. Undecided thresholds and
+    changed metrics pass, with a message.
     """
     root = ElementTree.Element("testsuites", name="raftfast check")
     for part in report.parts:

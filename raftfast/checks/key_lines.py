@@ -1,4 +1,4 @@
-"""Finds the line of a TOML file that sets a key, because the TOML parser reports no positions."""
+"""Finds the line of a TOML file that sets a key. The TOML parser does not report positions."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MIB_MAX = 2
 _PART = re.compile(
     r'"""[\s\S]*?"""|\'\'\'[\s\S]*?\'\'\'|"(?:\\.|[^"\\\n])*"|\'[^\'\n]*\'|#[^\n]*|[\[\]{}\n]'
 )
-"""A pattern for brackets and newlines, and for the strings and comments that may hide them.
+"""A pattern for brackets and newlines, and for the strings and comments that may contain them.
 
 Matching whole strings and comments ensures that the brackets and newlines inside them are ignored.
 """
@@ -33,7 +33,7 @@ _NUMBERED = re.compile(r"scenario\[(\d+)\]\.?")
 
 
 class Place(NamedTuple):
-    """A file and a line number, starting at 1. A line of None stands for the whole file."""
+    """A file and a 1-based line number. If `line` is None, the place is the whole file."""
 
     file: str
     line: int | None = None
@@ -45,7 +45,7 @@ class _Statement(NamedTuple):
     Attributes:
         line: The line on which the statement begins.
         keys: The dotted keys that the statement sets.
-        scenario: The index of the enclosing [[scenario]] table, or None outside of any scenario.
+        scenario: The index of the enclosing [[scenario]] table, or None if there is no such table.
     """
 
     line: int
@@ -54,11 +54,11 @@ class _Statement(NamedTuple):
 
 
 def of_key(source: str, scenario: Scenario, key: str) -> Place:
-    """Return the place that determines a key of a scenario in the checklist `source`.
+    """Return the place where a key is set for a scenario in the checklist `source`.
 
-    The search covers the [[scenario]] table, then the scenario's file, then the top of the
-    checklist. A setting that determines the key counts as a match, too. If nothing matches, the
-    result is the line that names the preset or the scenario.
+    The search covers the [[scenario]] table, then the scenario's file, then the top level of the
+    checklist. A setting that determines the key's value also counts as a match. If nothing matches,
+    the result is the line that names the preset or the scenario.
     """
     tables, own = _read(source)
     number = _number(tables, show(scenario.name))
@@ -78,7 +78,7 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
 
 
 def of_error(error: InputError) -> Place | None:
-    """Return the place of the input that caused an error, or None if it is not in a file."""
+    """Locate the input that caused an error. Return None if that input is not in a file."""
     path, _, name = (error.source or "").partition(f": {_SCENARIO} ")
     path, measured, _ = path.partition(f": {_MEASURED}")
     if not os.path.isfile(path):
@@ -90,7 +90,7 @@ def of_error(error: InputError) -> Place | None:
     key = f"{_MEASURED}.{error.key}" if measured else error.key or ""
     if match := _NUMBERED.match(key):
         number, key = int(match[1]), key[match.end() :]
-    # Try ever shorter keys, because the line for a.b may contain the value of a.b.uniform[0].
+    # Shorten the key step by step, because a.b.uniform[0] may be set on the line for a.b.
     while key:
         if line := _line(statements, number, (whole_key(key),)):
             return Place(path, line)
@@ -99,7 +99,7 @@ def of_error(error: InputError) -> Place | None:
 
 
 def _number(tables: Mapping[str, Any], shown: str) -> int | None:
-    """Return the index of the scenario whose name, formatted by `show`, equals `shown`."""
+    """Return the index of the scenario whose name `show` formats as the string `shown`."""
     scenarios = tables.get(_SCENARIO)
     for i, table in enumerate(scenarios if isinstance(scenarios, list) else ()):
         if isinstance(table, Mapping) and show(table.get("name")) == shown:

@@ -24,7 +24,7 @@ from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_n
 from .throughput import Meter
 
 SPEED_ATTEMPTS = 3
-"""The number of consecutive measurements that must breach a throughput threshold to fail it."""
+"""The number of consecutive times a throughput threshold must be breached to fail the check."""
 
 
 @dataclass
@@ -39,7 +39,7 @@ class CheckedPart:
 
     @property
     def breaches(self) -> list[CheckResult]:
-        """The results of the breached thresholds."""
+        """The results for the breached thresholds."""
         return [result for result in self.results if result.status == BREACHED]
 
 
@@ -52,7 +52,7 @@ class CheckedScenario(CheckedPart):
         record: The results of this run.
         reference: The baseline's record of the scenario, if any.
         changes: The differences from the baseline's version of the scenario. If the digest changed,
-            the list also has other possible reasons for that change.
+            the list also includes other possible reasons for that change.
         broken: The names of the Raft invariants that were violated, for messages.
         meter: The meter that measures the scenario's throughput.
     """
@@ -76,7 +76,7 @@ class CheckedScenario(CheckedPart):
 
     @property
     def advice(self) -> list[CheckResult]:
-        """The throughput as a result for information. Empty if throughput has a threshold."""
+        """An informational throughput result, or an empty list if throughput has a threshold."""
         return [] if self.limits else [self._throughput(None)]
 
     def measure(self, *, afresh: bool = False) -> None:
@@ -85,7 +85,7 @@ class CheckedScenario(CheckedPart):
         self.record = msgspec.structs.replace(self.record, throughput=speed)
 
     def check_throughput(self, factor: float) -> None:
-        """Add the results of the throughput thresholds. `factor` comes from `interval_factor`."""
+        """Add the results for throughput thresholds. `factor` comes from `interval_factor`."""
         for attempt in range(SPEED_ATTEMPTS):
             if attempt:
                 self.measure(afresh=True)
@@ -95,14 +95,14 @@ class CheckedScenario(CheckedPart):
         self.results += speeds
 
     def _throughput(self, threshold: Threshold | None) -> CheckResult:
-        """Evaluate the most recent throughput against a threshold."""
+        """Evaluate the latest throughput measurement against a threshold."""
         before = None if self.reference is None else self.reference.throughput
         return evaluate.throughput_result(self.name, threshold, self.record.throughput, before)
 
 
 @dataclass
 class CheckedElections(CheckedPart):
-    """Measured elections with their results. `reference` has the baseline's elections, if any."""
+    """Measured elections and their results. `reference` holds the baseline's elections, if any."""
 
     benchmark: str
     elections: Elections
@@ -110,7 +110,7 @@ class CheckedElections(CheckedPart):
 
     @property
     def sample(self) -> Sample:
-        """The times of the elections."""
+        """The election times."""
         return self.elections.sample
 
 
@@ -126,12 +126,12 @@ class CheckRun:
 
     @property
     def parts(self) -> list[CheckedScenario | CheckedElections]:
-        """All scenarios, then the measured elections."""
+        """All scenarios, followed by the measured elections."""
         return [*self.checked, *self.measured]
 
     @property
     def results(self) -> list[CheckResult]:
-        """The results of all scenarios, and of measured elections."""
+        """The results for all scenarios and measured elections."""
         return [result for part in self.parts for result in part.results]
 
     @property
@@ -147,12 +147,12 @@ class CheckRun:
 
     @property
     def violations(self) -> int:
-        """The number of violations of Raft's safety, over all scenarios."""
+        """The total number of Raft safety violations across all scenarios."""
         return sum(checked.record.violations for checked in self.checked)
 
     @property
     def breaches(self) -> list[CheckResult]:
-        """The results of all breached thresholds."""
+        """The results for all breached thresholds."""
         return [result for result in self.results if result.status == BREACHED]
 
     @property
@@ -184,8 +184,8 @@ def check(
         allow_changed: Whether to compare a scenario even if its keys, seed or number of trials
             differ from the baseline.
         jobs: The number of workers, as in `raftfast.run`.
-        progress: A callback as in `raftfast.run`, which counts the trials of all scenarios
-            together.
+        progress: A callback, as in `raftfast.run`. The trial counts that it receives cover all
+            scenarios.
 
     Raises:
         BaselineError: A scenario cannot be compared with the baseline. This is detected before any
@@ -202,7 +202,7 @@ def check(
     main = default_name([*elections])
     measured = []
     for benchmark, now in elections.items():
-        # Report the main benchmark under a fixed name, whichever other benchmarks the file has.
+        # Report the main benchmark under a fixed name, regardless of the file's other benchmarks.
         name, other = part_name("" if benchmark == main else benchmark), before.get(benchmark)
         results = [*MeasuredEvaluation(name, checklist.measured, now, other).results()]
         measured.append(CheckedElections(name, results, benchmark, now, other and other.sample))

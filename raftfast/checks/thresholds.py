@@ -1,9 +1,9 @@
 """Parses thresholds such as "<= +5%" or "<= 800", and decides whether they are breached.
 
 A threshold is *breached* if the metric's confidence interval lies entirely beyond it. For this
-decision the intervals are widened (Bonferroni), so that all intervals of a check together have 95 %
-confidence. A threshold *holds* if the original 95 % interval lies entirely within it. Otherwise the
-threshold is *undecided*, which does not fail the check.
+decision the intervals are widened (Bonferroni), so that the intervals in a check have a joint
+confidence level of 95 %. A threshold *holds* if the original 95 % interval lies entirely within it.
+Otherwise the threshold is *undecided*, which does not fail the check.
 """
 
 from __future__ import annotations
@@ -42,8 +42,7 @@ MEASURED = "measured elections"
 MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED)
 """The metrics that can have a threshold for measured elections.
 
-These metrics are the statistics of the election time, and the fraction of elections that produced
-no leader.
+They are the election-time statistics and the fraction of elections that produced no leader.
 """
 
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
@@ -102,7 +101,7 @@ class Threshold:
 
 
 DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
-"""The threshold that applies to every metric of a scenario that has no relative threshold."""
+"""The threshold that applies to every metric if a scenario has no relative threshold."""
 
 
 _NO_MORE_FAILURES = Threshold(CENSORED, "<= +0", "change", None, 0.0)
@@ -113,7 +112,7 @@ DEFAULTS_MEASURED = (
 """The default thresholds for measured elections, which fail on any slowdown.
 
 The defaults allow no margin, because a margin would also hide most slowdowns that only slightly
-exceed it. The mean detects more slowdowns than the median, unless there are split votes.
+exceed it. The mean is more sensitive to slowdowns than the median, unless there are split votes.
 """
 
 
@@ -138,16 +137,16 @@ def part_name(benchmark: str) -> str:
 
 
 def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
-    """Parse a table of thresholds, and return them by metric in the order of the table.
+    """Parse a table of thresholds, and return them keyed by metric, in table order.
 
-    A metric that is set to "off" maps to an empty tuple. Raises InputError, which names the metric,
-    for an invalid threshold.
+    A metric that is set to "off" maps to an empty tuple. If a threshold is invalid, raises an
+    InputError that names the metric.
     """
     if not isinstance(table, Mapping):
         raise Origin("thresholds", source).mismatch(table, "a table of thresholds")
     thresholds: dict[str, tuple[Threshold, ...]] = {}
     for metric, value in dotted_items(table):
-        if isinstance(value, Mapping):  # `election_ms.p99` without quotes is a table in a table.
+        if isinstance(value, Mapping):  # An unquoted `election_ms.p99` creates a nested table.
             continue
         texts = value if isinstance(value, list) and value else [value]
         parsed = [_parse(metric, text, source, alone=len(texts) == 1) for text in texts]
@@ -158,7 +157,8 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
 def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Threshold | None:
     """Parse one threshold. Raises InputError if the threshold is invalid.
 
-    Return None for "off", which is allowed only as the metric's sole threshold (`alone`).
+    Return None for "off". That value is allowed only if it is the metric's sole threshold, as
+    indicated by `alone`.
     """
     at = Origin("thresholds", source).part(metric)
     if metric not in metrics():
@@ -211,7 +211,7 @@ def _units_of(metric: str, match: re.Match[str]) -> Mapping[str, float]:
 
 
 def _problem(metric: str, match: re.Match[str]) -> str:
-    """Return why a well-formed threshold does not suit this metric, or "" if it does."""
+    """Explain why a well-formed threshold does not suit this metric. Return "" if it does."""
     way, sign, percent = match["way"], match["sign"], match["percent"]
     if way == "+-" and sign:
         return "+- takes no sign"
@@ -241,7 +241,7 @@ def unknown(metric: str) -> str:
 def chosen(
     common: Mapping[str, tuple[Threshold, ...]], own: Mapping[str, tuple[Threshold, ...]]
 ) -> tuple[Threshold, ...]:
-    """Return a scenario's thresholds. Its own thresholds replace the common ones per metric.
+    """Return a scenario's thresholds. For each metric, `own` takes precedence over `common`.
 
     `DEFAULTS` is added if no threshold is relative to the baseline and "*" is not set. Otherwise a
     limit such as "<= 800" would let through any regression that stays below that limit.
@@ -269,7 +269,7 @@ class ThresholdEvidence:
 
 
 def interval_factor(comparisons: int) -> float:
-    """Return the factor that widens this many intervals to a joint confidence of 95 %."""
+    """Return the widening factor that gives this many intervals a joint confidence of 95 %."""
     return NormalDist().inv_cdf(1 - 0.025 / max(1, comparisons)) / Z
 
 
@@ -295,8 +295,8 @@ def status_of(evidence: ThresholdEvidence, factor: float) -> str:
 def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int | None:
     """Return the number of additional trials that would settle an undecided threshold.
 
-    The number gives an 80 % chance of a decision, assuming that the estimate is the true value. The
-    result is None if no number of trials would be enough, or if the number is unknown.
+    That many trials give an 80 % chance of a decision, assuming that the estimate is the true
+    value. The result is None if no number of trials would be enough, or if the number is unknown.
 
     An interval normally narrows with the square root of the number of trials. If an event never or
     always occurred, the estimate is at one end of the interval, and the interval narrows in

@@ -1,9 +1,9 @@
 """Measures the speed of the simulator, independently of the current speed of the machine.
 
 The number of trials per second depends more on the machine than on the simulator. The simulator is
-therefore timed against a *yardstick*, which is zlib compressing a fixed input. The two workloads
-take turns, so that a throttled processor slows both equally. The times are CPU times, which exclude
-other processes, unless the system's CPU clock is too coarse.
+therefore timed against a *yardstick*: the compression of a fixed input with zlib. The two workloads
+take turns, so that a throttled processor slows both equally. To exclude other processes, both are
+measured in CPU time, unless the system's CPU clock is too coarse.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from ..scenarios.scenario import Scenario
 from ..statistics.intervals import quantile_ranks
 
 ROUNDS = 11
-"""The number of turns in one measurement, unless a single trial takes longer than TURN_MAX_S."""
+"""The number of timed turns per measurement, unless a single trial takes longer than TURN_MAX_S."""
 
 TURN_S = 0.01
 """The target duration of one timed turn, in seconds of CPU time."""
@@ -50,7 +50,7 @@ class Throughput:
         value: The median over all timed turns.
         low: The lower end of the median's 95 % interval.
         high: The upper end of that interval.
-        trials: The number of trials in each turn. Every turn runs the scenario's first trials.
+        trials: The number of trials in each turn. Every turn starts at the scenario's first trial.
     """
 
     value: Positive
@@ -60,11 +60,11 @@ class Throughput:
 
 
 class Meter:
-    """Measures the throughput of a scenario with the backend of this process.
+    """Measures the throughput of a scenario on the current backend.
 
-    `trials` is the number of trials in each timed turn, and should be equal for measurements that
-    will be compared. If `trials` is None, or if a turn would take longer than TURN_MAX_S, the meter
-    chooses a number that takes about TURN_S.
+    `trials` is the number of trials in each timed turn, and should be the same in all measurements
+    that will be compared. If `trials` is None, or if a turn would take longer than TURN_MAX_S, the
+    meter chooses the number so that a turn takes about TURN_S.
     """
 
     def __init__(self, scenario: Scenario, trials: int | None = None) -> None:

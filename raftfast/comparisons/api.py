@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
 MAX_TRIALS = 1_000_000
-"""The default limit on the trials per scenario when a comparison runs until it is decided."""
+"""The default trial limit per scenario when a comparison runs until it is decided."""
 _TRIAL_BYTES = 190
 """The memory per trial and scenario in bytes, as measured in a paired comparison."""
 
@@ -53,7 +53,7 @@ def compare(
 ) -> Compared:
     """Compare scenarios, results or measured times with a reference, metric by metric.
 
-    Each thing that is compared is called a *side*. If the seeds are equal, trial k uses the same
+    Each item being compared is called a *side*. If the seeds are equal, trial k uses the same
     random numbers on all sides, and the trials are compared in pairs. If a result has too few
     trials, more trials are simulated.
 
@@ -66,7 +66,7 @@ def compare(
             strategy.
         reference: The name of the side that the others are compared with. The default is the first
             side.
-        trials: The number of trials for each side. The default is the reference's number.
+        trials: The number of trials for each side. The default is the reference's trial count.
         seed: The random seed for the scenarios. The default is the reference's seed.
         jobs: The number of workers. The default is one for each core.
         band: The largest difference that counts as no difference, as a fraction of the reference's
@@ -75,10 +75,11 @@ def compare(
             and sides: "holm", "bh" (Benjamini-Hochberg) or "none".
         metrics: The metrics to compare, such as "election_ms.p99", "messages" or "rate". The
             default is all standard metrics.
-        until: If "decided", the number of trials is doubled until no displayed verdict is
+        until: If set to "decided", the number of trials is doubled until no displayed verdict is
             undecided. The 5 % chance of a false alarm is divided among the planned rounds, so the
             result is valid whichever round is the last.
-        max_trials: The maximum number of trials per side for `until`. The default is a million.
+        max_trials: The maximum number of trials per side when `until` is set. The default is a
+            million.
         by: A key of the sweep. Points that differ only in this key are compared with each other.
         stalls: The number of leader stalls per day and the range of their lengths in ms, such as
             (1, (200, 2000)), or "own" to use each scenario's own stalls. If `stalls` is given, the
@@ -158,7 +159,7 @@ def with_prices(
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> Compared:
-    """Return a copy of a comparison of scenarios with `prices` added. See `compare` for `stalls`.
+    """Return a copy of a scenario comparison with `prices` added. `compare` explains `stalls`.
 
     `progress(done, sides)` is called periodically. Raises InputError if `stalls` is "own" and a
     scenario has no leader stalls.
@@ -171,7 +172,7 @@ def with_prices(
 
 
 class ComparisonInterrupted(Interrupted):
-    """The exception that `compare` raises on Ctrl-C, if at least one round of trials finished.
+    """The exception that `compare` raises on Ctrl-C if at least one round of trials has finished.
 
     Attributes:
         compared: The result of the last finished round.
@@ -261,7 +262,7 @@ class _Runs:
     report: Progress
 
     def extend_to(self, size: int) -> list[Result]:
-        """Run trials until every side has at least `size` of them, and return the results."""
+        """Extend every side to at least `size` trials, and return the results."""
         done = sum(side.trials for side in self.sides if isinstance(side, Result))
         total = sum(max(size, _scenario(side).trials) if isinstance(side, Result) else size
                     for side in self.sides)  # fmt: skip

@@ -26,10 +26,10 @@ from ..statistics.effects import (
 from ..sweeps.specs.axes import Axis
 
 _INTERACTING_MAX = 12
-"""The maximum number of axes to search for interactions. The largest effects are preferred."""
+"""The maximum number of axes to search for interactions. Axes with larger effects come first."""
 
 _GOOD_SHARE = 0.1
-"""The fraction of a sweep's points, counted from the best, that are called the good points."""
+"""The top fraction of a sweep's points that count as good points."""
 
 _POINTS_FOR_KEY = 20
 """The minimum number of points per key for estimating effects among a sample's best points."""
@@ -49,7 +49,7 @@ class Ratio:
         ratio: The geometric mean of the factor over all pairs of points that differ only in this
             key.
         ci95: The 95 % interval of `ratio`.
-        most: The largest factor of any one pair that is significantly above `ratio`, or None.
+        most: The largest single-pair factor that significantly exceeds `ratio`, or None.
     """
 
     best: Values
@@ -64,8 +64,8 @@ class Effect:
     """The change in a result column when a key changes from its best value to its worst.
 
     Attributes:
-        best: The best value, by key. There are several keys if they only ever vary together.
-        worst: The worst value, by key.
+        best: The best value of each key. Keys that only ever vary together share one effect.
+        worst: The worst value of each key.
         difference: The change from best to worst, which is never negative. None if the effect
             cannot be separated from the effects of other keys.
         ci95: The 95 % interval of `difference`.
@@ -93,8 +93,8 @@ class Interaction:
     """The degree to which the effect of some keys depends on the values of other keys.
 
     Attributes:
-        best: The values from which the effect is measured.
-        worst: The values to which the effect is measured.
+        best: The key values before the change whose effect is measured.
+        worst: The key values after that change.
         at_least: The values of the other keys at which the effect is smallest.
         least: The smallest effect. A negative effect means that `worst` is better than `best` at
             those values.
@@ -179,7 +179,7 @@ class EffectGrid:
         return float(changes[is_above].max()) if is_above.any() else None
 
     def _reason(self, i: int) -> str:
-        """Explain how gaps in the grid prevent estimating the effect of axis `i`."""
+        """Explain why gaps in the grid make it impossible to estimate the effect of axis `i`."""
         if len(self.axes[i]) > VALUES_MAX:
             return f"has more than {VALUES_MAX:,} values, too many for a grid with gaps"
         there = np.isfinite(self.values)
@@ -192,7 +192,7 @@ class EffectGrid:
 
     @cached_property
     def interactions(self) -> list[Interaction]:
-        """The interactions of two keys whose intervals exclude zero, the strongest first."""
+        """The pairwise interactions whose intervals exclude zero, strongest first."""
         spreads = {
             i: levels.spread()
             for i, levels in enumerate(self.levels)
@@ -274,7 +274,7 @@ class _Scattered:
         return math.inf if levels is None else levels.spread()[2]
 
     def interactions(self) -> Iterator[Interaction]:
-        """Yield the interaction of each pair of keys.
+        """Yield the interaction between each pair of keys.
 
         The model assumes that the effect of one key changes linearly with the other key.
         """

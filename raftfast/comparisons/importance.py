@@ -18,7 +18,8 @@ from .selection import GridColumn
 _LITTLE = 0.1
 """The fraction below which an effect counts as negligible.
 
-The fraction refers both to the values of the best points and to the largest effect.
+An effect is compared with this fraction of the best points' values, and with this fraction of the
+largest effect.
 """
 
 _EXPONENT_MAX = 700.0  # A slightly larger argument would overflow math.exp.
@@ -36,7 +37,7 @@ class Importance:
             the time limit. For those points, a quantile is replaced by the limit and a mean by the
             restricted mean, so the true effects may be larger.
         single: The number of points that were omitted because they are not part of the grid.
-        relative_interactions: If the column is a time, the interactions in terms of ratios. Their
+        relative_interactions: The interactions expressed as ratios, if the column is a time. Their
             `least`, `most` and `ci95` are ratios instead of differences.
     """
 
@@ -54,8 +55,8 @@ def importance(
     """Estimate how much each swept key affects a result column.
 
     A key's effect is averaged over all pairs of points that differ only in that key. Keys that vary
-    together, as in [sample], are separated by an additive model. The effects have intervals if the
-    column has intervals. Because points may share their random numbers, these intervals are
+    together, as in [sample], are separated by an additive model. The effects have confidence
+    intervals if the column does. Because points may share their random numbers, these intervals are
     conservative. Times are also compared by their ratios, so that extremely slow points do not
     dominate the effects.
 
@@ -70,7 +71,7 @@ def importance(
     single = int(np.sum(column.point[total:] >= 0))
     if not np.isfinite(value[:total]).any():
         return Importance(by, [], [], limited, single)
-    # Drop the axes with a single value, because numpy limits an array's number of dimensions.
+    # Drop single-valued axes, because numpy limits the number of dimensions in an array.
     varying = [axis for axis in axes if len(axis) > 1]
     value, low, high = (x[:total].reshape([*map(len, varying)]) for x in (value, low, high))
     sign = -1.0 if largest else 1.0
@@ -80,7 +81,7 @@ def importance(
     ratio_interactions: list[Interaction] = []
     if _is_time(by) and not (value <= 0).any():
         with np.errstate(invalid="ignore", divide="ignore"):
-            # The interval of a mean of few trials can begin below 0.
+            # With few trials, the interval of a mean can extend below 0.
             spans = np.where(low > 0, np.log(high / low), (high - low) / value)
         logs = EffectGrid(varying, sign * np.log(value), spans / (2 * Z) + unknown)
         ratios = {(*effect.keys,): effect for effect in _judged(logs, math.log1p(_LITTLE))}
@@ -143,8 +144,8 @@ def _exp(number: float | None) -> float | None:
 def _up_to_limit(result: SweepResult, by: str, column: GridColumn) -> tuple[Floats, Floats, Floats]:
     """Return the values of a column, and the lower and upper ends of their intervals.
 
-    If a time statistic is unknown because trials reached the time limit, it is replaced by the same
-    statistic of the times capped at that limit.
+    If a time statistic is unknown because trials reached the time limit, the statistic is computed
+    with the times capped at that limit.
     """
     value, low, high = column.value, column.low, column.high
     name, _, statistic = by.partition(".")

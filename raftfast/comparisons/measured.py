@@ -67,7 +67,7 @@ class MeasuredComparison:
         statistic: The statistic of the two-sample Kolmogorov-Smirnov test.
         p: The p-value of that test.
         quantiles: The comparison of each quantile in QUANTILES.
-        words: The conclusions, with one sentence for each.
+        words: The conclusions, one sentence each.
     """
 
     measured: int
@@ -79,7 +79,7 @@ class MeasuredComparison:
 
 
 class Elections(NamedTuple):
-    """Measured election times. If `are_means` is True, each time averages several elections."""
+    """Measured election times. If `are_means` is True, each is the mean of several elections."""
 
     sample: Sample
     are_means: bool = False
@@ -94,8 +94,8 @@ def read_files(
 ) -> dict[str, dict[str, ElectionTimes]]:
     """Return the elections in each file, keyed by path and then by benchmark or group name.
 
-    `Wanted` and `read_elections` describe the options. Raises InputError with `key` if a file
-    cannot be read or is given twice.
+    `Wanted` and `read_elections` describe the options. Raises InputError for `key` if a file cannot
+    be read or is given twice.
     """
     for path in paths:
         if paths.count(path) > 1:
@@ -131,7 +131,7 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
 def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
     """Merge the elections of several files by benchmark name.
 
-    If every file has exactly one benchmark, the benchmarks are merged whatever their names are.
+    If every file has exactly one benchmark, the benchmarks are merged regardless of their names.
     Raises InputError if a benchmark has no times at all.
     """
     files = [*files]
@@ -150,7 +150,7 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
 
 
 def elections(times_ms: Sequence[float] | Floats) -> Sample:
-    """Return the `Sample` for measured election times, of which at least one must be finite.
+    """Return the `Sample` for measured election times. At least one time must be finite.
 
     An election without a finite time is assumed to have taken at least as long as the longest
     measured election.
@@ -177,8 +177,8 @@ def compare_benchmarks(
     """Compare the sides of each benchmark with that benchmark's reference.
 
     The p-value of each metric is corrected for the number of benchmarks (Holm). The first row of
-    each pair gives the overall verdict. That row is the rate of failed elections if the rate
-    changed significantly, and otherwise the median.
+    each pair gives the overall verdict. That row shows the rate of failed elections if the rate
+    changed significantly, and the median otherwise.
     """
     pairs = [
         (i, name, sides[reference], elections)
@@ -239,16 +239,16 @@ def _compare_pairs(
 
 
 def is_known(metric: str, *sides: Elections) -> bool:
-    """Return whether a metric can be computed for all sides. Means do not reveal quantiles."""
+    """Return whether a metric can be computed for all sides. Quantiles need individual times."""
     return metric.partition(".")[2] not in PERCENTILES or not any(x.are_means for x in sides)
 
 
 def election_difference(metric: str, before: Sample, after: Sample) -> Difference | None:
     """Return the difference in a metric between two samples of measured elections.
 
-    The metric is a quantile or the mean of election_ms, or rate.censored, the fraction of elections
-    that produced no leader. In a mean, such a failed election counts as the longest time in either
-    sample. Return None if neither sample has a value.
+    The metric is a quantile of election_ms, the mean of election_ms, or rate.censored (the fraction
+    of elections that produced no leader). For the mean, a failed election is assigned the longest
+    time in either sample. Return None if neither sample has a value.
     """
     statistic = metric.partition(".")[2]
     if statistic in PERCENTILES:
@@ -280,7 +280,7 @@ def _failures_difference(before: Sample, after: Sample) -> Difference:
 
 
 def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
-    """Return the value and the 95 % interval of a metric of measured elections."""
+    """Return a metric's value and 95 % interval for a sample of measured elections."""
     statistic = metric.partition(".")[2]
     if statistic in PERCENTILES:
         return sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
@@ -342,7 +342,7 @@ def _side_by_side(name: str, measured: Sample, simulated: Sample) -> MeasuredQua
 
 @dataclass(frozen=True, slots=True)
 class _Ratio:
-    """An estimated ratio with its 95 % interval, which is tested for a difference from 1."""
+    """An estimated ratio and its 95 % interval, used to test whether the ratio differs from 1."""
 
     value: float
     low: float
@@ -399,7 +399,7 @@ def _hidden(measured: Sample, simulated: Sample, rows: Sequence[MeasuredQuantile
 def _shape(
     measured: Sample, simulated: Sample, body: Floats, median: MeasuredQuantile
 ) -> list[str]:
-    """Return sentences on whether the measured times are shifted or stretched.
+    """Return sentences that say whether the measured times are shifted or stretched.
 
     `body` has one row each for p10, p50 and p90. Each row holds the measured and the simulated
     value.
@@ -434,8 +434,8 @@ def _shape(
 def _drawn(sample: Sample, rng: np.random.Generator) -> Floats:
     """Draw p10, p50 and p90 from their joint confidence distribution, one row per quantile.
 
-    The numbers of values below the three quantiles follow a multinomial distribution. Given its
-    number, a quantile is uniformly distributed between the two neighbouring order statistics.
+    The numbers of values below the three quantiles follow a multinomial distribution. Given these
+    numbers, each quantile is uniformly distributed between the two neighbouring order statistics.
     """
     counts = rng.multinomial(sample.size, (0.1, 0.4, 0.4, 0.1), _DRAWS)[:, :3].cumsum(axis=1).T
     ranks = counts + rng.random(counts.shape)

@@ -15,15 +15,15 @@ from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
 
 BAND = 0.01
-"""The default for the largest difference that does not matter, as a fraction of the reference."""
+"""The default band: the largest negligible difference, as a fraction of the reference's value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
     """The comparison of one metric between the reference and another side.
 
-    Each `Comparison` is one row in the output of `raftfast compare --format json`. A number that
-    the samples do not determine is None.
+    Each `Comparison` is one row in the output of `raftfast compare --format json`. Any number that
+    cannot be determined from the samples is None.
 
     Attributes:
         metric: The name of the metric, such as "election_ms.p99".
@@ -114,7 +114,7 @@ def compare(
     band: float = BAND,
     correction: str = "holm",
 ) -> list[Comparison]:
-    """Compare every metric of two sets of trials. Each difference is other minus reference.
+    """Compare every metric of two sets of trials. Differences are `other` minus `reference`.
 
     See `find` for `paired` and the list of metrics, and `judge` for `band` and `correction`. Raises
     ValueError if a side has no trials or an option is invalid.
@@ -140,12 +140,13 @@ def find(
 
     Censored trials are never dropped. If either side has a censored trial, the quantiles of a time
     are Kaplan-Meier estimates. The metric "mean" is then replaced by "restricted_mean", which
-    counts a missing time as the time limit, and "hazard_ratio" (the log-rank test) is added.
-    Counting stops at the limit, so the means of counts are also called restricted.
+    substitutes the time limit for each missing time, and "hazard_ratio" (the log-rank test) is
+    added. Events are counted only up to the limit, so the means of counts are also reported as
+    restricted means.
 
-    If the sides have different time limits, the smaller limit applies to both. Counts cannot be cut
-    back to that limit. Therefore, if any trial ran past the smaller limit, the result omits the
-    counts, unavailable_ms, and every rate except rate.censored.
+    If the sides have different time limits, the smaller limit applies to both. Counts cannot be
+    truncated to that limit afterwards. Therefore, if any trial ran past the smaller limit, the
+    result omits the counts, unavailable_ms, and every rate except rate.censored.
 
     Args:
         reference: The trials of the reference.
@@ -171,12 +172,12 @@ def judge(
 
     Args:
         unjudged: The differences of each comparison.
-        band: The largest difference that does not matter, as a fraction of the reference.
+        band: The largest negligible difference, as a fraction of the reference's value.
         correction: A key of CORRECTIONS. The correction counts only the metrics in which some trial
             differs, because no test could find a difference in the other metrics (Tarone,
             Biometrics 46 (1990) 515-522).
         looks: The maximum number of times that the growing set of trials is tested. Each test gets
-            an equal part of the 5 % significance level (Bonferroni), so p_corrected is multiplied
+            an equal share of the 5 % significance level (Bonferroni), so p_corrected is multiplied
             by `looks`, and `find` must be called with alpha = ALPHA / looks.
 
     Raises:

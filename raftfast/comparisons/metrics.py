@@ -14,7 +14,7 @@ Chosen = Callable[[str], bool]
 """A function that takes the name of a metric and returns whether the user requested it."""
 
 QUANTILES = ("p50", "p99", "p99.9")
-"""The quantiles of the times that are compared."""
+"""The quantiles that are compared for each time measurement."""
 
 COUNTS = tuple(x for x in COLUMNS if x not in (*TIMES, *FLAGS, "leader", "violations"))
 """The measurements that are counts. Comparisons use their means."""
@@ -24,14 +24,14 @@ ON_REQUEST = UNDIGESTED
 """The measurements that are compared only if the user requests them.
 
 Every additional metric raises the corrected p-values of all metrics, and older results lack these
-measurements. As an exception, lost leases are compared whenever a trial lost a lease.
+measurements. As an exception, lost leases are compared by default if any trial lost a lease.
 """
 
 AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
 """The metrics that relate two sides to each other, such as the hazard ratio.
 
-Neither side has its own value for such a metric. Each name maps to the value that the metric has if
-the sides do not differ.
+Neither side has its own value for such a metric. Each name maps to the value that the metric takes
+when the sides do not differ.
 """
 
 ALL = "all"
@@ -48,7 +48,7 @@ _HEADLINE = {
 
 @cache
 def names() -> Sequence[str]:
-    """Return the name of every metric that can be compared, in the order of the output."""
+    """Return the name of every metric that can be compared, in output order."""
     listed: list[str] = []
     for name in TIMES:
         listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
@@ -77,7 +77,7 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
 
     `asked` may contain metrics such as "election_ms.p99", groups such as "election_ms" or "rate",
     and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
-    were censored. Raises InputError with `key` for an unknown metric.
+    were censored. Raises InputError for `key` if a metric is unknown.
     """
     known = names()
     chosen: set[str] = set()

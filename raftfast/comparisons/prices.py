@@ -1,7 +1,7 @@
-"""Estimates how many needless elections each compared scenario has while its leaders stall.
+"""Estimates how many needless elections leader stalls cause in each compared scenario.
 
-A short election timeout replaces a crashed leader quickly, but it also mistakes many stalls for
-crashes.
+With a short election timeout, a cluster replaces a crashed leader quickly, but it also mistakes
+many stalls for crashes.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Price:
         """Convert the price to plain data.
 
         Returns:
-            A flat dict with the name, the fields of `expectation` and `beaten_by`, which can be
+            A flat dict that contains `name`, `beaten_by` and the fields of `expectation`. It can be
             serialised as strict JSON.
         """
         return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
@@ -67,8 +67,8 @@ def prices_of(
     """Simulate each scenario with a leader that stalls repeatedly and crashes once a month.
 
     If `stalls` is None, each scenario's own recurring leader stalls are used, and InputError is
-    raised if a scenario has none. In `progress(done, sides)`, `done.exact` includes the estimated
-    progress of the current scenario.
+    raised if a scenario has none. Progress is reported as `progress(done, sides)`, where
+    `done.exact` includes an estimate for the scenario that is still running.
     """
     expected: dict[str, Expectation] = {}
 
@@ -89,7 +89,7 @@ def prices_of(
 
 
 def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
-    """Return the scenario that beats the named one. If several do, choose the fastest.
+    """Return the scenario that beats `name`. If several do, prefer the fastest failover.
 
     A scenario that never replaces a crashed leader has no needless elections, but it cannot beat
     any other scenario.

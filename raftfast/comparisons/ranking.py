@@ -18,7 +18,7 @@ from ..sweeps.storage.point_table import DERIVED
 from .selection import numbers_of, ranked
 
 NAME = "name"
-"""The name of the column that holds the name of a [[point]] table."""
+"""The column that holds each [[point]] table's name."""
 
 _MORE = (
     "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
@@ -66,14 +66,14 @@ class Ranking:
         where: The conditions that the points meet.
         per: The keys by which the points are grouped.
         frontier: An optional second column. If it is set, a point is chosen only if no other point
-            in its group beats it in the two columns.
+            in its group beats it when both columns are considered.
         groups: One group for each combination of values of `per`, or a single group.
         without_election: The number of points that were omitted because they had no election.
         keys: The swept keys to display.
-        ranges: The keys of ranges whose parts, such as the lower end, are swept.
+        ranges: The range-valued keys that have a swept part, such as the lower end.
         ends: The columns that hold the confidence interval of `by`.
         more: Additional columns, most important first.
-        needed: Whether the user named the additional columns, so that all of them must be shown.
+        needed: Whether the user named the additional columns, in which case all must be shown.
         edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
             to "smallest" or "largest".
     """
@@ -106,7 +106,8 @@ class Ranking:
     def settings(self) -> list[str]:
         """The keys that a reader must configure to reproduce a point.
 
-        The keys in `per` are omitted, and a part of a range is replaced by the whole range.
+        The keys in `per` are omitted, and a key for part of a range is replaced by the key for the
+        whole range.
         """
         swept = (key for key in self.keys if key not in self.per)
         keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in swept)
@@ -142,13 +143,13 @@ def rank(
         result: The results of the sweep.
         by: The column to sort by. The default is unavailable_ms.mean if trials have a fixed
             duration, and otherwise election_ms.p99.
-        count: The number of points to choose from each group. The default is ten, or one with
-            `per`, or the whole frontier with `frontier`.
+        count: The number of points to choose from each group. The default is the whole frontier if
+            `frontier` is set, one if only `per` is set, and ten otherwise.
         largest: Whether large values are best. By default, they are best only for availability.
         more: Additional columns to display.
         where: Conditions that the points must meet, as for `selection.ranked`.
         per: The keys by which the points are grouped.
-        frontier: A second column, to choose only the points that no other point beats.
+        frontier: A second column. If it is set, only points that no other point beats are chosen.
 
     Raises:
         InputError: A column or key is unknown, or a condition is invalid.

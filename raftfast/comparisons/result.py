@@ -34,8 +34,8 @@ class Side:
         trials: The number of trials or measured elections.
         seed: The random seed, or None for measured elections.
         censored: The number of trials that ended without a leader.
-        violations: The number of violations of Raft's safety.
-        digest: The hash of the measurements of all trials. Empty for measured elections.
+        violations: The number of Raft safety violations.
+        digest: A hash of all trials' measurements. Empty for measured elections.
         result: The result of the run, if the side is a scenario.
         point: The number of the point, if the side is a point of a sweep.
         times: The election times, if the side consists of measured elections.
@@ -60,7 +60,7 @@ class Side:
         """Convert the side to plain data.
 
         Returns:
-            A dict without `result` and `times`, which can be serialised as strict JSON.
+            A dict that omits `result` and `times` and can be serialised as strict JSON.
         """
         names = ("name", "trials", "seed", "censored", "violations", "digest")
         head: dict[str, Any] = {} if self.point is None else {"point": self.point}
@@ -80,7 +80,8 @@ class PairwiseResult:
         trials: The number of trials on the smaller side.
         paired: Whether trial k used the same random numbers on both sides.
         rows: One `Comparison` for each metric.
-        have_leaders: Whether any trial elected a leader, for the reference and for this side.
+        have_leaders: Whether any trial elected a leader, given first for the reference and then for
+            this side.
 
     Example:
         >>> pair = compare("etcd-3.4", "etcd-3.5", trials=100).pairs[0]
@@ -99,7 +100,7 @@ class PairwiseResult:
         """Convert the rows to plain data.
 
         Returns:
-            One dict per metric, which includes the side's name and can be serialised as strict
+            One dict per metric. Each dict includes the side's name and can be serialised as strict
             JSON.
         """
         group = {"group": dict(self.group)} if self.group else {}
@@ -108,12 +109,12 @@ class PairwiseResult:
 
 @dataclass(frozen=True, repr=False)
 class Compared(Displayed):
-    """The result of `compare`, in which every other side is compared with the reference.
+    """The result of `compare`: a comparison of the reference with each of the other sides.
 
     Attributes:
         reference: The name of the reference.
         sides: All sides, including the reference.
-        pairs: The comparison of each other side with the reference.
+        pairs: One comparison with the reference for each of the other sides.
         band: The largest difference that counts as no difference, as a fraction of the reference.
         correction: The method that corrected the p-values for multiple comparisons.
         tests: The number of tests that the correction accounts for.
@@ -124,9 +125,9 @@ class Compared(Displayed):
         skipped: The number of groups of sweep points that were skipped because they lack the
             reference or a second point.
         prices: Each side's failover time and needless elections, if `stalls` was given.
-        stalls: The rate and the lengths of the leader stalls behind `prices`, or "own".
-        only_shown: Whether the comparison was limited to the metrics that are displayed by default,
-            although no metrics were requested.
+        stalls: The rate and length range of the leader stalls used for `prices`, or "own".
+        only_shown: Whether the comparison covered only the metrics that are displayed by default,
+            even though the user did not restrict the metrics.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -164,12 +165,12 @@ class Compared(Displayed):
 
     @property
     def trials(self) -> int:
-        """The number of trials of the smallest side."""
+        """The number of trials on the smallest side."""
         return min(pair.trials for pair in self.pairs)
 
     @property
     def violations(self) -> int:
-        """The number of violations of Raft's safety, summed over all sides."""
+        """The number of Raft safety violations, summed over all sides."""
         return sum(side.violations for side in self.sides)
 
     def shown_rows(self, pair: PairwiseResult) -> list[Comparison]:
@@ -179,8 +180,8 @@ class Compared(Displayed):
             pair: An item of `pairs`.
 
         Returns:
-            All rows if metrics were requested. Otherwise the rows of the main metrics, except for
-            uninformative rows such as a metric that is 0 on both sides.
+            All rows if metrics were requested. Otherwise, the rows for the main metrics, omitting
+            uninformative rows such as those that are 0 on both sides.
         """
         if self.asked:
             return [*pair.rows]
@@ -199,7 +200,7 @@ class Compared(Displayed):
 
     @property
     def is_settled(self) -> bool:
-        """Whether every displayed verdict is either decided or cannot be decided by more trials."""
+        """Whether every displayed verdict is decided or would stay undecided with more trials."""
         rows = (row for pair in self.pairs for row in self.shown_rows(pair))
         return not any(map(_needs_more_trials, rows))
 
@@ -244,8 +245,8 @@ def _has_change(row: Comparison) -> bool:
     """Return whether a row is informative.
 
     A row is uninformative if the metric is 0 on both sides. The row for leader changes is also
-    uninformative if the count is the same in every trial, which happens when the first leader ends
-    the trial.
+    uninformative if the count is the same in every trial, which happens when trials end as soon as
+    a leader is elected.
     """
     if row.reference == row.value == 0:
         return False

@@ -1,4 +1,4 @@
-"""Selects points of a sweep, and reads a column of them in the shape of the sweep's grid."""
+"""Selects points of a sweep, and arranges a result column in the shape of the sweep's grid."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..sweeps.results import SweepResult
 from ..sweeps.specs.grid import Grid
 
 MISSING, FILTERED = -1, -2
-"""Placeholders for a point number: the point has no result, or it was filtered out."""
+"""Placeholder point numbers for a point with no result and a point that was filtered out."""
 
 
 def ranked(

@@ -48,8 +48,8 @@ class SideColumn:
     """One measurement for all trials on one side of a comparison.
 
     Attributes:
-        values: The value of each trial. A time is nan if it did not occur within `limit`.
-        limited: Whether any trial has no time, or stopped counting at its time limit.
+        values: The value of each trial. A time is nan if its event did not occur within `limit`.
+        limited: Whether the time limit cut off any count, or any trial's time is missing.
         limit: The time limit of the comparison, in ms.
         watched: Whether every trial without a time was observed all the way to `limit`.
     """
@@ -66,7 +66,7 @@ class SideColumn:
 
 
 class TwoSides:
-    """Two sets of trials, both cut off at the horizon, which is the smaller of their time limits.
+    """Two sets of trials, both cut off at the *horizon* (the smaller of their time limits).
 
     If the sides are paired, the extra trials of the larger side are ignored. Raises ValueError if a
     side has no trials.
@@ -116,9 +116,9 @@ class TwoSides:
     def find(self, metric: str) -> Difference | None:
         """Return the difference in one metric.
 
-        The metric may be one that `metrics` omits, such as any other quantile in PERCENTILES. The
-        names "mean" and "restricted_mean" both select whichever of the two the sides have. Return
-        None if the sides lack the metric or neither side has a value.
+        This also works for metrics that `metrics` omits, such as the other quantiles in
+        PERCENTILES. The names "mean" and "restricted_mean" both select whichever of the two the
+        sides have. Return None if the sides lack the metric or neither side has a value.
         """
         difference = self._difference(plain(metric))
         if difference is None and metric.endswith("mean"):
@@ -126,7 +126,7 @@ class TwoSides:
         return difference
 
     def column(self, i: int, name: str) -> SideColumn:
-        """Return a measurement of side `i`. Times beyond the horizon are replaced by nan."""
+        """Return a measurement for side `i`. Times beyond the horizon are replaced by nan."""
         values = self._values(i, name)
         if name not in TIMES:
             return SideColumn(values, limited=bool(self._cut[i].any()))
@@ -140,7 +140,7 @@ class TwoSides:
         return SideColumn(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
 
     def _columns(self, name: str) -> list[SideColumn]:
-        """Return a measurement of both sides, or an empty list if it is missing. This is cached."""
+        """Return a cached measurement for both sides, or an empty list if it is missing."""
         if name not in self._prepared:
             self._prepared[name] = [self.column(i, name) for i in (0, 1)] if self._has(name) else []
         return self._prepared[name]

@@ -1,9 +1,9 @@
 """Compares points of a sweep that differ in only one key.
 
 If the sweep kept its samples and the points have the same seed, trials are compared in pairs.
-Otherwise the stored histograms are compared, which are exact for counts and accurate to 0.05 % for
-times. Histograms do not record which trial used which random numbers, so the resulting intervals
-are wider.
+Otherwise the comparison uses the stored histograms, which are exact for counts and accurate to
+0.05 % for times. Histograms do not record which trial used which random numbers, so the resulting
+intervals are wider.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
 
 ALL_METRICS_MAX = 200
-"""The number of pairs of points that can be compared in all metrics within a second or two."""
+"""The number of pairs of points that can be compared on all metrics within a second or two."""
 
 _BLOCK_TRIALS = 1_000_000
 _BLOCK_PAIRS = 50
@@ -51,8 +51,8 @@ A task also ends once it contains _BLOCK_TRIALS trials.
 _TRIALS_MAX = 5_000_000
 """The maximum number of trials that a compared point may have.
 
-The limit protects memory. Each trial needs about 90 bytes, and even a small file can claim any
-number of trials.
+The limit keeps memory use in check. Each trial needs about 90 bytes, and even a small file can
+claim any number of trials.
 """
 
 
@@ -76,7 +76,7 @@ class HistogramColumns(Mapping[str, Floats]):
 class _PointGroup:
     """Finished points that differ in only one key.
 
-    `points` maps each value of that key, as a string, to the number of its point.
+    `points` maps each value of that key (as a string) to a point number.
     """
 
     common: Mapping[str, Any]
@@ -109,7 +109,7 @@ def compare_points(
     only_shown: bool = False,
     jobs: int = 1,
 ) -> Compared:
-    """Compare points that differ only in the key `by` with the point that has a reference value.
+    """Compare each point with a reference point that differs from it only in the key `by`.
 
     Finished points form a group if all their other keys are equal. A group is skipped if it lacks
     the reference or has no second point.
@@ -117,8 +117,8 @@ def compare_points(
     Args:
         result: The results of the sweep.
         by: The key in which the compared points differ.
-        reference: The reference value of `by`, or that value written as in a command-line option.
-            The default is the first value in the sweep.
+        reference: The value of `by` at the reference point, either as a Python value or as a string
+            in command-line syntax. The default is the first value in the sweep.
         band: See `api.compare`.
         correction: See `api.compare`.
         metrics: See `api.compare`.
@@ -170,12 +170,12 @@ def compare_points(
 
 
 def text_of(value: object) -> str:
-    """Format a value as in a command-line option, which is TOML without quotes around strings."""
+    """Format a value in command-line syntax, which is TOML without quotes around strings."""
     return value if isinstance(value, str) else inline(value)
 
 
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
-    """Group the finished points that meet `where` by their other keys, in the sweep's order."""
+    """Group the finished points that satisfy `where` by all keys except `by`, in sweep order."""
     by_key: dict[str, _PointGroup] = {}
     spec = result.spec
     failed = result.failures
@@ -300,7 +300,7 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
 def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:
     by_metric: dict[str, list[Comparison]] = {}
     for row in rows:
-        # Only groups with a censored trial have the restricted mean, in place of the mean.
+        # The restricted mean replaces the mean only in groups with a censored trial.
         by_metric.setdefault(known.plain(row.metric), []).append(row)
     for same in by_metric.values():
         metric = max((row.metric for row in same), key=len)

@@ -1,4 +1,4 @@
-"""Gives a difference its verdict, and estimates how many more trials an undecided one needs."""
+"""Reaches a verdict on a difference, or estimates how many more trials a verdict would need."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ..statistics.intervals import PERCENTILES
 from .metrics import is_rate
 
 SIGNIFICANT = 0.05
-"""The significance level. A difference is significant if its corrected p-value is lower."""
+"""The level below which a corrected p-value counts as significant."""
 
 _DOUBLE = 2.0
 """The smallest ratio that is worded as "N times as much" instead of "N % more"."""
@@ -26,7 +26,7 @@ _WAYS = {
     "rate": ("less often", "more often", "often"),
     **dict.fromkeys(TIMES[:3], ("faster", "slower", "long")),
 }
-"""The words for "lower", for "higher" and for the end of "times as ...", by measurement.
+"""Each measurement's words for a decrease, an increase and a multiple ("N times as ...").
 
 Measurements that are not listed are counts, and use "fewer", "more" and "many".
 """
@@ -35,9 +35,9 @@ Measurements that are not listed are counts, and use "fewer", "more" and "many".
 def verdict(difference: Difference, p_corrected: float, band: float) -> str:
     """Return the verdict on a difference: "same", "lower", "higher" or "undecided".
 
-    The verdict is "same" if the whole interval lies within the fraction `band` of the reference,
-    even if the difference is significant. The direction is taken from the interval, because the
-    estimate itself may be unknown.
+    The verdict is "same" if the whole interval lies within plus or minus `band` times the
+    reference's value, even if the difference is significant. The direction is taken from the
+    interval, because the estimate itself may be unknown.
     """
     low, high = difference.ci95
     if low is not None and high is not None and difference.reference is not None:
@@ -72,9 +72,10 @@ def more_trials(
     """Return the number of additional trials per side that would settle an undecided difference.
 
     A difference is settled once its p-value is below `p_needed` or its interval lies within the
-    band, whichever takes fewer trials. The number gives at least an 80 % chance of settling it,
-    assuming that the estimate is the true difference. `alpha` is the probability that the interval
-    misses the true difference. Return None if no number of trials would be enough.
+    band, whichever takes fewer trials. The returned number of trials gives at least an 80 % chance
+    of settling the difference, assuming that the estimate is the true difference. `alpha` is the
+    probability that the interval misses the true difference. Return None if no number of trials
+    would be enough.
     """
     # An interval narrows with the square root of the number of trials.
     factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]

@@ -27,10 +27,10 @@ class VotingConfig(Struct, frozen=True):
     Attributes:
         voters: 1 for each server that may vote.
         lease_ns: How long a server refuses pre-votes after it has heard from a leader, in ns.
-        lease_timeout: The same duration as `lease_ns` in the unit of the timeouts, which is ticks
-            if the clock counts ticks.
+        lease_timeout: The same duration as `lease_ns`, but in the same unit as the timeouts (ticks,
+            if the clock counts ticks).
         sticky_ns: How long a server refuses votes after it has heard from a leader, in ns.
-        sticky_timeout: The same duration as `sticky_ns` in the unit of the timeouts.
+        sticky_timeout: The same duration as `sticky_ns`, but in the same unit as the timeouts.
         checks_quorum: One of the QUORUM_CHECK_ constants, or 0 if leaders do not check their
             quorum.
     """
@@ -49,7 +49,7 @@ class VotingConfig(Struct, frozen=True):
     refuses_new_term: int = 0  # a candidate refuses the vote request that makes it step down
     restart_on_response: int = 0  # a vote response with a higher term restarts the timer
     ignores_responses: int = 0  # responses with a higher term are ignored
-    votes_for_leader: int = 0  # a voter may vote for the server that it knows as its leader
+    votes_for_leader: int = 0  # a voter may vote for the server that it regards as leader
     persists_pre_votes: int = 0  # a pre-candidate first persists its vote for itself
     checks_again: int = 0  # a leader checks its quorum twice before it steps down
     counts_refusals: int = 0  # refusals are counted, because another option needs them
@@ -62,7 +62,7 @@ class VotingConfig(Struct, frozen=True):
     checks_quorum: int = 0
     check_quorum_ns: Sequence[int] = ()
     heartbeats_per_check: Sequence[int] = ()
-    own_intervals: int = 0  # each follower has a heartbeat interval of its own (Dynatune)
+    own_intervals: int = 0  # each follower has its own heartbeat interval (Dynatune)
     transfers: int = 0
     tie_break: int = 0  # voters refuse candidates with an equal log and a lower priority
     priorities: Sequence[int] = ()
@@ -76,13 +76,13 @@ class TimersConfig(Struct, frozen=True):
         restart_on: A bit mask of the events that restart the timer with the previous timeout.
         single_draw: 1 if each server draws one timeout per trial and always uses it (the policy
             "boot"). Candidates use the same random number, unless `own_candidate_range` is 1.
-        jitter_window: 1 if a server keeps a timeout for a period as long as the timeout range is
-            wide (MongoDB). A restart draws a new timeout only after this period, or if the range
-            changes (`Timeouts.redraw_jitter`).
+        jitter_window: 1 if a server keeps each timeout for a period equal to the width of the
+            timeout range (MongoDB). A restart draws a new timeout only after this period, or if the
+            range changes (`Timeouts.redraw_jitter`).
         free_running: 1 or 2 if a follower's timer keeps running when the follower hears from a
             leader (hashicorp/raft, Ratis). An expired timer then starts a campaign only if the last
-            contact is old enough. With 1, the contact must be as old as the minimum timeout. With
-            2, it must be as old as the timeout that expired.
+            contact is old enough. The required age is the minimum timeout if the value is 1, and
+            the timeout that just expired if the value is 2.
         each_tick: 1 if a server decides at random, at each tick after the minimum timeout, whether
             its timer expires (etcd 2.3, `isElectionTimeout`). If the range is m ticks wide, the
             probability at d ticks past the minimum is d/m.
@@ -133,7 +133,7 @@ class BackoffConfig(Struct, frozen=True):
     Attributes:
         passive: 1 for each server that never campaigns.
         top_priority: The highest priority among the voters.
-        step: The increase of the timeout for each lost election, in the unit of the timeouts.
+        step: The amount added to the timeout for each lost election, in ns or ticks.
         outdated_wait_ns: The additional time that a candidate waits after a voter with a longer log
             has refused it.
     """
@@ -150,21 +150,21 @@ class BackoffConfig(Struct, frozen=True):
 
 
 class LeaseConfig(Struct, frozen=True):
-    """The lease that the table [clients] describes, for `LeaseHolder`.
+    """The lease described in the [clients] table, for `LeaseHolder`.
 
     All fields are 0 if the scenario has no lease.
 
     Attributes:
         holder: One of the HOLDER_ constants.
-        deadline_ns: The time that a renewal may take, counted from its beginning.
+        deadline_ns: The time allowed for a renewal, measured from when the renewal begins.
         retries: 1 if the holder repeats an unanswered request before the deadline.
         renewed_ns: The lifetime that a new leader gives the lease, or 0 if a new leader does not
             extend the lease.
-        election_ns: The upper limit on the duration of an election that begins only after the lease
-            has expired. Below this limit, that election takes as long as the simulated election.
-            The limit is needed because the simulated election may have waited for a quorum.
-        contenders: The number of clients, including the holder, that each measure the age of the
-            lease themselves, or 0 if no client does.
+        election_ns: The maximum duration of an election that begins only after the lease has
+            expired. Such an election takes as long as the simulated election, up to this limit. The
+            limit is needed because the simulated election may have waited for a quorum.
+        contenders: The number of clients that measure the lease's age independently, including the
+            holder, or 0 if no client does.
     """
 
     holder: int = 0
@@ -184,8 +184,8 @@ class FormulaConfig(Struct, frozen=True):
     Attributes:
         program: The instructions. The result of the last instruction is the timeout.
         registers: The initial values of the registers.
-        varying: The position in the program from which results can change with every draw. Earlier
-            instructions use only constants and the inputs `server`, `campaigning`, `lost`,
+        varying: The position of the first instruction whose result can change with every draw.
+            Earlier instructions use only constants and the inputs `server`, `campaigning`, `lost`,
             `low_ms`, `high_ms` and `nodes`.
         is_monotonic: 1 if the random number is the only varying input, and the result either only
             rises or only falls as the random number grows.
@@ -202,7 +202,7 @@ class StrategyConfig(Struct, frozen=True):
 
     Attributes:
         kind: One of the STRATEGY_ constants, or 0 if the scenario has no custom strategy.
-        name: The name of the strategy in error messages.
+        name: The name used for the strategy in error messages.
         has_history: 1 if the strategy needs the time, the term, or a server's earlier observations.
         function: For STRATEGY_C, the address of the C function. For STRATEGY_PYTHON, a function
             that returns a new `raftfast.callbacks.Callback`.
@@ -296,7 +296,7 @@ class EngineConfig(Struct, frozen=True):
 
     @property
     def logs_can_differ(self) -> bool:
-        """Whether two servers can have logs of different lengths at any time of a trial."""
+        """Whether two servers can have logs of different lengths at any point in a trial."""
         return bool(
             self.distinct_logs or max(self.logs) or self.faults or self.stop_on == STOP_ON_DURATION
         )
@@ -309,8 +309,8 @@ class LaneConfig(Struct, frozen=True):
 
     Attributes:
         running: The ids of the servers that are up, including a leader that is about to crash.
-        longest_ns: The longest election that is certain to end before a timer that starts during
-            the election can expire.
+        longest_ns: The maximum time that an election can last without any timer both starting and
+            expiring during it.
         voting_restarts: 1 if granting a vote restarts the voter's timer.
         pre_vote_redraws: 1 if a pre-candidate draws a new timeout instead of keeping its previous
             timeout.
@@ -322,7 +322,7 @@ class LaneConfig(Struct, frozen=True):
         latencies: The rows of `distributions` for the latency: one for all links, or one per link.
         loss_ends: The smallest result of `Rng.draw` for which a message is not lost: one number for
             all links, or one per link.
-        write: The row of `distributions` for the time to write a term and vote, or NONE.
+        write: The row of `distributions` for the time taken to write a term and vote, or NONE.
         writes_block_receiving: 1 if messages that arrive during a write wait until it ends.
     """
 

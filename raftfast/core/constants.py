@@ -25,8 +25,8 @@ MESSAGES = {
 }
 # Kinds of packet: events that a server, or the simulation, schedules for itself.
 PACKET_TIMER = 6  # the timer of a busy server expired
-PACKET_LEADER_READY = 7  # an elected server has persisted its vote for itself, and leads now
-PACKET_FAULT = 9  # a fault of [[scenario.event]] begins or ends
+PACKET_LEADER_READY = 7  # an elected server has persisted its own vote and now leads
+PACKET_FAULT = 9  # a fault from [[scenario.event]] begins or ends
 PACKET_REPOLL = 11  # a candidate repeats its request to voters that have not answered
 PACKET_WRITE = 12  # a server begins a slow write of clients' entries
 PACKET_CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
@@ -34,12 +34,12 @@ PACKET_CLIENT_APPEND = 13  # the leader sends a client's entry to its followers
 # Events that may restart a server's timer. Each event is a bit, because one handler can cause
 # several events.
 ON_START = 1  # the server started
-ON_CONTACT = 2  # the server accepted an append request of its own or a higher term
+ON_CONTACT = 2  # the server accepted an append request from the current term or a later one
 ON_VOTE_GRANTED = 4  # the server granted a vote
 ON_NEW_TERM = 8  # a follower adopted a higher term
 ON_CANDIDATE_STEP_DOWN = 16  # a candidate or pre-candidate adopted a higher term
 ON_LEADER_STEP_DOWN = 32  # a leader or a rejected candidate stepped down
-ON_FOLLOW_LEADER = 64  # a candidate or pre-candidate found a leader of its term
+ON_FOLLOW_LEADER = 64  # a candidate or pre-candidate found a leader for its term
 ON_PRE_CAMPAIGN = 128  # the server requested pre-votes
 ON_CAMPAIGN = 256  # the server requested votes
 ON_HEARTBEAT_SENT = 512  # a leader sent heartbeats
@@ -190,7 +190,7 @@ WAIT_FOR_HIGHER = 2
 QUORUM_CHECK_BY_AGE = 1
 QUORUM_CHECK_PERIODIC = 2
 
-# The activities of a server that a disk write blocks (disks.py).
+# The server activities that a disk write blocks (disks.py).
 WRITES_BLOCK_EVERYTHING = 0
 WRITES_BLOCK_SENDING = 1
 WRITES_BLOCK_NOTHING = 2
@@ -259,19 +259,19 @@ INSTRUCTION_SIZE = 5
 EXP_MAX = 709.0  # Python's `exp` raises an error for arguments slightly above this value
 
 # Dynatune (dynatune.py).
-LIST_MIN = 10  # the number of measured round trips that tuning needs
+LIST_MIN = 10  # the number of round trips that must be measured before tuning
 LIST_MAX = 1000  # the number of round trips that a follower keeps
 TIMEOUT_SIGMAS = 2  # a timeout is the mean round trip plus this many standard deviations
 ALL_LOST_ONCE_IN = 1000  # at most one in this many timeouts may lose all of its heartbeats
 HEARTBEAT_MIN_NS = 1_000_000  # the shortest heartbeat interval
 
-# How the priority that a server needs to campaign decreases (backoff.py).
+# Ways of lowering the priority that a server needs in order to campaign (backoff.py).
 PRIORITY_DECAY = 1
 PRIORITY_DECAY_FIXED = 2
 PRIORITY_DECAY_AFTER_SKIP = 3
 
-# Kinds of fault (faults.py). Faults below FAULT_PARTITION affect servers, and the others affect
-# links. The last three constants are placeholders for a server id.
+# Kinds of fault (faults.py). Kinds numbered below FAULT_PARTITION affect servers, and the others
+# affect links. The last three constants are placeholders for a server id.
 FAULT_CRASH = 1
 FAULT_RESTART = 2
 FAULT_PAUSE = 3
@@ -303,11 +303,11 @@ WINDOW = 16  # the event queue switches to a heap above this many deliveries (qu
 NEVER = 0x3FFFFFFFFFFFFFFF  # later than every event
 DURATION_MAX_NS = 10**15
 FIRST_PASS_NS = 1_000_000  # in a cold start, the time at which a polling loop begins
-# The minimum time that TCP waits, in addition to the round trip, before it retransmits a message.
+# Before retransmitting a message, TCP waits for one round trip plus at least this long.
 # Linux sets its timer to 200 ms (TCP_RTO_MIN), but the timer fires after 213 ms (measured with
 # Linux 6.18).
 RETRANSMIT_MIN_NS = 213_000_000
-RECONNECT_NS = 5_000_000_000  # a connection that is silent this long is closed (etcd, rafthttp)
+RECONNECT_NS = 5_000_000_000  # a connection closes after this much silence (etcd, rafthttp)
 # Entries are numbered by the time at which a leader appends them, in steps of 2^15 ns. The steps
 # are longer if a trial lasts more than 13 days.
 ENTRY_SHIFT = 15
@@ -315,7 +315,7 @@ ENTRY_SHIFT = 15
 # limit keeps the simulator responsive to Ctrl-C.
 ROUNDS_MAX = 1 << 16
 MISSES_MAX = 5  # the longest run of lost heartbeats that can be skipped
-DELAY_MAX = 10**18  # the longest delay of a link; any time of a trial plus this fits 64 bits
+DELAY_MAX = 10**18  # the longest link delay; adding it to any trial time cannot overflow
 
 # Lanes (lanes.py).
 LANE_COLUMNS = 20  # the number of columns that `Lanes` writes
@@ -324,12 +324,12 @@ LANE_RIVALS = 4  # the maximum number of servers that campaign at the same time
 LANE_ROUNDS = 12  # the maximum number of consecutive pre-campaigns
 LANE_BLOCK = 1024  # the number of trials per block; their retries are regrouped into vectors
 LANE_PROBE = 32  # the size of the first block, which shows whether lanes pay off
-LATE = 1 << 60  # the time of an event that never happens; seven times this fits 64 bits
+LATE = 1 << 60  # the time of an event that never happens; seven times this fits in 64 bits
 ROW_BITS = 32  # the width of the row in an entry of `Lanes.waiting`; rival ids lie above it
 ROW_MASK = (1 << ROW_BITS) - 1
 RIVAL_BITS = 4
 RIVAL_MASK = (1 << RIVAL_BITS) - 1
-REPLAY_EVERY = 1000  # the distance between replayed trials; see `Ensemble.next_replay`
+REPLAY_EVERY = 1000  # the spacing of replayed trials; see `Ensemble.next_replay`
 # Lanes approximate exponential and lognormal times with a relative error of at most
 # APPROXIMATION_ERROR * (1 + sigma).
 APPROXIMATION_ERROR = 1e-10
@@ -350,7 +350,7 @@ LONG_TRIALS_MAX = 1 << 27  # the maximum number of trials if a value reaches LON
 HISTOGRAM_BLOCK = 1 << 11  # the number of trials whose squared values can be summed in 64 bits
 FOLD_SIZE = 4  # the number of trials that are combined into one number of a digest
 LIMB_BITS = 25  # the width of the lower part of a sum
-TOP_SHIFT = 17  # the position of the upper part in a long value's higher limb
+TOP_SHIFT = 17  # the bit at which a long value's upper limb is split again
 
 # Placeholders for no term and no server, and the groups of servers that a message can be sent to.
 NO_TERM = -1
@@ -360,9 +360,9 @@ UNANSWERED = -2
 ALL_VOTERS = -3
 HEARTBEAT_DUE = -4
 
-# The constants of the random number generator (rng.py): those of SplitMix64 (Steele, Lea, Flood
-# 2014) with Stafford's variant 13 as its finaliser, and the multipliers for the trial, the key and
-# the ordinal.
+# Constants for the random number generator (rng.py). The mixing constants come from SplitMix64
+# (Steele, Lea, Flood 2014), with Stafford's variant 13 as the finaliser. The STEP_ constants are
+# the multipliers for the trial, the key and the ordinal.
 MASK_64 = 0xFFFFFFFFFFFFFFFF
 MIX_1 = 0xBF58476D1CE4E5B9
 MIX_2 = 0x94D049BB133111EB

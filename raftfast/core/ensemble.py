@@ -1,9 +1,8 @@
-"""Runs trials: the event loop that connects the state machine with time, network and disk.
+"""Runs trials: the event loop that connects the state machine to clocks, network and disks.
 
-The loop takes the earliest event, a delivery or an expired timer, and lets the state machine
-(raft.py) handle it. `apply_effects` then carries out the handler's requests: it persists state,
-restarts the timer and sends messages. If a delivery and a timer are due at the same time, the
-delivery comes first.
+The loop passes the earliest event (a delivery or an expired timer) to the state machine in raft.py.
+`apply_effects` then carries out the handler's requests: it persists state, restarts the timer and
+sends messages. If a delivery and a timer are due at the same time, the delivery comes first.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ from .world.server_queue import ServerQueue
 
 
 class Ensemble:
-    """The simulated servers of one scenario, which run one trial after another.
+    """The simulated servers for one scenario. An ensemble runs one trial after another.
 
     Ensembles share no state. The three capacities limit the number of deliveries in flight or
     waiting, the number of terms, and the number of rows in the trace. A trial that exceeds a
@@ -53,7 +52,7 @@ class Ensemble:
             skip the methods for these features.
     """
 
-    # Setting up the parts for a scenario.
+    # Setting up the components for a scenario.
 
     def __init__(
         self, config: EngineConfig, queue_capacity: int, term_capacity: int, trace_capacity: int
@@ -110,7 +109,7 @@ class Ensemble:
         self.row = 0  # the row of the running trial, for progress reports
         self.lanes_row = integers(COLUMNS_SIZE)
         self.events = 0
-        self.is_fresh = 0  # 1 if the servers are still in the state in which a trial starts
+        self.is_fresh = 0  # 1 if the servers are still in their initial state
         # The server that handled the last event. It may now process the next item in its queue.
         self.last_server = NONE
         self.cancelled = 0
@@ -138,8 +137,8 @@ class Ensemble:
         self.has_quiet_time = self.quiet_time.enabled
         self.undisturbed.configure(config, self.has_optional_features)
         self.settles_campaigns = self.undisturbed.enabled
-        # The first campaign can be settled in advance only if an expired timer always begins a
-        # campaign.
+        # The first campaign's outcome can be computed in advance only if an expired timer always
+        # begins a campaign.
         self.settles_first = int(
             self.undisturbed.enabled
             and self.stop.ends_with_leader
@@ -188,7 +187,7 @@ class Ensemble:
     # The start of a trial: which servers run, their initial state, and which server leads.
 
     def start_trial(self, seed: uint64, trial: int) -> None:
-        """Reset all parts, and start `trial`."""
+        """Reset all components and start the given trial."""
         self.rng.start_trial(seed, trial)
         self.queue.clear()
         self.trace_buffer.clear()
@@ -209,7 +208,7 @@ class Ensemble:
         self.raft.forget_entries()
         if self.distinct_logs:
             self.shuffle_logs()
-        elif self.raft.logs_grow or self.has_faults:  # A transfer completes a log, too.
+        elif self.raft.logs_grow or self.has_faults:  # Transfers also change logs.
             for i in range(self.nodes):
                 self.raft.set_log(i, self.logs[i])
         if self.backoff.enabled:
@@ -228,7 +227,7 @@ class Ensemble:
             self.availability.start()
 
     def start_optional_features(self) -> None:
-        """Start the optional parts of a trial: tracing timers, recording votes, and faults."""
+        """Start the optional parts of a trial: timer tracing, vote recording and faults."""
         if self.trace_buffer.enabled:
             self.trace_timers(0)
         if self.safety.keeps_votes:
@@ -238,8 +237,8 @@ class Ensemble:
 
     def start_cold(self) -> None:
         """Start all servers as followers that have not voted, and start their timers at t = 0."""
-        # If the last trial was settled without events, the servers are still in their initial
-        # state.
+        # If the last trial's result was computed without simulating events, the servers are still
+        # in their initial state.
         if not self.is_fresh:
             for i in range(self.nodes):
                 self.enter(i, self.first_terms[i], NONE, NONE, 0)
@@ -253,13 +252,13 @@ class Ensemble:
     def start_with_leader(self) -> None:
         """Start a trial with a leader, which crashes at t = 0 unless the trial is `steady`.
 
-        The leader sent its last heartbeat at a random time within one heartbeat interval before t =
-        0. A follower's timer starts when that heartbeat arrives, which can be after t = 0. If
-        `synchronised` is set, all timers start when the heartbeat is sent. This matches figure 16
-        of the Raft paper better than adding the same latency for all followers.
+        The leader sent its last heartbeat at a random time during the heartbeat interval that ends
+        at t = 0. A follower's timer starts when that heartbeat arrives, which can be after t = 0.
+        If `synchronised` is set, all timers start when the heartbeat is sent. This matches figure
+        16 of the Raft paper better than adding the same latency for all followers.
 
         With Dynatune, the followers have already tuned their timeouts from earlier heartbeats. A
-        server whose term differs from the leader's term knows no leader.
+        server whose term differs from the leader's has no known leader.
         """
         leader = self.choose_leader()
         term = self.first_terms[leader]
@@ -382,7 +381,7 @@ class Ensemble:
         self.safety.set_follower(server, term, voted_for)
 
     def choose_leader(self) -> int:
-        """Return the configured leader, or else a random server among those with the longest log.
+        """Return the configured leader, or else a random server with the longest log.
 
         Witnesses, learners and servers that are down cannot lead.
         """
@@ -438,7 +437,7 @@ class Ensemble:
             self.timeouts.set_rank(i, rank)
 
     def trace_timers(self, now: int) -> None:
-        """Add to the trace, at time `now`, the election timers set since the last call."""
+        """Trace the election timers set since the last call, using `now` as the timestamp."""
         for i in range(self.nodes):
             expiry = NEVER if self.raft.role[i] == ROLE_LEADER else self.timeouts.expected_expiry(i)
             self.trace_buffer.record_timer(now, i, expiry)
@@ -457,7 +456,7 @@ class Ensemble:
         Column c of trial first + i is `columns[c * count + i]`. Values are int64, times are in ns,
         and a missing value is -1. If `settled[i]` is above 0, lanes have already written the
         results of that trial (lanes.py), and `settled[i]` is its number of events. Only a sample of
-        the settled trials is run again.
+        these settled trials is run again.
 
         Returns the number of finished trials. This number is less than `count` if a trial could not
         be finished or if `cancel` was called. `status` then holds the reason.
@@ -488,7 +487,7 @@ class Ensemble:
         return done
 
     def next_replay(self, trial: int) -> int:
-        """Return the first trial, at or after `trial`, that is in the sample for replay.
+        """Return the first trial in the replay sample whose number is at least `trial`.
 
         A trial in the sample is replayed if lanes have settled it. The sample consists of the
         multiples of REPLAY_EVERY and the powers of two below REPLAY_EVERY.
@@ -505,8 +504,8 @@ class Ensemble:
         """Simulate every event of a trial that lanes have settled, and return its status.
 
         The status is STATUS_LANES_DIFFER if the event loop and lanes disagree on a column or on the
-        number of `events`. The row `row` then holds the results of the event loop, and `lanes_row`
-        holds the results of lanes.
+        number of `events`. The event loop's results are then in the given `row`, and the lanes'
+        results are in `lanes_row`.
         """
         for column in range(COLUMNS_SIZE):
             self.lanes_row[column] = self.columns[column * self.stride + row]
@@ -614,7 +613,7 @@ class Ensemble:
     # Events: deliveries and expired timers.
 
     def deliver_next(self) -> int:
-        """Handle the next delivery. Return its server, or NONE if the state machine did not run."""
+        """Handle the next delivery. Return the receiver, or NONE if no Raft handler ran."""
         packet = self.queue.pop()
         term = self.queue.term
         server = receiver_of(packet)
@@ -658,7 +657,7 @@ class Ensemble:
         return 1
 
     def read_attachment(self, server: int, packet: int, term: int) -> None:
-        """Read the Dynatune data of a message. A leader uses only responses of its own term."""
+        """Read a message's Dynatune data. A leader uses only responses from its own term."""
         self.dynatune.read_attachment(packet)
         if (
             kind_of(packet) == PACKET_APPEND_RESPONSE
@@ -702,7 +701,7 @@ class Ensemble:
             self.network.send_outbox(self.now)
 
     def trace_write(self, server: int) -> None:
-        """Add a slow write of log entries, which has just begun, to the trace."""
+        """Trace the start of a slow write of log entries."""
         if self.trace_buffer.enabled:
             term = self.raft.term[server]
             end = self.server_queue.writing_until[server]
@@ -730,7 +729,7 @@ class Ensemble:
         self.schedule_repoll(server, self.now)
 
     def schedule_repoll(self, server: int, now: int) -> None:
-        """Schedule a candidate's next repeated request, `repoll_ns` after `now` by its clock."""
+        """Schedule a candidate to repeat its request after `repoll_ns` on its own clock."""
         at = now + to_int(self.repoll_ns * self.clock.rate[server])
         if self.clock.has_loop:
             at = self.clock.next_poll(server, at, now)
@@ -740,8 +739,8 @@ class Ensemble:
     def fire_timer(self, server: int) -> int:
         """Handle an expired timer. Return `server`, or NONE if the state machine did not run.
 
-        The state machine does not run if the server is busy, so that the timer must wait, or if the
-        timer is for a heartbeat that changes nothing. A polling loop may find another server's
+        If the server is busy, the timer must wait and the state machine does not run. Nor does it
+        run for a heartbeat that would change nothing. A polling loop may find another server's
         timer first. In that case, the other server is returned.
         """
         if unlikely(self.clock.has_loop):
@@ -793,7 +792,7 @@ class Ensemble:
 
     @inline
     def apply_effects(self, server: int, now: int) -> None:
-        """Carry out the last handler's requests: persist state, restart the timer, and send.
+        """Carry out the last handler's requests: persist, restart the timer and send messages.
 
         This method also checks safety and updates the measurements. The handler ran at `now` (ns).
         """
@@ -857,7 +856,7 @@ class Ensemble:
         )
 
     def persist(self, server: int, now: int) -> int:
-        """Trace and persist what the handler changed. Return when the write is done, in ns."""
+        """Trace and persist the handler's changes. Return the time when the write ends, in ns."""
         if self.trace_buffer.enabled:
             term = self.raft.term[server]
             voted_for = self.raft.voted_for[server]
@@ -927,7 +926,7 @@ class Ensemble:
     def change_role(self, server: int, at: int) -> None:
         """Record a new role of `server`.
 
-        A new leader takes over at `at` (ns), when its vote for itself is persisted.
+        A new leader takes over at time `at` (ns), once it has persisted its own vote.
         """
         before = self.safety.role[server]
         role = self.raft.role[server]
@@ -969,7 +968,7 @@ class Ensemble:
         return until
 
     def become_leader(self, server: int, term: int, at: int) -> None:
-        """Record a leader that takes over at `at` (ns), and check that it was elected."""
+        """Record a leader that takes over at time `at` (ns), and check that its win is valid."""
         if self.clients_write:
             # Discard what clients tried to write while there was no leader.
             self.disks.has_new_entries(at)

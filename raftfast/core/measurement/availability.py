@@ -10,16 +10,16 @@ from ..world.server_queue import ServerQueue
 
 
 class Availability:
-    """Tracks whether the cluster can commit entries, and measures how long it cannot.
+    """Tracks whether the cluster can commit entries, and measures its downtime.
 
     The cluster can commit if a leader is running and can exchange messages with a quorum of running
     voters, counting the leader itself. `update` must be called whenever one of these conditions may
     have changed.
 
-    `enabled` is 1 if the scenario has faults, starts with a steady leader, or has a client with a
-    lease, which any outage can put at risk. In all other scenarios, a leader has just heard from a
-    quorum when it is elected, and nothing can separate it from that quorum. The cluster is then
-    unavailable only while it has no leader, and `Counters` measures that time.
+    `enabled` is 1 if the scenario has faults, starts with a steady leader, or has a client whose
+    lease could be lost in an outage. In all other scenarios, a newly elected leader has just heard
+    from a quorum, and nothing can separate it from that quorum. The cluster is then unavailable
+    only while it has no leader, and `Counters` measures that time.
     """
 
     def __init__(
@@ -50,8 +50,8 @@ class Availability:
         if available and not self.available:
             self.available_since_ns = now
         elif self.available and not available and now > self.available_since_ns:
-            # Only a positive period of availability ends an outage, because no client can be served
-            # in zero time.
+            # An outage ends only if the cluster stays available for some time, because no client
+            # can be served in zero time.
             self.record_outage()
             self.unavailable_since_ns = now
         self.available = available
@@ -93,7 +93,7 @@ class Availability:
             self.lease_holder.finish(at)
 
     def find_leader(self) -> int:
-        """Return the leader with the highest term that can commit entries, or NONE."""
+        """Return the highest-term leader that can commit entries, or NONE."""
         leader = NONE
         for i in range(self.raft.nodes):
             is_newer = leader == NONE or self.raft.term[i] > self.raft.term[leader]
@@ -112,7 +112,10 @@ class Availability:
         return self.has_quorum(leader, NEVER)
 
     def has_quorum(self, server: int, at: int) -> int:
-        """Return whether `server` is running and can reach a quorum not writing at `at` (ns)."""
+        """Return whether `server` is running and can reach a quorum at time `at` (ns).
+
+        Servers that are still writing to disk at that time do not count.
+        """
         if not self.is_running(server) or self.server_queue.writing_until[server] > at:
             return 0
         count = 1
@@ -123,7 +126,7 @@ class Availability:
         return count >= self.raft.quorum
 
     def ready_at(self, server: int, now: int) -> int:
-        """Return the first time, at or after `now`, at which `has_quorum` holds, or NEVER."""
+        """Return the earliest time from `now` onwards when `has_quorum` is true, or NEVER."""
         first = NEVER
         for i in range(self.raft.nodes):
             at = max(now, self.server_queue.writing_until[i])

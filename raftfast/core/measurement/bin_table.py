@@ -1,4 +1,4 @@
-"""The loops of `statistics/histograms/` that would be slow in numpy, for large sweeps."""
+"""Loops for `statistics/histograms/` that would be too slow in numpy for large sweeps."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Counts of one trial: campaigns, terms, leaders, and the time without a leader."""
+"""Per-trial counts: campaigns, terms, leaders, and the time without a leader."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..primitives.functions import *
 
 
 class Counters:
-    """The counters of one trial, most of which become columns of the trial's results.
+    """The counters for one trial. Most of them become result columns.
 
     A campaign whose term is `terms` or higher sets `overflowed`.
 
@@ -57,7 +57,7 @@ class Counters:
         self.longest_outage_ns = 0
 
     def record_campaign(self, server: int, timer_events: int, term: int, now: int) -> None:
-        """Count a campaign or pre-campaign of `server`, which began at `now` (ns).
+        """Count a campaign or pre-campaign that `server` began at `now` (ns).
 
         The campaign counts as needless if any server is currently leader, unless a leader requested
         the campaign for a leadership transfer.
@@ -101,7 +101,7 @@ class Counters:
     def record_leader(self, first_of_term: int, at: int) -> None:
         """Count a new leader, elected at `at` (ns).
 
-        `first_of_term` is 1 if its term had no leader before.
+        `first_of_term` is 1 if this is the first leader in its term.
         """
         self.led_terms += first_of_term
         self.leaders_elected += 1

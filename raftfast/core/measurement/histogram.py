@@ -11,10 +11,10 @@ from ..primitives.vectors import *
 
 
 class HistogramBuilder:
-    """Builds two histograms for each of `columns` columns: of completed and of censored trials.
+    """Builds two histograms per column: one for completed trials and one for censored trials.
 
     Series 2 * c is column c of the completed trials. Series 2 * c + 1 is column c of the censored
-    trials, which have a 1 in the column `censored`. Each series has HISTOGRAM_BINS bins. Bin 0
+    trials, which have a 1 in the `censored` column. Each series has HISTOGRAM_BINS bins. Bin 0
     counts missing (negative) values, and bin 1 + v counts the value v if v < EXACT_END. Larger
     values share a bin if their leading eleven bits are the same. The minimum, maximum, sum and sum
     of squares of these larger values are recorded exactly.
@@ -23,8 +23,9 @@ class HistogramBuilder:
     HISTOGRAM_TRIALS_MAX trials. If a value reaches LONG_VALUE, the limit is LONG_TRIALS_MAX trials.
     After an overflow, the counts are invalid.
 
-    Each sum is stored in two parts (limbs), of which the lower has LIMB_BITS bits. Neither backend
-    therefore rounds or wraps around, and the order of the trials does not matter.
+    Each sum is stored in two parts (limbs), with LIMB_BITS bits in the lower limb. As a result,
+    sums are never rounded and never wrap around in either backend, and the order of the trials does
+    not matter.
     """
 
     def __init__(
@@ -32,7 +33,7 @@ class HistogramBuilder:
     ) -> None:
         """Start with empty histograms.
 
-        `counts` must hold HISTOGRAM_BINS zeros for each series, most of which are never touched.
+        `counts` must hold HISTOGRAM_BINS zeros for each series. Most of these are never touched.
         `weights` holds one weight per column, for the weighted sums that `add` computes.
         """
         self.columns = columns
@@ -94,7 +95,7 @@ class HistogramBuilder:
         any_censored = self.lowest != 0 or self.highest != 0
         for i in range(start, end):
             sums[i] = 0
-        shared: uint64 = 0  # the weighted sum of the constant columns, which are common
+        shared: uint64 = 0  # the weighted sum of the constant columns (a frequent case)
         for column in range(self.columns):
             base = column * stride
             self.find_range(values, base + start, end - start)
@@ -126,7 +127,7 @@ class HistogramBuilder:
             sums[i] = (sums[i] + shared) & MASK_64
 
     def fold(self, sums: array[uint64], count: int, weight: uint64) -> int:
-        """Fold `count` sums into the numbers that `block_digest` hashes. Return their number."""
+        """Fold `count` sums into values for `block_digest` to hash. Return how many there are."""
         size = (count + FOLD_SIZE - 1) // FOLD_SIZE
         for i in range(size):
             number: uint64 = 0
@@ -136,7 +137,7 @@ class HistogramBuilder:
         return size
 
     def find_range(self, values: array[int], start: int, size: int) -> None:
-        """Set `lowest` and `highest` to the minimum and maximum of `size` values from `start`."""
+        """Set `lowest` and `highest` to the extremes of the `size` values at index `start`."""
         lows = every(values[start])
         highs = lows
         for step in range(size // WIDTH):
@@ -153,7 +154,7 @@ class HistogramBuilder:
             self.highest = max(self.highest, lane_of(highs, lane))
 
     def count_few(self, series: int, values: array[int], start: int, size: int) -> None:
-        """Count `size` values from `lowest` to `highest`, each of which has a bin of its own.
+        """Count `size` values between `lowest` and `highest`, with one bin per distinct value.
 
         If there are only a few distinct values, comparing vectors is faster than incrementing one
         count at a time.
@@ -210,7 +211,7 @@ class HistogramBuilder:
     def count_long(
         self, series: int, values: array[int], stride: int, start: int, end: int
     ) -> None:
-        """Count like `count`, for values that reach LONG_VALUE, as in trials that last years."""
+        """A variant of `count` for values that reach LONG_VALUE, as in trials lasting years."""
         base = series // 2 * stride
         flags = self.censored * stride
         first_bin = series * HISTOGRAM_BINS
@@ -243,17 +244,17 @@ class HistogramBuilder:
     def add_limbs(self, i: int, amount: int) -> None:
         """Add `amount` to the sum whose two limbs begin at index `i`.
 
-        The lower limb cannot overflow, because it grows by less than 2**25 at most
-        HISTOGRAM_TRIALS_MAX times.
+        The lower limb cannot overflow, because each addition is less than 2**25 and there are at
+        most HISTOGRAM_TRIALS_MAX additions.
         """
         self.sums[i] += amount & ((1 << LIMB_BITS) - 1)
         self.sums[i + 1] += amount >> LIMB_BITS
 
     def read_bins(self, keys: array[int], counts: array[int], at: int, offset: int) -> int:
-        """Write the keys and counts of the non-empty bins at `at`, and return the end position.
+        """Write each non-empty bin's key and count from index `at`. Return the end index.
 
-        A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys ascend. Both arrays must
-        have room for one more entry than there are bins in use.
+        A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys are in ascending order. Both
+        arrays must have room for one more entry than there are bins in use.
         """
         for series in range(2 * self.columns):
             for shared in range(2):
@@ -269,8 +270,8 @@ class HistogramBuilder:
     def find_keys(self, series: int, shared: int) -> None:
         """Set `lowest` and `highest` to the keys of the first and last bin that may be in use.
 
-        If `shared` is 1, the range covers the bins of the series that hold several values each.
-        Otherwise it covers the bins that hold a single value.
+        If `shared` is 1, the range covers the series' bins that hold several values each. Otherwise
+        it covers the bins that hold a single value.
         """
         base = series * HISTOGRAM_BINS
         if shared:
@@ -281,7 +282,7 @@ class HistogramBuilder:
             self.highest = base + min(self.last_bin[series // 2], EXACT_END)
 
     def read_sums(self, sums: array[int], at: int, offset: int) -> int:
-        """Write 13 numbers at `at` for each series with large values. Return the end position.
+        """Write 13 numbers per series with large values, from index `at`. Return the end index.
 
         The first three numbers are `offset` plus the series number, the smallest large value, and
         the largest value. The other ten are the two limbs (low, high) of five sums. The first sum

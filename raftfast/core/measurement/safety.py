@@ -1,11 +1,11 @@
 """Checks Raft's safety properties in every trial, independently of the state machine.
 
 The checks compare the role, term and vote of a server before and after each handler. They count
-votes where they are cast, not where they are received, which reveals a candidate that counts
-wrongly. The rules for terms and votes are from figure 2 of Ongaro and Ousterhout 2014, and election
-safety is from figure 3.
+votes where they are cast, not where they are received, so they catch a candidate that miscounts.
+The rules for terms and votes are from figure 2 of Ongaro and Ousterhout 2014, and election safety
+is from figure 3.
 
-A server that restarts without its term and vote violates Raft: its term goes back, and it can vote
+A server that restarts without its term and vote violates Raft: its term decreases, and it can vote
 twice in a term. Both violations are reported, and so is a second leader that results from them.
 They are reported even if the scenario asks for the loss of state, because the purpose of such a
 scenario is to show the consequences.
@@ -23,20 +23,20 @@ from ..primitives.functions import *
 class Safety:
     """Checks the invariants against the last known role, term and vote of every server.
 
-    The argument `voters` is 1 for each server that may vote. A leader or a recorded vote whose term
-    is `terms` or higher sets `overflowed`.
+    The `voters` argument contains a 1 for each server that may vote. A leader or a recorded vote
+    whose term is `terms` or higher sets `overflowed`.
 
     Attributes:
         violations: The number of violations in this trial.
         broken: A bit mask of the violated invariants.
         vote_count: For each server i, the number of votes cast for it in the term `vote_term[i]`.
         leader_of_term: For each term, the id of its leader plus 1, or 0 if it had no leader.
-        close_check_limit: A new leader gets a closer check if twice its number of votes does not
-            exceed this limit.
+        close_check_limit: A new leader is checked more closely if its vote count is at most half of
+            this limit.
         keeps_votes: 1 if the votes of every term are recorded. The record is needed if some servers
             may not vote, or if servers can lose their vote and then vote again (`loses_state`).
-        votes_cast: The id plus 1 of the candidate that a server last voted for in a term, at index
-            term * nodes + server.
+        votes_cast: The candidate that a server last voted for in a term, stored as its id plus 1 at
+            index term * nodes + server.
         votes_received: The number of votes that a server received from voters in a term, at index
             term * nodes + server.
     """
@@ -65,7 +65,7 @@ class Safety:
         self.clear()
 
     def clear(self) -> None:
-        """Start a trial: no term has had a leader, and nothing is violated."""
+        """Start a trial: no term has had a leader, and there are no violations."""
         self.overflowed = 0
         self.violations = 0
         self.broken = 0
@@ -74,7 +74,7 @@ class Safety:
         self.highest_term = 0
 
     def start_votes(self) -> None:
-        """Start the record of votes for a trial, with the votes that were cast before the trial."""
+        """Start recording a trial's votes, beginning with those cast before the trial."""
         for i in range((self.last_vote_term + 1) * self.nodes):
             self.votes_cast[i] = 0
             self.votes_received[i] = 0
@@ -102,10 +102,10 @@ class Safety:
             if term > self.highest_term:
                 self.highest_term = term
 
-    # Checks of a change.
+    # Checking changes of term and vote.
 
     def check_change(self, server: int, term: int, voted_for: int) -> None:
-        """Check a new term or vote: terms only rise, and a server votes once in a term.
+        """Check a new term or vote: terms never decrease, and a server votes once per term.
 
         Call this method only if the term or the vote has changed. Otherwise it wrongly reports a
         second vote.
@@ -127,7 +127,7 @@ class Safety:
                 self.vote_count[voted_for] += 1
 
     def set_votes(self, candidate: int, term: int, votes: int) -> None:
-        """Set how many servers have voted for `candidate` in `term`, its own vote included."""
+        """Set how many servers have voted for `candidate` in `term`, including itself."""
         self.vote_term[candidate] = term
         self.vote_count[candidate] = votes
 
@@ -160,10 +160,10 @@ class Safety:
             self.last_vote_term = term
         return earlier > 0
 
-    # Checks of a leader.
+    # Checking leaders.
 
     def check_leader(self, server: int, term: int, votes_granted: int) -> int:
-        """Check a new leader, and return 1 if it is the first of its term, else 0.
+        """Check a new leader, and return 1 if it is the first in its term and 0 otherwise.
 
         The server must be the only leader of the term. A majority of the voters must have voted for
         it, and its own count (`votes_granted`) must also be a majority.
@@ -182,7 +182,7 @@ class Safety:
         return 1
 
     def check_majority(self, server: int, term: int, votes: int, votes_granted: int) -> None:
-        """Report a leader that lacks a majority of the voters, in fact or by its own count."""
+        """Report a leader if either the true vote count or its own count is not a majority."""
         if self.keeps_votes:
             votes = self.votes_received[term * self.nodes + server]
         if votes * 2 <= self.voters or votes_granted * 2 <= self.voters:

@@ -1,4 +1,4 @@
-"""The stop rules of `[stop]`: when a trial ends, and with which leader."""
+"""The stop rules of `[stop]`: when a trial ends, and which leader is the winner."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ from ..world.network import Network
 
 
 class Stop:
-    """The stop rule of a scenario, and the progress of a trial towards meeting it.
+    """A scenario's stop rule, and a trial's progress towards meeting it.
 
     - STOP_ON_LEADER ends a trial when the first leader is elected.
-    - STOP_ON_FOLLOWED ends a trial when all servers that the new leader could reach follow that
-      leader.
+    - STOP_ON_FOLLOWED ends a trial when the new leader is followed by every server that it could
+      reach.
     - STOP_ON_STABLE ends a trial when a server has remained leader for `stable_ns`.
     - STOP_ON_DURATION ends a trial after `duration_ns`. The winner is the first leader.
 
     A trial is censored, and has no winner, if it reaches `limit_ns` before it meets its stop rule
     or if it never had a leader.
 
-    The event loop stops before the first event at or after `until` (ns). `ended` is 1 once the
-    trial has ended, at `at_ns`. A new leader counts only if its term is higher than the terms of
-    all earlier leaders. If servers can lose their term (`loses_state`), the earlier terms are
-    forgotten whenever the current leader steps down.
+    The event loop stops before the first event at or after `until` (ns). Once the trial has ended,
+    `ended` is 1 and `at_ns` holds the end time. A new leader counts only if its term is higher than
+    the terms of all earlier leaders. If servers can lose their term (`loses_state`), the earlier
+    terms are forgotten whenever the current leader steps down.
     """
 
     def __init__(self, network: Network, config: EngineConfig) -> None:
@@ -80,9 +80,9 @@ class Stop:
                 self.until = min(at + self.stable_ns, self.limit_ns)
 
     def await_followers(self, at: int) -> None:
-        """Start waiting until all servers that the leader can reach, including learners, follow.
+        """Start waiting for every reachable server, including learners, to follow the leader.
 
-        If the leader can reach no server, the trial ends at once.
+        If the leader cannot reach any server, the trial ends at once.
         """
         self.followers_awaited = 0
         for i in range(self.nodes):
@@ -95,7 +95,7 @@ class Stop:
             self.end(self.leader, at, at)
 
     def record_follower(self, server: int, leader: int, term: int, at: int) -> None:
-        """Record that `server` accepted an append request of `leader` at `at` (ns)."""
+        """Record that `server` accepted an append request from `leader` at time `at` (ns)."""
         if (
             self.rule == STOP_ON_FOLLOWED
             and leader == self.leader

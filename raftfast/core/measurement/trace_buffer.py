@@ -15,7 +15,7 @@ class TraceBuffer:
     - TRACE_SENT: `arrival_ns` is when the message will arrive.
     - TRACE_RECEIVED: `arrival_ns` is the length of the receiver's log.
     - TRACE_TIMEOUT: `kind` is the role of the server.
-    - TRACE_ROLE: `peer` is the old role, `kind` the new one.
+    - TRACE_ROLE: `peer` is the old role, and `kind` is the new role.
     - TRACE_VOTE: `peer` is the candidate that gets the vote.
     - TRACE_INITIAL_CRASH, TRACE_INITIAL_LEADER: `arrival_ns` is when the leader sent its last
       heartbeat.
@@ -84,7 +84,7 @@ class TraceBuffer:
     def record_message(self, at: int, event: int, packet: int, term: int, arrival: int) -> None:
         """Add a row for a message.
 
-        The column `server` holds the receiver for TRACE_RECEIVED, and the sender for other events.
+        The `server` column holds the receiver for TRACE_RECEIVED, and the sender for other events.
         """
         server = sender_of(packet)
         peer = receiver_of(packet)

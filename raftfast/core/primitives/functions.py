@@ -1,4 +1,4 @@
-"""Small functions that `_compiled/functions.pxd` implements again in C.
+"""Small functions that `_compiled/functions.pxd` reimplements in C.
 
 In C, most of them take only one or two machine instructions.
 
@@ -31,7 +31,7 @@ unlikely = bool
 bit_length = int.bit_length
 
 nogil = nullcontext()
-"""A context manager in whose block the compiled code releases the GIL, so other threads can run."""
+"""A context manager that releases the GIL in compiled code, so that other threads can run."""
 
 gil = nullcontext()
 """A context manager that lets a method use Python objects even though C code calls the method.
@@ -41,12 +41,12 @@ The whole body of the method must be a single `with gil:` block.
 
 
 def inline(method: Method) -> Method:
-    """Mark a method that most events need, so that the C compiler inlines every call of it."""
+    """Make the C compiler inline every call to a method. Use this for methods most events need."""
     return method
 
 
 def bit_of(server: int) -> int:
-    """Return the bit for `server` within its word of a bit set, which has 64 servers per word."""
+    """Return the bit for `server` within one word of a bit set. Each word covers 64 servers."""
     return 1 << (server & 63)
 
 
@@ -64,7 +64,10 @@ def strategy_function(address: int) -> Callable[..., int]:
 
 
 def power(x: float, y: float) -> float:
-    """Return `x` to the power of `y` as C does: infinity on overflow, and nan if it is not real."""
+    """Return `x` to the power of `y`.
+
+    As in C, the result is infinity on overflow, and nan if the power is not a real number.
+    """
     try:
         return math.pow(x, y)
     except OverflowError:
@@ -74,7 +77,7 @@ def power(x: float, y: float) -> float:
 
 
 def random_key(purpose: int, part: int) -> int:
-    """Return the key of a random number. `part`, such as a server or a link, is below 2**24."""
+    """Return a random number's key. `part` identifies a server, link or similar (below 2**24)."""
     return (purpose << 24) + part
 
 
@@ -84,7 +87,7 @@ def make_packet(kind: int, sender: int, receiver: int, payload: int) -> int:
 
 
 def with_receiver(packet: int, receiver: int) -> int:
-    """Return `packet`, whose receiver must be 0, addressed to `receiver`."""
+    """Return `packet` addressed to `receiver`. The packet's receiver field must be 0."""
     return packet + (receiver << 14)
 
 
@@ -104,7 +107,7 @@ def receiver_of(packet: int) -> int:
 
 
 def payload_of(packet: int) -> int:
-    """Return a packet's payload: a message's content besides its term, or a timer or fault id."""
+    """Return a packet's payload: the message content (without the term), or a timer or fault id."""
     return (packet >> 24) & PAYLOAD_MAX
 
 

@@ -4,7 +4,7 @@ Each trial has one *lane* of a vector. In Python, and on the portable path in C,
 single lane and is a plain number. With AVX2 or AVX-512, the same code works on four or eight lanes
 at once: `_compiled/vectors.h` implements these functions in C.
 
-Operators work lane by lane, and a plain number counts as the same number in every lane. A
+Operators work lane by lane, and a plain number is treated as having that value in every lane. A
 comparison gives a `Mask`. Because a mask can be true in some lanes and false in others, it cannot
 be the condition of an `if`. A mask can only be combined with `&` and `|`, or be passed to one of
 the functions below.
@@ -52,7 +52,7 @@ later = max
 """Return the larger of two integers in each lane."""
 
 load_lanes = getitem
-"""`load_lanes(values, at)` returns a vector of `values[at]` and the values after it."""
+"""`load_lanes(values, at)` returns a vector of consecutive elements from `values[at]` on."""
 
 store_lanes = setitem
 """`store_lanes(values, at, vector)` writes a vector to `values[at]` and the following elements."""
@@ -61,7 +61,7 @@ gather = getitem
 """`gather(values, places)` returns a vector of the elements whose indexes are in `places`."""
 
 scatter = setitem
-"""`scatter(values, places, vector)` writes each lane of a vector to its index in `values`."""
+"""`scatter(values, places, vector)` writes the lanes to `values` at the indexes in `places`."""
 
 to_signed = int
 """Convert `Words`, which must be below 2**63, to `Ints`."""
@@ -76,7 +76,7 @@ square_roots = math.sqrt
 """Return the square root of each lane."""
 
 fold_products = fold_product
-"""Return `functions.fold_product` of each lane of two `Words`."""
+"""Apply `functions.fold_product` to two `Words` vectors, lane by lane."""
 
 
 def pick(mask: Mask, yes: Ints, no: Ints) -> Ints:
@@ -95,12 +95,12 @@ def word_of(vector: Words, lane: int) -> int:
 
 
 def server_keys(purpose: int, parts: Ints) -> Ints:
-    """Return `functions.random_key(purpose, part)` for the part, usually a server, in each lane."""
+    """Apply `functions.random_key` to each lane of `parts`, which usually holds server ids."""
     return (purpose << 24) + parts
 
 
 def short_product(short: Ints, factor: int) -> Words:
-    """Return the product, modulo 2**64, of integers from 0 to 2**32 - 1 and a 64-bit factor."""
+    """Multiply integers in the range 0 to 2**32 - 1 by a 64-bit factor, modulo 2**64."""
     return (short * factor) & MASK_64
 
 

@@ -1,7 +1,7 @@
 """Conditions that keep a server from campaigning when its timer expires.
 
 A server may be backing off after lost elections, its priority may be too low, or it may be a
-witness or learner, which never campaign. `Ensemble.on_timeout` calls `Backoff.should_campaign`
+witness or learner and so never campaign. `Ensemble.on_timeout` calls `Backoff.should_campaign`
 before it starts a campaign.
 """
 
@@ -28,7 +28,7 @@ class Backoff:
     - BACKOFF_LOST_ELECTIONS: Every candidacy that times out is lost. The candidate's timeout then
       grows by `step` (ns or ticks).
     - BACKOFF_KAFKA_2024: A candidacy is lost if it times out or gets too many refusals to win.
-      Before its next candidacy, the server waits for a multiple of `step_ns`, but at most for
+      Before its next candidacy, the server waits for a multiple of `step_ns`, up to a maximum of
       `wait_max_ns`.
 
     `decay` is a PRIORITY_DECAY constant that selects how the required priority decreases
@@ -60,7 +60,7 @@ class Backoff:
         self.skipped = integers(nodes)  # for PRIORITY_DECAY_AFTER_SKIP
         self.passive = integers(settings.passive)  # 1 for witnesses and learners
         self.outdated_wait_ns = settings.outdated_wait_ns if logs_can_differ else 0
-        # 1 from a refusal by a voter with a longer log until the extra wait begins.
+        # Set to 1 when a voter with a longer log refuses, and cleared when the extra wait begins.
         self.is_outdated = integers(nodes)
         has_rule = self.kind > 0 or self.decay > 0 or self.outdated_wait_ns > 0
         self.enabled = int(has_rule or max(settings.passive) > 0)
@@ -89,8 +89,8 @@ class Backoff:
             if self.backing_off[server]:
                 self.backing_off[server] = 0
                 return 1
-            # In "Raft Refloated", an election is lost if the candidate gets as many refusals as it
-            # needs votes from other servers.
+            # In "Raft Refloated", an election is lost if the number of refusals reaches the number
+            # of votes that the candidate needs from other servers.
             if (
                 self.kind != BACKOFF_REJECTIONS
                 or self.raft.votes_refused[server] >= self.raft.quorum - 1
@@ -123,12 +123,12 @@ class Backoff:
         return 0
 
     def skip_campaign(self, server: int, now: int) -> None:
-        """Restart the timer of `server` without a campaign."""
+        """Restart the server's timer without starting a campaign."""
         self.raft.forget_leader(server)
         self.timeouts.apply(server, ON_CAMPAIGN_SKIPPED | ON_TIMER_EXPIRED, now)
 
     def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
-        """Update the backoff after a handler of `server` reported `timer_events`.
+        """Update the server's backoff for the `timer_events` that a handler has reported.
 
         The count of lost elections is reset when the server wins, steps down or hears from a
         leader.
@@ -158,7 +158,7 @@ class Backoff:
             self.start_backoff(server, now)
 
     def count_loss(self, server: int) -> None:
-        """Count a lost election and lengthen the server's timeouts as a candidate.
+        """Count a lost election and lengthen the timeouts that the server uses as a candidate.
 
         BACKOFF_KAFKA_2024 leaves the timeouts unchanged, and adds a separate wait in
         `start_backoff`.
@@ -174,7 +174,7 @@ class Backoff:
             self.timeouts.set_backoff(server, scale * self.factor if scale < 1e9 else scale, 0)
 
     def capped_product(self, count: int, step: int) -> int:
-        """Return count * step, but at most DURATION_MAX_NS, so that it fits 64 bits."""
+        """Return count * step, capped at DURATION_MAX_NS so that it fits in 64 bits."""
         if step > 0 and count > DURATION_MAX_NS // step:
             return DURATION_MAX_NS
         return count * step

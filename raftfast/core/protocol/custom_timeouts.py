@@ -67,7 +67,7 @@ class CustomTimeouts:
         self.trials += 1
 
     def start(self, server: int, heartbeat_ns: int, has_leader: int, now: int) -> None:
-        """Reset the history of `server`, which booted or heard from a leader at `now`."""
+        """Reset the history of a server that booted or heard from a leader at `now`."""
         self.campaign[server] = 0
         self.campaigning_since[server] = NEVER
         self.gap[server] = heartbeat_ns * 1.0
@@ -75,7 +75,7 @@ class CustomTimeouts:
         self.contact_term[server] = self.raft.term[server] if has_leader else NO_TERM
 
     def on_timer_events(self, server: int, timer_events: int, now: int) -> None:
-        """Update the history after a handler of `server` reported `timer_events`.
+        """Update the server's history for the `timer_events` that a handler has reported.
 
         The duration of a campaign includes its pre-vote. The time between heartbeats from two
         different leaders is not counted as a heartbeat gap.
@@ -157,7 +157,7 @@ class CustomTimeouts:
             self.frame_lost[index] = NONE
 
     def find_shortest(self, server: int, campaigning: int, lost: int, low: int, span: int) -> None:
-        """Prepare a frame of a monotonic formula for `quick_timeout`, and set its `shortest`.
+        """Prepare a monotonic formula's frame for `quick_timeout`, and set its `shortest` entry.
 
         `shortest` is a lower bound on the frame's timeouts, in ns, or 0 if the formula may return
         an invalid timeout.
@@ -172,7 +172,7 @@ class CustomTimeouts:
 
     @inline
     def quick_timeout(self, index: int, u: float, uniform: int) -> int:
-        """Return the same timeout as `timeout`, in ns, if the frame's `shortest` is above 0."""
+        """Return the same result as `timeout`, in ns. The frame's `shortest` must be above 0."""
         frame = index * self.formula.frame_size
         self.describe_draw(frame, u, uniform)
         return self.whole_ns(self.formula.run(frame, self.formula.varying))
@@ -190,7 +190,7 @@ class CustomTimeouts:
 
     @inline
     def prepare(self, index: int, lost: int, low: int, span: int) -> int:
-        """Write the inputs that rarely change, and return the position to run the program from."""
+        """Write the inputs that rarely change, and return where the program should start."""
         if self.frame_lost[index] == lost and self.frame_low[index] == low:
             return self.formula.varying
         self.frame_lost[index] = lost

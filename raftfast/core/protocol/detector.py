@@ -20,10 +20,10 @@ class Detector:
       the range from 100 to 2000 ms (TigerBeetle, `fault_detector.zig`).
     - DETECTOR_PHI: The timeout is the value that a normally distributed gap exceeds with a
       probability of 10^-8. The distribution's mean is the mean of the gaps plus 3 s. Its standard
-      deviation is that of the gaps, but at least 100 ms. This is Akka's phi accrual detector with
-      its defaults (threshold 8, acceptable pause 3 s).
+      deviation is the gaps' standard deviation, with a minimum of 100 ms. This is Akka's phi
+      accrual detector with its defaults (threshold 8, acceptable pause 3 s).
     - DETECTOR_ATEN: The timeout is 1.5 times the 99th percentile of the gaps (rabbitmq/aten).
-    - DETECTOR_DYNATUNE: The class `Dynatune` does all the work. `capacity` is passed on to it.
+    - DETECTOR_DYNATUNE: The `Dynatune` class does all the work. `capacity` is passed on to it.
     """
 
     def __init__(self, nodes: int, kind: int, heartbeat_ns: int, capacity: int) -> None:
@@ -40,7 +40,7 @@ class Detector:
         self.squares = floats(nodes)
 
     def start(self, server: int, now: int) -> None:
-        """Forget the gaps of `server`, which was last in contact with a leader at `now`."""
+        """Forget the server's heartbeat gaps, and record `now` as its last leader contact."""
         if self.dynatune.enabled:
             self.dynatune.reset_follower(server)
             return
@@ -86,9 +86,9 @@ class Detector:
         return to_int(mean + 3e9 + 5.612001244174789 * deviation)
 
     def gap_percentile(self, server: int, count: int) -> int:
-        """Return the 99th percentile of the last `count` heartbeat gaps of `server`.
+        """Return the 99th percentile of the server's last `count` heartbeat gaps.
 
-        The result is the smallest gap that is at least as long as more than 99 % of these gaps.
+        The result is the smallest gap g such that more than 99 % of these gaps are at most g.
         """
         rank = (count - 1) // 100
         bound = -1

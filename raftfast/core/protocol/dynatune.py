@@ -1,10 +1,10 @@
 """Dynatune: election timeouts and heartbeat intervals that adapt to the measured network.
 
 Shiozaki and Nakamura 2025, "Dynatune: Dynamic Tuning of Raft Election Parameters Using Network
-Measurement" (arXiv 2507.15154). A leader numbers its heartbeats to each follower, measures the
-round trip from the response, and reports it with the next heartbeat. A follower keeps lists of the
-latest round trips and heartbeat numbers. A missing number indicates a lost heartbeat. The follower
-then sets
+Measurement" (arXiv 2507.15154). A leader numbers its heartbeats to each follower, uses the response
+to measure the round trip, and reports the measurement with the next heartbeat. A follower keeps
+lists of the latest round trips and heartbeat numbers. A missing number indicates a lost heartbeat.
+The follower then sets
 
     timeout  = mean round trip + 2 standard deviations
     interval = timeout / K, K = ceil(log_p(0.001)), p = share of heartbeats lost
@@ -24,12 +24,12 @@ the following choices of its own:
 - Candidates draw from the configured range.
 - If no heartbeat was lost, K is 1, which is the limit of the formula.
 - The standard deviation of the round trips is the population standard deviation.
-- A heartbeat counts once and in the order of its number, even if it arrives late or twice.
+- Heartbeats are counted once each and in numerical order, even if they arrive late or twice.
 - A round trip is reported once, with the first heartbeat after it was measured.
 - An interval is measured from the last heartbeat that was sent to the follower. If a newly
   requested interval has already passed, the next heartbeat is sent at once. The configured interval
   applies until a follower requests another.
-- An interval is at least 1 ms, and a timeout at least K ms. Otherwise, on a network without
+- An interval is at least 1 ms, and a timeout is at least K ms. Otherwise, on a network without
   latency, both would be 0 and heartbeats would never end.
 - Round trips are measured by an exact clock.
 - In leases, the tuned timeout replaces the minimum timeout, and twice the tuned timeout replaces
@@ -48,7 +48,7 @@ from ..primitives.functions import *
 
 
 class Dynatune:
-    """The measurements of followers, the heartbeat schedules of leaders, and message attachments.
+    """The followers' measurements, the leaders' heartbeat schedules, and message attachments.
 
     `timeout[i]` and `interval[i]` are the tuned values of follower i, in ns, or 0 until the
     follower has enough measurements.
@@ -90,8 +90,9 @@ class Dynatune:
         self.reported_round_trip = integers(pairs)  # sent with the last heartbeat, or -1
 
         # The attachments, and the content of the attachment that was read last. An attachment holds
-        # the time at which the heartbeat was sent, the heartbeat's number, and a value. The value
-        # is the reported round trip in a heartbeat, and the requested interval in a response.
+        # the time at which the heartbeat was sent, the heartbeat's number, and a value. In a
+        # heartbeat, the value is the reported round trip; in a response, it is the requested
+        # interval.
         self.attachment_count = 0
         self.received_at = integers(nodes)
         self.received_number = 0
@@ -110,7 +111,7 @@ class Dynatune:
         self.overflowed = 0
 
     def on_timer_events(self, server: int, timer_events: int) -> None:
-        """Update the measurements after a handler of `server` reported `timer_events`.
+        """Update the server's measurements for the `timer_events` that a handler has reported.
 
         Call `read_attachment` for the handled message before calling this method.
         """
@@ -131,7 +132,7 @@ class Dynatune:
     # Followers.
 
     def reset_follower(self, server: int) -> None:
-        """Discard the measurements of `server`, which returns to the configured values."""
+        """Discard the server's measurements, so that it reverts to the configured values."""
         self.round_trip_count[server] = 0
         self.total[server] = 0
         self.squares[server] = 0.0
@@ -166,7 +167,7 @@ class Dynatune:
         self.round_trip_count[server] += 1
 
     def add_number(self, server: int, number: int) -> int:
-        """Insert the number of a heartbeat in order; return 0 if it is a duplicate or too old."""
+        """Insert a heartbeat number in sorted order. Return 0 if it is a duplicate or too old."""
         base = server * LIST_MAX
         first = self.oldest[server]
         received = self.heartbeat_count[server]
@@ -218,13 +219,14 @@ class Dynatune:
         lost = sent - self.heartbeat_count[server]
         if lost == 0:
             return 1
-        # Round up. The 1e-9 keeps a whole quotient unchanged; without it, p = 0.001 would give 2.
+        # Round up. Subtracting 1e-9 keeps a whole-number quotient unchanged; otherwise p = 0.001
+        # would give 2.
         return to_int(log(ALL_LOST_ONCE_IN) / log(sent * 1.0 / lost) - 1e-9) + 1
 
     # Leaders.
 
     def reset_leader(self, server: int) -> None:
-        """Reset the leader state of `server`, which is campaigning for a new term.
+        """Reset the leader state of a server that is campaigning in a new term.
 
         If the server wins, heartbeats to all followers are due at once.
         """
@@ -246,7 +248,7 @@ class Dynatune:
         self.requested_interval[pair] = self.interval[follower]
 
     def interval_of(self, follower: int) -> int:
-        """Return the heartbeat interval that `follower` wants, or the configured one, in ns."""
+        """Return the follower's tuned heartbeat interval, or else the configured one, in ns."""
         return self.interval[follower] if self.interval[follower] > 0 else self.heartbeat_ns
 
     def interval_by_clock(self, pair: int, rate: float) -> int:
@@ -257,7 +259,7 @@ class Dynatune:
         return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
 
     def send_due(self, server: int, rate: float, now: int) -> int:
-        """Mark the followers that get a heartbeat at `now`. Return when the next one is due."""
+        """Mark the followers due a heartbeat at `now`. Return when the next heartbeat is due."""
         for i in range(self.nodes):
             pair = server * self.nodes + i
             self.is_due[pair] = 0
@@ -271,7 +273,7 @@ class Dynatune:
         return self.next_due(server)
 
     def next_due(self, server: int) -> int:
-        """Return when a leader has to send its next heartbeat, or NEVER without followers."""
+        """Return when a leader's next heartbeat is due, or NEVER if it has no followers."""
         earliest = NEVER
         for i in range(self.nodes):
             if i != server and self.due[server * self.nodes + i] < earliest:
@@ -332,7 +334,7 @@ class Dynatune:
     def read_attachment(self, packet: int) -> None:
         """Read the attachment of `packet`, if it has one, into the `received_` attributes."""
         kind = kind_of(packet)
-        # The lowest bit is the payload that the message has without Dynatune.
+        # The lowest bit is the payload that the message would have without Dynatune.
         attachment = payload_of(packet) >> 1
         if (kind != PACKET_APPEND_REQUEST and kind != PACKET_APPEND_RESPONSE) or attachment == 0:
             return

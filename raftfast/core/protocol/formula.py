@@ -11,7 +11,7 @@ from ..primitives.functions import *
 
 
 class Formula:
-    """A program with `frames` copies of its registers, each of which keeps its own results.
+    """A program with several independent copies of its registers, called frames.
 
     The registers hold the inputs, then the constants, and then the result of each instruction.
     Programs do not branch, so both sides of a condition are computed. An undefined operation, such
@@ -31,7 +31,7 @@ class Formula:
     def run(self, frame: int, start: int) -> float:
         """Run the program from position `start`, and return its result.
 
-        `frame` is the index of the first register of the frame to use.
+        `frame` selects a frame by giving the index of its first register.
         """
         x = 0.0
         at = start

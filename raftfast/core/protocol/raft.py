@@ -2,12 +2,12 @@
 
 `RaftServers` has a handler for each kind of message and one for an expired timer. The class does no
 I/O, reads no clock and draws no random numbers: the caller passes the time as `now`, in ns. A
-handler changes the state of one server and leaves all side effects to the caller. It describes them
-in these attributes, which the next handler overwrites:
+handler changes the state of one server and leaves all side effects to the caller. It describes the
+side effects in these attributes, which the next handler overwrites:
 
 - `timer_events`: the events that may restart the server's timer (bits, see constants.py)
 - `to_persist`: the state that the server must write to disk (PERSIST_ bits)
-- `has_message`, `out_packet`, `out_to`, `out_term`: the message to send, at most one
+- `has_message`, `out_packet`, `out_to`, `out_term`: the message to send, if any
 
 In a simulation, `Ensemble.apply_effects` carries out these side effects. `raftfast.runs.live` runs
 the same code as one server of a real cluster.
@@ -31,12 +31,12 @@ class RaftServers:
 
     A candidate needs `quorum` votes, including its own vote. All times are in ns.
 
-    `pre_vote` is 0 if servers campaign without a pre-vote. Otherwise it selects the condition,
-    besides term and log, under which a voter grants a pre-vote:
+    `pre_vote` is 0 if servers campaign without a pre-vote. Otherwise it selects the condition for
+    granting a pre-vote, which applies in addition to the term and log checks:
 
     - PRE_VOTE_BY_LEASE: The voter has not heard from a leader for `lease_ns`.
     - PRE_VOTE_BY_LOG: There is no further condition.
-    - PRE_VOTE_HEARTBEAT_DEAD: The voter knows no leader.
+    - PRE_VOTE_HEARTBEAT_DEAD: The voter has no known leader.
 
     `checks_quorum` makes a leader step down if no quorum responds to it. The leader checks only
     when a heartbeat is due. With QUORUM_CHECK_BY_AGE, the leader steps down if no quorum has
@@ -51,7 +51,7 @@ class RaftServers:
         self.nodes = nodes
         self.quorum = voting.quorum
         self.pre_vote = voting.pre_vote
-        # 0 for learners, which only follow and respond to a leader.
+        # 0 for learners, which do nothing but follow a leader and respond to it.
         self.voter = integers(voting.voters)
         self.voters = sum(voting.voters)  # how many servers vote
         self.vote_targets = ALL_PEERS if self.voters == nodes else ALL_VOTERS
@@ -110,8 +110,8 @@ class RaftServers:
         self.refused_by = array("Q", bytes(8 * nodes * BALLOT_WORDS))
         # When a follower last responded to a leader, at index leader * nodes + follower.
         self.last_response = integers(nodes * nodes if self.checks_quorum else 1)
-        # For QUORUM_CHECK_PERIODIC: when a leader last checked, and after how many heartbeats it
-        # checks again.
+        # For QUORUM_CHECK_PERIODIC: when a leader last checked, and how many heartbeats remain
+        # until its next check.
         self.checked_at = integers(nodes)
         self.heartbeats_left = integers(nodes)
         # Whether a leader missed its quorum at its last check (for `checks_again`).
@@ -143,7 +143,7 @@ class RaftServers:
         self.contact[server] = contact
 
     def forget_leader(self, server: int) -> None:
-        """Clear the leader of `server`, whose timer expired without a campaign."""
+        """Make a server forget its leader when its timer expires without starting a campaign."""
         self.leader[server] = NONE
 
     def stop(self, server: int) -> None:
@@ -168,13 +168,13 @@ class RaftServers:
             self.checked_at[server] = now - 1
 
     def lose_state(self, server: int) -> None:
-        """Clear the term and vote of `server`, which restarts without having persisted them."""
+        """Clear the term and vote of a server that restarts without having persisted them."""
         self.term[server] = 0
         self.voted_for[server] = NONE
         self.transfer_term[server] = 0
 
     def set_lease(self, server: int, until: int, sticky_until: int) -> None:
-        """Set when `server` grants pre-votes (`until`) and votes (`sticky_until`) again.
+        """Set when `server` may resume granting pre-votes (`until`) and votes (`sticky_until`).
 
         Both times take effect only after `use_explicit_leases` has been called.
         """
@@ -270,7 +270,7 @@ class RaftServers:
             self.got_unknown = 1
 
     def on_timeout(self, server: int, now: int) -> None:
-        """Handle an expired timer: a leader sends heartbeats, any other server campaigns."""
+        """Handle an expired timer: a leader sends heartbeats, and any other server campaigns."""
         self.clear_outputs(now)
         self.timer_events = ON_TIMER_EXPIRED
         if self.role[server] == ROLE_LEADER:
@@ -292,7 +292,7 @@ class RaftServers:
             self.become_candidate(server)
 
     def on_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
-        """Vote for the first candidate of a term whose log is at least as long as the server's.
+        """In each term, vote for the first candidate whose log is at least as long as the voter's.
 
         `log` is the length of the candidate's log. TRANSFER_FLAG is added to it if the leader asked
         the candidate to campaign.
@@ -300,7 +300,7 @@ class RaftServers:
         self.clear_outputs(now)
         if unlikely(self.extra_vote_rules):
             if log & TRANSFER_FLAG:
-                # The leader itself asked for this election, so its lease does not prevent it
+                # The leader itself asked for this election, so the leader's lease does not apply
                 # (dissertation, section 4.2.3; etcd, `raft.go`, Step, campaignTransfer).
                 log -= TRANSFER_FLAG
             elif self.protects_leader(server, sender):
@@ -323,7 +323,7 @@ class RaftServers:
         self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], granted)
 
     def on_vote_response(self, server: int, sender: int, term: int, granted: int, now: int) -> None:
-        """Count a vote for the current term, once per sender, and become leader with a quorum."""
+        """Count one vote per sender in the current term. Become leader on reaching a quorum."""
         self.clear_outputs(now)
         if unlikely(not granted and self.reports_outdated_log):
             self.compare_logs(server, sender)
@@ -345,7 +345,7 @@ class RaftServers:
             self.count_refusal(server, sender)
 
     def on_append_request(self, server: int, sender: int, term: int, now: int) -> None:
-        """Follow the leader of the current or a higher term; reject a leader of an older term.
+        """Follow a leader from the current or a later term, and reject one from an earlier term.
 
         The response carries the server's own term, so that an old leader steps down.
         """
@@ -393,7 +393,7 @@ class RaftServers:
             self.last_response[server * self.nodes + sender] = now
 
     def on_pre_vote_request(self, server: int, sender: int, term: int, log: int, now: int) -> None:
-        """Respond whether `server` would vote for `sender` in `term`, without adopting the term.
+        """Tell `sender` whether `server` would vote for it in `term`, without adopting the term.
 
         The payload of the response is `term` if the pre-vote is granted, and 0 if not.
         """
@@ -406,9 +406,9 @@ class RaftServers:
     def on_pre_vote_response(
         self, server: int, sender: int, term: int, granted_term: int, now: int
     ) -> None:
-        """Count a pre-vote, once per sender, and start the election with a quorum.
+        """Count one pre-vote per sender, and start the election on reaching a quorum.
 
-        `granted_term` is the term for which the pre-vote was granted, 0 for a refusal.
+        `granted_term` is the term for which the pre-vote was granted, or 0 for a refusal.
         """
         self.clear_outputs(now)
         proposed = self.term[server] + self.term_step[server]
@@ -434,7 +434,7 @@ class RaftServers:
         )
 
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
-        """Return the ANSWER_ constant for the response of `server` to a pre-vote request."""
+        """Return how `server` answers a pre-vote request, as an ANSWER_ constant."""
         if (
             self.in_leader_lease(server) or self.in_pre_vote_lease(server)
         ) and not self.is_own_leader(server, sender):
@@ -477,7 +477,7 @@ class RaftServers:
         return self.votes_for_leader and self.leader[server] == sender
 
     def in_pre_vote_lease(self, server: int) -> int:
-        """Return whether `server` refuses pre-votes to protect a leader, as `pre_vote` selects."""
+        """Return whether `server` refuses pre-votes to protect a leader (see `pre_vote`)."""
         # Even a leader grants the pre-vote, because a real vote request would make it step down.
         if self.pre_vote == PRE_VOTE_BY_LOG:
             return 0
@@ -511,7 +511,7 @@ class RaftServers:
         if self.restart_on_response:
             self.timer_events |= ON_LEADER_STEP_DOWN
 
-    # Options of candidates and leaders.
+    # Options for candidates and leaders.
 
     def compare_logs(self, server: int, voter: int) -> None:
         """Report ON_LOG_OUTDATED if a candidate was refused by a voter with a longer log.
@@ -583,7 +583,7 @@ class RaftServers:
                 self.timer_events |= ON_LEADER_STEP_DOWN
 
     def answer_of(self, server: int, sender: int) -> int:
-        """Return the ANSWER_ constant for the response of `sender` to the current request."""
+        """Return how `sender` answered the current request, as an ANSWER_ constant."""
         word = server * BALLOT_WORDS + (sender >> 6)
         bit = bit_of(sender)
         if self.granted_by[word] & bit:
@@ -611,7 +611,7 @@ class RaftServers:
         self.send(kind, server, UNANSWERED, term, log)
 
     def start_quorum_checks(self, server: int, now: int) -> None:
-        """Start the quorum checks of a new leader, treating all followers as just heard from."""
+        """Start a new leader's quorum checks, as if all followers had just responded."""
         self.checked_at[server] = now
         self.heartbeats_left[server] = self.heartbeats_per_check[server]
         self.missed_quorum[server] = 0
@@ -634,7 +634,7 @@ class RaftServers:
         return not self.has_quorum_responded(server, since)
 
     def miss_quorum(self, server: int) -> None:
-        """Make a leader that has lost its quorum step down.
+        """Make a leader step down because it has lost its quorum.
 
         If `checks_again` is set, the leader gets a second chance, because it may have been paused
         and missed its heartbeats. It sends heartbeats, and checks again at a time that the caller
@@ -680,7 +680,7 @@ class RaftServers:
             self.transferring_in[i] = NO_TERM
 
     def resign(self, server: int) -> None:
-        """Make a leader a follower in its current term."""
+        """Demote a leader to follower without changing its term."""
         self.role[server] = ROLE_FOLLOWER
         self.leader[server] = NONE
         self.timer_events |= ON_LEADER_STEP_DOWN
@@ -688,7 +688,7 @@ class RaftServers:
     # Changes of role.
 
     def become_pre_candidate(self, server: int) -> None:
-        """Ask the voters for pre-votes for the next term, without entering it."""
+        """Ask the voters for pre-votes for the next term, without entering that term."""
         self.role[server] = ROLE_PRE_CANDIDATE
         self.leader[server] = NONE
         self.timer_events |= ON_PRE_CAMPAIGN
@@ -729,7 +729,7 @@ class RaftServers:
         self.send_heartbeat(server)
 
     def step_down(self, server: int, term: int) -> None:
-        """Adopt a higher term, as a follower that has not voted and knows no leader."""
+        """Adopt a higher term and become a follower with no vote cast and no known leader."""
         if self.role[server] == ROLE_LEADER:
             self.timer_events |= ON_LEADER_STEP_DOWN
         elif self.role[server] == ROLE_FOLLOWER:
@@ -791,7 +791,7 @@ class RaftServers:
         self.send(PACKET_APPEND_REQUEST, server, self.heartbeat_targets, self.term[server], log)
 
     def replicate(self, server: int, now: int) -> None:
-        """Let a leader send a client's entry to its followers."""
+        """Make a leader send a client's entry to its followers."""
         self.clear_outputs(now)
         self.new_entries = 1
         self.send_append(server)

@@ -27,9 +27,9 @@ class Timeouts:
     change the result, because a random number depends on its key (rng.py) and not on when it is
     drawn.
 
-    `ranges` holds four numbers per server: the range [low, high) of its timeouts as a follower, and
-    then the range as a candidate. If low equals high, the timeout is fixed. Timeouts are in ns, or
-    in ticks if the clock counts ticks. `TimersConfig` describes the policy and its options. If the
+    `ranges` holds four numbers per server: its timeout range [low, high) as a follower, and then
+    its range as a candidate. If low equals high, the timeout is fixed. Timeouts are in ns, or in
+    ticks if the clock counts ticks. `TimersConfig` describes the policy and its options. If the
     scenario has a custom strategy, all timeouts come from `strategy`.
     """
 
@@ -86,7 +86,7 @@ class Timeouts:
         self.set_ranges(ranges)
 
     def set_ranges(self, ranges: list[int]) -> None:
-        """Set the timeout ranges: four numbers per server, as described for the class."""
+        """Set the timeout ranges: four numbers per server, as in the class docstring."""
         self.strategy.forget_frames()
         for i in range(self.nodes):
             self.election_low[i] = ranges[4 * i]
@@ -101,8 +101,8 @@ class Timeouts:
         self.single_draw = options.single_draw
         self.own_candidate_range = options.own_candidate_range if self.single_draw else 1
         self.jitter_window = options.jitter_window
-        # These events restart a timeout that was drawn as a follower, but replace a timeout that
-        # was drawn as a candidate (see `apply`).
+        # These events reuse the timeout if the server drew it as a follower, but replace it if the
+        # server drew it as a candidate (see `apply`).
         draws_on = self.restart_on & (ON_CONTACT | ON_VOTE_GRANTED | ON_CAMPAIGN_SKIPPED)
         self.restart_draws_on = 0 if self.jitter_window else draws_on
         self.free_running = options.free_running
@@ -117,7 +117,7 @@ class Timeouts:
         self.timeout_max = options.timeout_max
 
     def set_backoff(self, server: int, scale: float, extra: int) -> None:
-        """Make `server` multiply its timeouts as a candidate by `scale`, and then add `extra`."""
+        """Make `server` multiply its candidate timeouts by `scale` and then add `extra`."""
         self.scale[server] = scale
         self.extra[server] = extra
 
@@ -149,7 +149,7 @@ class Timeouts:
         self.fast_start = 1 if self.fast_restart and is_plain and not self.special_draw else 0
         self.starts_by_clock = 1 if is_plain and not self.jitter_window else 0
 
-    # The start of a trial, and of a server.
+    # Starting a trial and starting a server.
 
     def clear(self, broadcast_ns: int) -> None:
         """Begin a trial.
@@ -183,11 +183,11 @@ class Timeouts:
         return at
 
     def start_special(self, server: int, now: int, boots: int) -> int:
-        """Return when the first timer of `server` is due, for settings without `fast_start`.
+        """Return when the server's first timer is due. This is used if `fast_start` is 0.
 
         On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
-        the next heartbeat. If that is before the trial, the timer is postponed to time 0, because
-        nothing can happen earlier.
+        the next heartbeat. If it would expire before the trial starts, the timer is postponed to
+        time 0, because nothing can happen earlier.
         """
         self.started_at[server] = now
         self.lost[server] = 0
@@ -254,13 +254,13 @@ class Timeouts:
         self.strategy.start(server, self.heartbeat_ns, has_leader, now)
 
     def slow_timeout(self, server: int, draws: int) -> int:
-        """Return how long `start_factor` lengthens the timeouts of `server` after it boots."""
+        """Return how long `start_factor` applies to the server's timeouts after a boot."""
         key = random_key(DRAW_SLOW_START, server)
         wait = self.election_low[server] + self.rng.below(key, draws, self.election_span[server])
         return to_int(wait * self.start_factor)
 
     def slow_expiry(self, server: int, now: int) -> int:
-        """Return when a lengthened timeout that starts at `now`, soon after a boot, expires."""
+        """Return the expiry time of a lengthened post-boot timeout that starts at `now`."""
         timeout = to_int(self.timeout[server] * self.start_factor)
         at = self.clock.expiry_seen_at(server, timeout, 0, now)
         return at if at < self.slow_until[server] else self.slow_until[server]
@@ -273,13 +273,13 @@ class Timeouts:
         self.set_due(server, at if at > now else now)
 
     def start_leader(self, server: int, at: int) -> None:
-        """Start the timer of a leader whose next heartbeat, on an exact clock, is due at `at`."""
+        """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
         self.start_stopped(server)
         self.timeout_kind[server] = DRAW_ELECTION
         self.start_number[server] = server
         due = self.clock.next_heartbeat(server, self.heartbeat_ns, 1, at - self.heartbeat_ns)
         self.due[server] = due if due > 0 else 0
-        # A free-running timer needs the last contact if the leader steps down.
+        # If the leader steps down, its free-running timer will need a last contact time.
         self.last_contact[server] = at - self.heartbeat_ns
         self.slow_until[server] = 0
         if self.dynatune.enabled and self.nodes > 1:
@@ -360,7 +360,7 @@ class Timeouts:
             self.detector.on_heartbeat(server, now)
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
-        """Return when a leader that sends heartbeats at `now` sends its next heartbeats.
+        """Return when a leader's next heartbeats are due, given that it sends some at `now`.
 
         `expired` is above 0 if the leader's timer expired at `now`.
         """
@@ -417,7 +417,7 @@ class Timeouts:
 
     @inline
     def request_draw(self, server: int, campaigns: int) -> None:
-        """Mark `server` as needing a new timeout, from the candidates' range if it `campaigns`."""
+        """Request a new timeout for `server`, from the candidate range if `campaigns` is set."""
         self.draw_pending[server] = 1
         if campaigns:
             self.candidacy_draws[server] += 1
@@ -427,7 +427,7 @@ class Timeouts:
             self.timeout_kind[server] = DRAW_ELECTION
 
     def restart_by_clock(self, server: int, timer_events: int, now: int) -> None:
-        """Restart the timer of `server` if `fast_restart` is 0, drawing any pending timeout."""
+        """Restart the server's timer, drawing any pending timeout. Used if `fast_restart` is 0."""
         if self.draw_pending[server]:
             self.drawn_at[server] = now
             self.started_at[server] = now
@@ -468,7 +468,7 @@ class Timeouts:
         """Advance the free-running timer of a follower that keeps hearing from its leader.
 
         The timer expires and restarts repeatedly, until it is due at `end` or later. Each expiry
-        has the same effect as a call of `is_overdue` that returns 0. The clock must be exact.
+        has the same effect as a call to `is_overdue` that returns 0. The clock must be exact.
 
         Returns the number of times that the timer expired.
         """
@@ -524,7 +524,7 @@ class Timeouts:
 
         if self.timeout_kind[server] == DRAW_ELECTION:
             if self.dynatune.enabled:
-                # The range is [timeout, 2 * timeout) once a timeout was tuned.
+                # The range is [timeout, 2 * timeout) once a timeout has been tuned.
                 if self.dynatune.timeout[server] > 0:
                     low = self.dynatune.timeout[server]
                     span = low
@@ -558,7 +558,7 @@ class Timeouts:
         return timeout + self.rank_delay * self.rank[server]
 
     def draw_by_strategy(self, server: int, low: int, span: int, key: int, ordinal: int) -> int:
-        """Return the custom strategy's timeout for the random number of `key` and `ordinal`."""
+        """Return the custom strategy's timeout for the draw given by `key` and `ordinal`."""
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
         lost = max(0, self.lost[server] - 1)
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
@@ -570,7 +570,7 @@ class Timeouts:
 
     @inline
     def frame_of(self, server: int) -> int:
-        """Return the formula's frame for the next timeout of `server`, prepared for its range."""
+        """Prepare and return the formula frame for the server's next timeout and its range."""
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
         lost = max(0, self.lost[server] - 1)
         if unlikely(self.strategy.frame_lost[2 * server + campaigning] != lost):
@@ -581,7 +581,7 @@ class Timeouts:
 
     @inline
     def draw_by_formula(self, server: int) -> int:
-        """Return a follower's timeout like `draw_special`, but faster. Needs `bounds_formula`."""
+        """A faster version of `draw_special` for followers. `bounds_formula` must be set."""
         frame = self.frame_of(server)
         if unlikely(self.strategy.shortest[frame] == 0):
             return self.draw_special(server)
@@ -592,13 +592,13 @@ class Timeouts:
         return self.strategy.quick_timeout(frame, u, self.election_low[server] + offset)
 
     def apply_backoff(self, server: int, timeout: int) -> int:
-        """Return a candidate's timeout with the backoff of `set_backoff`, at most `timeout_max`.
+        """Lengthen a candidate's timeout as specified by `set_backoff`, up to `timeout_max`.
 
         A timeout that already exceeds `timeout_max` is returned unchanged.
         """
         timeout_max = timeout if timeout > self.timeout_max else self.timeout_max
-        # Compare as floats, because converting a float that does not fit 64 bits to an integer is
-        # undefined in C.
+        # Compare as floats, because in C, converting a float to an integer is undefined if the
+        # value does not fit in 64 bits.
         scaled = timeout * self.scale[server]
         if scaled >= timeout_max:
             return timeout_max
@@ -631,7 +631,10 @@ class Timeouts:
         self.set_due(server, NEVER)
 
     def suspend(self, server: int) -> None:
-        """Hold the expired timer of a paused server, whose ticks stop, until `skip_stall`."""
+        """Defer a paused server's expired timer until `skip_stall` is called.
+
+        A paused server does not tick.
+        """
         self.suspended_due[server] = self.due[server]
         self.stop(server)
 
@@ -667,7 +670,7 @@ class Timeouts:
         self.first_at = earliest
 
     def next_in_turn(self, now: int) -> int:
-        """Return the server whose timer the polling loop finds first among those due at `now`.
+        """Return the first server that the polling loop finds with a timer due at `now`.
 
         Each pass visits the servers in a new random order.
         """
@@ -689,7 +692,7 @@ class Timeouts:
         return self.due[server]
 
     def expected_expiry(self, server: int) -> int:
-        """Return the same time as `deadline`, but leave a pending draw pending."""
+        """Return the same time as `deadline`, but leave any deferred draw pending."""
         if not self.draw_pending[server]:
             return self.due[server]
         last = self.timeout[server]

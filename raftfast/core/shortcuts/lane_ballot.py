@@ -25,13 +25,13 @@ class LaneBallot:
         self.needed = config.quorum - 1  # the votes that a rival needs besides its own
         self.silent_refusals = config.silent_refusals
         self.sent_at: list[Ints] = [0] * LANE_RIVALS  # when a rival sends its requests
-        # Until when a server protects the old leader.
+        # The time until which a server protects the old leader.
         self.refuses_until: list[Ints] = [0] * LANE_SERVERS
         self.asked_at: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # when a request arrives
         self.way_back: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # the response's latency
-        # When the earliest votes for one rival arrive, in ascending order.
+        # The arrival times of one rival's earliest votes, in ascending order.
         self.earliest: list[Ints] = [0] * LANE_SERVERS
-        self.has_tie = every(0) != 0  # whether two events at a server have an unknown order
+        self.has_tie = every(0) != 0  # whether the order of two events at a server is unknown
 
     @inline
     def cell(self, rival: int, slot: int) -> int:
@@ -45,14 +45,14 @@ class LaneBallot:
 
     @inline
     def start(self, kind: int) -> None:
-        """Begin a ballot with requests of `kind`."""
+        """Begin a ballot with requests of the given kind."""
         self.has_tie = every(0) != 0
         for slot in range(self.slots):
             self.refuses_until[slot] = self.servers.refuses_until(slot, kind)
 
     @inline
     def send_requests(self, kind: int, rival: int, at: Ints, ordinal: Ints) -> None:
-        """Let `rival` send its requests to all other servers."""
+        """Send the rival's requests to all other servers."""
         self.sent_at[rival] = at
         sender = self.servers.id[rival]
         for i in range(self.slots - 1):

@@ -1,4 +1,4 @@
-"""Decides which scenarios lanes (lanes.py) can simulate, and derives the settings of lanes.
+"""Decides which scenarios lanes (lanes.py) can simulate, and derives the lane settings.
 
 Lanes are used only if every field of the configuration is listed in this module. Adding a field, a
 choice or a result column to the simulator therefore switches lanes off until they support it.
@@ -77,7 +77,7 @@ _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
     "logs": lambda logs, _: _are_equal(logs),
     "timeout_ranges": lambda ranges, config: ranges == ranges[:4] * config.nodes,
     "poll_range": lambda ends, _: not any(ends),
-    "probabilities": lambda chances, _: not any(chances[1:]),  # All but the loss.
+    "probabilities": lambda chances, _: not any(chances[1:]),  # All except loss.
     "link_duplicates": lambda chances, _: not any(chances or ()),
     "node_distributions": lambda rows, _: {rows[0], *rows[2:]} == {NONE},  # All but persist_ms.
     "writes.interval": lambda row, _: row == NONE,
@@ -100,7 +100,7 @@ _CONDITIONS: dict[str, Callable[[Any, EngineConfig], object]] = {
     ),
     "backoff.passive": lambda passive, _: not any(passive),
     "voting.voters": lambda voters, _: all(voters),
-    # A majority, which needs the vote of another server, and which the running servers can form.
+    # The quorum must be a majority of at least two, and enough servers must be running to form it.
     "voting.quorum": lambda quorum, config: (
         max(1, config.nodes // 2) < quorum <= sum(config.up) - config.crash
     ),
@@ -153,7 +153,7 @@ def _unknown_names(kind: type[Struct], *table_kinds: type[Struct]) -> list[str]:
 
 
 def lane_config(config: EngineConfig) -> LaneConfig:
-    """Return the settings of lanes for a configuration that has no `obstacle`."""
+    """Return the lane settings for a configuration in which `obstacle` finds no problem."""
     timers, voting, unit_ns = config.timers, config.voting, max(config.tick_ns, 1)
     low, high, candidate_low, candidate_high = config.timeout_ranges[:4]
     lease_ns, sticky_ns = voting.lease_ns[0], voting.sticky_ns[0]
@@ -161,7 +161,7 @@ def lane_config(config: EngineConfig) -> LaneConfig:
         lease_ns, sticky_ns = (
             x[0] * unit_ns for x in (voting.lease_timeout, voting.sticky_timeout)
         )
-    # After a cold start, no server knows a leader that it could protect.
+    # After a cold start, no server has a known leader to protect.
     if not (voting.sticky and config.crash):
         sticky_ns = -LATE
     elif voting.sticky == STICKY_UNTIL_TIMEOUT:

@@ -1,4 +1,4 @@
-"""The random times of world/distributions.py, for one trial in each lane of a vector.
+"""A vectorised version of the random times in world/distributions.py, with one trial per lane.
 
 The C library computes `exp` and `log` for only one number at a time, so lanes approximate these
 functions. Times are whole nanoseconds. If all values within the error bound of an approximation
@@ -71,7 +71,7 @@ class LaneDistributions:
         if self.table.kind[row] == DIST_LOGNORMAL:
             sigma = self.table.b[row]
             least_tail = APPROXIMATED_TAIL
-            # Each step has a loop of its own, so that the steps of several draws overlap.
+            # Each step has its own loop, so that the steps of several draws overlap.
             for i in range(count):
                 self.x[i] = -self.log(4.0 * self.u[i] * (1.0 - self.u[i]))
             for i in range(count):
@@ -91,7 +91,7 @@ class LaneDistributions:
                 self.sample_missing(every(row), i)
 
     def sample_missing(self, rows: Ints, i: int) -> None:
-        """Draw `times[i]` from the distributions in `rows`, in each lane in which it is -1."""
+        """Fill the lanes of `times[i]` that are -1 by drawing from the distributions in `rows`."""
         store_lanes(self.lanes, 0, self.times[i])
         for lane in range(WIDTH):
             if self.lanes[lane] < 0:
@@ -132,7 +132,7 @@ class LaneDistributions:
         """Return e to the power of `x`, with a relative error below 4e-12.
 
         `x` is first limited to the range from -300 to 300. For x = n log 2 + r, the result is 2**n
-        times the Padé approximant of order 4 of exp(r).
+        times the fourth-order Padé approximant of exp(r).
         """
         x = clamped(x, -300.0, 300.0)
         n = floors(x * LOG2_E + 0.5)
@@ -146,6 +146,6 @@ class LaneDistributions:
     def quintic(
         self, x: Floats, c0: float, c1: float, c2: float, c3: float, c4: float, c5: float
     ) -> Floats:
-        """Return c0 + c1 x + ... + c5 x**5, by Estrin's scheme, whose steps can overlap."""
+        """Return c0 + c1 x + ... + c5 x**5, using Estrin's scheme so that steps can overlap."""
         square = x * x
         return (c0 + c1 * x) + square * ((c2 + c3 * x) + square * (c4 + c5 * x))

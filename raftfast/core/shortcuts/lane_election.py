@@ -2,12 +2,12 @@
 
 A *rival* is a server whose timer expires during the election. Every server *enters* the new term
 only once, either as a candidate or by voting for the first candidate that reaches it. The server
-then writes its term and vote, and sends nothing until the write is done. If the rivals are known,
-all times therefore follow from the latencies.
+then writes its term and vote, and sends nothing until the write is done. Once the rivals are known,
+all times can therefore be derived from the latencies.
 
 `LaneElection.play` assumes a set of rivals, computes the times, and then checks its assumptions. A
 lane is marked as *unsure* if an assumption fails, or if the order of two simultaneous events would
-matter. The trial of an unsure lane is left to another attempt or to the event loop, so it takes
+matter. The trial in an unsure lane is left to another attempt or to the event loop, so it takes
 longer but its result is still exact. An event that does not happen has a time of LATE or later.
 
 This module implements Raft's rules a second time, for servers with equal logs. The reference
@@ -69,7 +69,7 @@ class LaneElection:
         """Compute the currently selected trials, assuming that each has `rivals` rivals.
 
         The first rival is the server whose timer expires first. `others` holds the ids of the other
-        rivals in RIVAL_BITS bits each, with the second rival in the lowest bits.
+        rivals (RIVAL_BITS bits per id), with the second rival in the lowest bits.
         """
         self.start()
         if self.pre_vote:
@@ -93,7 +93,7 @@ class LaneElection:
 
     @inline
     def start(self) -> None:
-        """Start the servers, and find the first timer."""
+        """Start the servers, and find the timer that expires first."""
         self.servers.start()
         self.servers.move_first_timer_to_front()
         self.detect_at = self.servers.due[0]
@@ -111,7 +111,7 @@ class LaneElection:
 
     @inline
     def collect_pre_votes(self, rivals: int) -> None:
-        """Set `campaign_at` to when each rival has a quorum of pre-votes.
+        """Set `campaign_at` to the time when each rival reaches a quorum of pre-votes.
 
         This method assumes that no server has entered the new term yet. `count_pre_votes` checks
         the assumption.
@@ -154,7 +154,7 @@ class LaneElection:
 
     @inline
     def pass_pre_vote(self, is_lost: Mask) -> Mask:
-        """Count the lost pre-campaign of slot 0, and restart its timer.
+        """Count the pre-campaign lost by the server in slot 0, and restart its timer.
 
         Returns a mask of the lanes in which the pre-campaign could be skipped. The other lanes do
         not change.
@@ -199,7 +199,7 @@ class LaneElection:
 
     @inline
     def request_votes(self, rivals: int) -> None:
-        """Let the candidates send their requests, and find when each server enters the term."""
+        """Send the candidates' requests, and find when each server enters the term."""
         self.votes.start(PACKET_VOTE_REQUEST)
         self.draw_writes()  # This gives only the durations; the start times are added below.
         for rival in range(rivals):
@@ -219,7 +219,7 @@ class LaneElection:
 
     @inline
     def draw_writes(self) -> None:
-        """Set `written_at` to how long each server takes to write its term and vote."""
+        """Set `written_at` to the time that each server takes to write its term and vote."""
         if self.write != NONE:
             self.servers.set_keys(DRAW_WRITE, 0)
             self.batch.sample(self.write, self.slots)
@@ -240,7 +240,7 @@ class LaneElection:
 
     @inline
     def collect_votes(self, rivals: int) -> None:
-        """Find the winner and the time of its quorum. At most one candidate can get a majority."""
+        """Find the winner and when it reaches a quorum. Only one candidate can get a majority."""
         self.won_at = every(LATE)
         for rival in range(rivals):
             self.votes.send_responses(PACKET_VOTE_RESPONSE, rivals, rival)
@@ -263,7 +263,7 @@ class LaneElection:
 
     @inline
     def count_votes(self, rival: int) -> None:
-        """Count the timer of a rival, its campaign, and the responses to its vote requests."""
+        """Count a rival's timer expiry, its campaign, and the responses to its vote requests."""
         campaign_at = self.campaign_at[rival]
         sent_at = self.votes.sent_at[rival]
         is_leader = self.servers.id[rival] == self.leader
@@ -317,7 +317,7 @@ class LaneElection:
 
     @inline
     def count_pre_votes(self, rival: int) -> None:
-        """Count the last pre-campaign of a rival, and check what `collect_pre_votes` assumed."""
+        """Count a rival's last pre-campaign, and check the assumption in `collect_pre_votes`."""
         self.count_broadcast(every(0) == 0)
         self.pre_campaigns += 1
         entered_at = self.entered_at[rival]
@@ -370,7 +370,7 @@ class LaneElection:
 
     @inline
     def vote_answered_at(self, slot: int) -> Ints:
-        """Return when the response of a server to the vote request of the first rival arrives."""
+        """Return when the first rival receives a server's response to its vote request."""
         asked_at = self.votes.asked_at[slot]
         replied_at = pick(self.votes_for(0, slot), self.written_at[slot], asked_at)
         return pick(
@@ -401,7 +401,7 @@ class LaneElection:
 
     @inline
     def count_broadcast(self, is_sent: Mask) -> None:
-        """Count the requests of one server to all others."""
+        """Count the requests that one server sends to all the others."""
         self.sent += pick(is_sent, self.nodes - 1, 0)
         self.dropped += pick(is_sent, self.nodes - self.slots, 0)
 

@@ -1,4 +1,4 @@
-"""The latencies and losses of network.py, for one trial in each lane of a vector (vectors.py)."""
+"""The latencies and losses from network.py, vectorised with one trial per lane (vectors.py)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .lane_distributions import LaneDistributions
 
 
 class LaneLinks:
-    """Draws message latencies and losses. Each array has one entry in all, or one per link."""
+    """Draws message latencies and losses. Arrays have one shared entry, or one entry per link."""
 
     def __init__(self, batch: LaneDistributions, config: LaneConfig) -> None:
         self.batch = batch
@@ -69,7 +69,7 @@ class LaneLinks:
             self.batch.sample(self.rows[0], count)
 
     def draw_link_latencies(self, count: int) -> None:
-        """Draw the latencies of `count` messages if each link has its own distribution."""
+        """Draw the latencies of `count` messages when each link has its own distribution."""
         for i in range(count):
             links = self.links_of(i)
             if self.are_constant:

@@ -1,4 +1,4 @@
-"""The random numbers of rng.py, for one trial in each lane of a vector (vectors.py)."""
+"""A vectorised version of rng.py, with one trial per lane (vectors.py)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..world.rng import Rng
 
 
 class LaneRng:
-    """Returns in each lane what `Rng` returns for the trial of that lane.
+    """Generates the same numbers as `Rng`, for a separate trial in each lane.
 
     Keys and ordinals must be below 2**32.
     """
@@ -20,19 +20,19 @@ class LaneRng:
         self.base = short_product(every(0), 0)
 
     def start_run(self, seed: uint64, first: int) -> None:
-        """Select the seed, and the first trial, to which `start_trials` adds its row numbers."""
+        """Select the seed and the first trial. `start_trials` counts rows from this trial."""
         self.first = (self.rng.mix((seed + STEP_ID) & MASK_64) + first * STEP_TRIAL) & MASK_64
 
     @inline
     def start_trials(self, rows: Ints) -> None:
-        """Select the numbers of the trials `first + rows`."""
+        """Select the random numbers for the trials `first + rows`."""
         x = (self.first + short_product(rows, STEP_TRIAL)) & MASK_64
         x = ((x ^ (x >> 30)) * MIX_1) & MASK_64
         x = ((x ^ (x >> 27)) * MIX_2) & MASK_64
         self.base = x ^ (x >> 31)
 
     def select_lane(self, lane: int) -> None:
-        """Set the scalar generator `rng` to the trial of one lane."""
+        """Set the scalar generator `rng` to the trial in the given lane."""
         self.rng.base = word_of(self.base, lane)
 
     @inline

@@ -105,7 +105,7 @@ class LaneServers:
 
     @inline
     def draw_timeouts(self, ordinal: int) -> None:
-        """Draw each server's timeout as a follower, and store it in `timeout_ns`."""
+        """Draw each server's follower timeout, and store it in `timeout_ns`."""
         self.set_keys(DRAW_ELECTION, ordinal)
         self.batch.uniform(self.election_low, self.election_span, self.slots)
         for slot in range(self.slots):
@@ -164,7 +164,7 @@ class LaneServers:
 
     @inline
     def due_after_pre_campaign(self) -> Ints:
-        """Return when the timer of slot 0 is due next, after it has started a pre-campaign."""
+        """Return when the timer in slot 0 is next due after its server starts a pre-campaign."""
         if not self.pre_vote_redraws:
             return self.due[0] + self.timeout_ns[0]
         keys = server_keys(DRAW_CANDIDACY, self.id[0])
@@ -173,18 +173,18 @@ class LaneServers:
 
     @inline
     def lose_pre_campaign(self, loses: Mask, due: Ints) -> None:
-        """Count a lost pre-campaign of slot 0 and set its timer to `due`, where `loses` is true."""
+        """Count a lost pre-campaign for slot 0 and set its timer to `due`, in the `loses` lanes."""
         self.pre_campaigns[0] += ones(loses)
         self.due[0] = pick(loses, due, self.due[0])
 
     @inline
     def count_pre_vote_response(self, slot: int, responds: Mask) -> None:
-        """Count a server's response to a lost pre-campaign, where `responds` is true."""
+        """Count a server's response to a lost pre-campaign, in lanes where `responds` is true."""
         self.pre_vote_responses[slot] += ones(responds)
 
     @inline
     def refuses_until(self, slot: int, kind: int) -> Ints:
-        """Return until when a server refuses requests of `kind` to protect the old leader.
+        """Return when a server stops refusing this kind of request to protect the old leader.
 
         A server forgets the old leader when its own timer expires.
         """
@@ -202,7 +202,7 @@ class LaneServers:
 
     @inline
     def move_to_slot(self, server: Ints, to: int) -> None:
-        """Move `server` to the slot `to`, if it is currently in a later slot."""
+        """Move `server` to slot `to`, if it is currently in a later slot."""
         for slot in range(to + 1, self.slots):
             self.swap(self.id[slot] == server, to, slot)
 

@@ -1,9 +1,9 @@
 """Lanes: a shortcut that computes several elections at once in vector registers.
 
-A trial is *settled* if lanes have computed its result, which they can do for most trials. Each
-trial is first computed with one rival, that is, one campaigning server (lane_election.py). If
-another server's timer expires during that election, the trial is computed again with that server as
-a second rival, and so on. The event loop runs the remaining trials. lane_config.py determines which
+Lanes can compute the results of most trials, and such trials are called *settled*. Each trial is
+first computed with one rival, that is, one campaigning server (lane_election.py). If another
+server's timer expires during that election, the trial is computed again with that server as a
+second rival, and so on. The event loop runs the remaining trials. lane_config.py determines which
 scenarios lanes support.
 """
 
@@ -81,7 +81,7 @@ class Lanes:
         return settled
 
     def attempt(self, rivals: int, count: int) -> int:
-        """Try the `count` waiting trials with `rivals` rivals. Return how many need another try."""
+        """Try `count` waiting trials with the given number of rivals. Return how many to retry."""
         if count == 0:
             return 0
         # The last trial also fills the spare lanes of the last vector.
@@ -153,7 +153,7 @@ class Lanes:
 
     @inline
     def write_column(self, column: int, rows: Ints, in_order: int, values: Ints) -> None:
-        """Write a value for each lane to a column."""
+        """Write each lane's value to a column."""
         start = column * self.stride
         if in_order:
             store_lanes(self.columns, start + lane_of(rows, 0), values)

@@ -43,7 +43,7 @@ class LostHeartbeats:
         self.add_links(leader, 0)
 
     def add_links(self, leader: int, alive: int) -> None:
-        """Add the links to running servers, or if `alive` is 0, to servers that may restart."""
+        """Add the links that lead to running servers, or to restartable ones if `alive` is 0."""
         for i in range(self.network.nodes):
             if i == leader or self.network.alive[i] != alive:
                 continue
@@ -93,7 +93,7 @@ class LostHeartbeats:
         return self.count(self.answer_keys[j], self.answer_losses[j], self.first_answer[j], answers)
 
     def count(self, key: int, loss: float, first: int, messages: int) -> int:
-        """Return how many of `messages` messages are lost, beginning with the ordinal `first`."""
+        """Count the losses in a run of messages that begins at the ordinal `first`."""
         lost = 0
         for i in range(first, first + messages):
             lost += self.rng.draw(key, i) < loss

@@ -8,7 +8,7 @@ depend on their ordinal (rng.py) and not on when they are drawn.
 
 When a leader's heartbeat is due, `QuietTime.skip` advances the leader to a later heartbeat. That
 heartbeat is early enough for all responses to arrive before the next event. All results are
-identical, to the last bit, to the results without the shortcut. The shortcut applies while all of
+bit-for-bit identical to those obtained without the shortcut. The shortcut applies while all of
 these conditions hold:
 
 - All running servers follow the leader, are idle, and wait for nothing but heartbeats.
@@ -109,9 +109,9 @@ class QuietTime:
         return 1
 
     def settling_time(self, period: int) -> int:
-        """Return how long after a simulated heartbeat the skipping has left no trace, in ns.
+        """Return how long the effects of skipping last after a simulated heartbeat, in ns.
 
-        Normally this takes one round trip. If a round trip can be longer than `period`, skipped
+        Normally they last for one round trip. If a round trip can be longer than `period`, skipped
         messages would still be in flight and could be overtaken. The state then settles in three
         steps. First, the requests sent before the simulated heartbeat arrive, so that responses
         have the right ordinals again. Second, the responses to those requests arrive. Third, every
@@ -187,7 +187,7 @@ class QuietTime:
         return 1
 
     def is_in_time(self, leader: int, now: int, period: int) -> int:
-        """Return whether no follower's timer can start a campaign between two heartbeats."""
+        """Return whether heartbeats always arrive in time to stop followers from campaigning."""
         shortest = NEVER
         for i in range(self.nodes):
             if i != leader and self.network.alive[i]:
@@ -305,7 +305,7 @@ class QuietTime:
                 self.events += self.timeouts.run_on(i, end - self.timeouts.election_low[i] - span)
 
     def redraw_jitter(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Draw the new timeouts that skipped heartbeats cause after a jitter window (MongoDB).
+        """Draw a timeout whenever a skipped heartbeat arrives after a jitter window (MongoDB).
 
         The arrival time of each heartbeat that causes a draw matters, because the next window
         begins at that time.
@@ -325,7 +325,7 @@ class QuietTime:
                     drawn_at = at
                     draws += 1
                     if window + self.latency_ns <= period and heartbeat < rounds - 1:
-                        # All remaining heartbeats also cause a draw, so jump to the last.
+                        # All remaining heartbeats also cause a draw, so jump to the last one.
                         draws += rounds - heartbeat - 2
                         heartbeat = rounds - 1
                         continue
@@ -394,7 +394,7 @@ class QuietTime:
             self.count_answers(self.lost.server[link], -requests)
 
     def restart_timers(self, leader: int, rounds: int, now: int, period: int) -> None:
-        """Postpone the leader's timer by `rounds` heartbeats, and keep other timers behind it.
+        """Postpone the leader's timer by `rounds` heartbeats, and delay the other timers to match.
 
         The times that this method sets for the followers are approximate. The next heartbeat
         overwrites them.

@@ -3,20 +3,19 @@
 Usually nothing else happens during a campaign: no other timer expires, and the only messages in
 flight are the requests and their responses. The outcome of such a campaign can be computed
 directly, which is called *settling* it. Random numbers depend on their key and ordinal (rng.py) and
-not on when they are drawn. All results are therefore identical, to the last bit, to the results of
-the event loop.
+not on when they are drawn. All results are therefore bit-for-bit identical to the event loop's.
 
 `Undisturbed.settle` settles a campaign if all of these conditions hold:
 
 - The queue is empty when the campaign starts, and each message of the campaign arrives exactly
   once, in any order.
-- No server's timer expires during the campaign. A timer that the server restarts in time by voting
-  does not count.
-- The campaign ends before any timer that starts during the campaign can expire.
+- No server's timer expires during the campaign. A timer does not count if its server votes in time
+  and thereby restarts it.
+- The campaign is too short for any timer to both start and expire during it.
 - The campaign wins the election or loses its pre-vote. Refusing a pre-vote changes no state. After
   a lost election, however, voters may be in a new term, and the next candidate is unknown.
 - No server has a higher term than the candidate.
-- The end of the campaign does not coincide with another delivery, if their order would matter.
+- No other delivery coincides with the end of the campaign, unless their order is irrelevant.
 
 In all other cases the shortcut changes nothing, and the event loop simulates the campaign. Even
 with the shortcut, the state machine (raft.py) decides each vote, and safety.py checks the leader.
@@ -52,17 +51,16 @@ class Undisturbed:
         self.longest_ns = 0  # the longest campaign during which no timer can both start and expire
         self.voting_restarts = 0  # 1 if granting a vote restarts the voter's timer
         self.events = 0  # the number of events settled in this trial
-        # The current campaign: its term, whether it begins with a pre-vote, the numbers of
-        # responses sent and of messages delivered before it ends, and the number of running
-        # servers.
+        # The current campaign: its term, whether it begins with a pre-vote, how many responses are
+        # sent and how many messages are delivered before it ends, and how many servers are running.
         self.term = 0
         self.has_pre_vote = 0
         self.sent = 0
         self.delivered = 0
         self.running = 0
-        # For each server, the times at which it receives the vote request and at which the
-        # candidate receives its response, or NEVER. The `pre_` arrays hold the same times for the
-        # pre-vote. `votes_at` holds the arrival times of the earliest votes that form a quorum.
+        # For each server, when it receives the vote request and when the candidate receives its
+        # response (or NEVER). The `pre_` arrays hold the same times for the pre-vote. `votes_at`
+        # holds the arrival times of the earliest votes that form a quorum.
         self.asked_at = [0] * SERVERS_SIZE
         self.answered_at = [0] * SERVERS_SIZE
         self.granted = [0] * SERVERS_SIZE
@@ -71,7 +69,7 @@ class Undisturbed:
         self.votes_at = [0] * SERVERS_SIZE
 
     def configure(self, config: EngineConfig, has_optional_features: int) -> None:
-        """Determine whether campaigns of `config` can be settled, and how long they may last."""
+        """Determine whether campaigns under `config` can be settled, and how long they may last."""
         self.enabled = int(
             not config.every_event
             and not has_optional_features
@@ -98,7 +96,7 @@ class Undisturbed:
         self.voting_restarts = int(restarts > 0 and not self.timeouts.free_running)
 
     def settle_first(self) -> int:
-        """Settle the first campaign of a trial before it begins, if it decides the trial.
+        """Settle a trial's first campaign in advance, if that campaign decides the trial.
 
         Returns 0 if the campaign cannot be settled. In either case, the state of the servers does
         not change.
@@ -112,7 +110,7 @@ class Undisturbed:
         return now < self.stop.until and self.is_alone(server, now) and self.decide(server, now, 1)
 
     def settle(self, server: int, now: int) -> int:
-        """Settle the campaign that `server` began at `now` (ns), whose request is in the outbox.
+        """Settle the campaign that `server` began at `now` (ns). Its request is in the outbox.
 
         If the campaign cannot be settled, this method changes nothing and returns 0.
         """
@@ -136,8 +134,8 @@ class Undisturbed:
     def decide(self, server: int, now: int, is_first: int) -> int:
         """Compute the outcome of a campaign, and return whether the campaign was settled.
 
-        `is_first` is 1 for a call from `settle_first`. The campaign has then not been counted yet,
-        and is settled only if it elects a leader.
+        `is_first` is 1 for a call from `settle_first`. In that case, the campaign has not been
+        counted yet and is settled only if it elects a leader.
         """
         votes_at = now
         if self.has_pre_vote:

@@ -16,7 +16,7 @@ from .rng import Rng
 
 
 class Clock:
-    """The clocks of all servers. Timeouts are in ticks if `tick_ns` is above 0, else in ns.
+    """The clocks of all servers. Timeouts are in ticks if `tick_ns` is above 0, otherwise in ns.
 
     `exact` is 1 if no clock ticks, drifts or is polled. In that case, timers do not need this
     class.
@@ -49,8 +49,8 @@ class Clock:
 
         - If `aligned` is set, the ticks and polls of all servers coincide, apart from drift.
         - Each clock runs fast or slow by a random fraction of up to `drift`.
-        - Servers check their timers only at intervals from the range [poll_low, poll_high). If both
-          bounds are 0, servers notice an expired timer at once.
+        - Servers check their timers only at intervals drawn from the range [poll_low, poll_high).
+          If both bounds are 0, servers notice an expired timer at once.
         - If `has_loop` is set, a single loop checks the timers of all servers in each pass. The
           intervals between its passes differ by multiples of `poll_step`.
         - A trial ends at `end_ns` at the latest.
@@ -88,7 +88,7 @@ class Clock:
                 self.next_poll_at[i] = self.first_poll(phase_of, broadcast_ns)
 
     def first_poll(self, phase_of: int, broadcast_ns: int) -> int:
-        """Return the time of the first poll of a trial. `broadcast_ns` is as for `start`."""
+        """Return the time of a trial's first poll. See `start` for `broadcast_ns`."""
         if not self.has_loop:
             key = random_key(DRAW_POLL_PHASE, phase_of)
             return self.residual(key, self.poll_low, self.poll_high)
@@ -122,7 +122,7 @@ class Clock:
         return self.poll_low + self.poll_step * self.rng.below(key, ordinal, steps)
 
     def align_ticks(self, server: int, at: int) -> None:
-        """Shift all ticks equally, so that `server` ticks at `at`, when it sent a heartbeat."""
+        """Shift all ticks equally, so that `server` ticks at `at`, the time of its heartbeat."""
         shift = at - self.phase[server]
         for i in range(self.nodes):
             self.phase[i] += shift
@@ -185,8 +185,8 @@ class Clock:
 
         A timeout of k ticks expires at the k-th tick. A tick at `now` counts as the first tick,
         because a message that arrives together with a tick is handled before the tick. The tick at
-        `now` does not count if the timer is being restarted because it expired at that tick
-        (`expired`).
+        `now` does not count if `expired` is set, which means that the timer is being restarted
+        after expiring at that tick.
         """
         if self.tick_ns == 0:
             return now + self.drifted(server, timeout)
@@ -221,16 +221,17 @@ class Clock:
         return 1 if duration == 0 and wait_ns > 0 else duration
 
     def next_heartbeat(self, server: int, wait_ns: int, expired: int, now: int) -> int:
-        """Return when a leader sends its next heartbeat, `wait_ns` by its clock after `now`.
+        """Return when a leader sends its next heartbeat: `wait_ns` after `now` on its own clock.
 
-        With ticks, `wait_ns` must be a multiple of `tick_ns`, and `expired` is as for `expires_at`.
+        If the clock counts ticks, `wait_ns` must be a multiple of `tick_ns`, and `expired` has the
+        same meaning as in `expires_at`.
         """
         if self.tick_ns > 0:
             return self.expires_at(server, wait_ns // self.tick_ns, expired, now)
         return self.next_poll(server, now + self.drifted(server, wait_ns), now)
 
     def next_poll(self, server: int, at: int, now: int) -> int:
-        """Return the first time, at or after `at`, at which `server` checks its timers."""
+        """Return the first time from `at` onwards when `server` checks its timers."""
         if self.poll_high == 0:
             return at
         phase_of = 0 if self.aligned else server

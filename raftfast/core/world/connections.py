@@ -1,4 +1,4 @@
-"""TCP connections, which deliver lost messages late and recover slowly after a link was cut."""
+"""TCP connections, which deliver lost messages late and recover slowly after a link is cut."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from ..primitives.arrays import integers
 class Connections:
     """The TCP connection of every directed link, indexed by sender * nodes + receiver.
 
-    A lost message is retransmitted. The first wait is RETRANSMIT_MIN_NS plus a round trip, and each
-    further wait is twice as long (RFC 6298, Linux). If only one message is outstanding, the first
-    attempt is a tail loss probe, which does not count as a retransmission (RFC 8985).
+    A lost message is retransmitted. The first wait is RETRANSMIT_MIN_NS plus a round trip, and the
+    wait doubles each time (RFC 6298, Linux). If only one message is outstanding, the first attempt
+    is a tail loss probe, which does not count as a retransmission (RFC 8985).
 
     Until a retransmission has failed, a later message can get through, and the lost messages arrive
     together with it. After a failed retransmission, all messages wait for the next attempt, even if
@@ -20,9 +20,9 @@ class Connections:
     retransmitted until a message gets through.
 
     If clients write (`has_entries`), log entries use a separate connection, on which only one entry
-    is in flight at a time. The first attempt on that connection is always a probe, so its attempts
-    come earlier. They therefore determine when the receiver hears from the sender again (etcd,
-    rafthttp and tracker/inflights.go).
+    is in flight at a time. The first attempt on that connection is always a probe, so the attempts
+    there come earlier. These attempts therefore determine when the receiver hears from the sender
+    again (etcd, rafthttp and tracker/inflights.go).
     """
 
     def __init__(self, links: int, has_entries: int) -> None:

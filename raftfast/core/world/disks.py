@@ -80,7 +80,7 @@ class Disks:
         return 1
 
     def pass_entries(self, now: int, period: int, rounds: int) -> int:
-        """Have the effect of `rounds` calls of `has_new_entries`, `period` apart, from `now` on.
+        """Emulate `rounds` calls to `has_new_entries`, starting at `now` and `period` ns apart.
 
         Returns the time of the last call that found new entries, or NEVER.
         """
@@ -135,12 +135,12 @@ class Disks:
             self.queue.schedule(at, make_packet(PACKET_WRITE, 0, server, self.writes[server]), 0)
 
     def stall_next_write(self, server: int, duration: int, now: int) -> None:
-        """Let the next write of `server` after `now` take `duration` ns."""
+        """Make the server's first write after `now` take `duration` ns."""
         self.stall_ns[server] = duration
         self.schedule_write(server, now)
 
     def is_write_due(self, server: int, number: int, now: int) -> int:
-        """Return whether `server` begins its write with this `number` now.
+        """Return whether `server` should now begin the write identified by `number`.
 
         If another write is still in progress, the next write is scheduled instead. A server that is
         paused or has no leader writes nothing until `resume` is called.
@@ -156,7 +156,7 @@ class Disks:
         return 1
 
     def has_leader(self, server: int) -> int:
-        """Return whether the leader that `server` knows still leads, and can send it entries."""
+        """Return whether the server's known leader is still leading and can send it entries."""
         leader = self.raft.leader[server]
         return (
             leader != NONE
@@ -172,7 +172,7 @@ class Disks:
             self.schedule_write(server, now)
 
     def write(self, server: int, now: int) -> None:
-        """Begin a slow write or a write that a fault stalls, and schedule the next write."""
+        """Begin a slow write or a write stalled by a fault, and schedule the next write."""
         duration = self.stall_ns[server]
         self.stall_ns[server] = 0
         if duration == 0:

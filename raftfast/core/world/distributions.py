@@ -1,6 +1,6 @@
-"""Random times from the distributions of a scenario: latency, processing, writes, faults.
+"""Random times from the distributions of a scenario: latency, processing, writes and faults.
 
-Values are drawn by inversion: a larger random number gives a longer time. Under one seed, two
+Values are drawn by inversion: a larger random number gives a longer time. With the same seed, two
 scenarios with different distributions therefore get correlated times, so the difference between
 them can be estimated precisely. DIST_MIXTURE and DIST_SAMPLES are exceptions: their values do not
 grow with the random number.
@@ -73,7 +73,7 @@ class Distributions:
             self.longest[i] = self.find_longest(i)
 
     def find_longest(self, row: int) -> int:
-        """Return a time in ns that no value of a distribution exceeds.
+        """Return an upper bound on a distribution's values, in ns.
 
         Even an unbounded distribution has a largest value, because a random number has only 53
         bits.
@@ -109,7 +109,7 @@ class Distributions:
 
     @inline
     def span_of(self, row: int) -> int:
-        """Return the width of a uniform distribution in ns, 0 for a constant."""
+        """Return the width of a uniform distribution in ns, or 0 for a constant."""
         return to_int(self.b[row])
 
     def sample(self, row: int, key: int, ordinal: int) -> int:
@@ -169,7 +169,7 @@ class Distributions:
         return low
 
     def quantile(self, row: int, kind: int, draw: int) -> float:
-        """Return the quantile (ns, at least 0) of an unbounded distribution for a `Rng.draw`."""
+        """Map a result of `Rng.draw` to an unbounded distribution's quantile (ns, at least 0)."""
         u = ((draw >> 1) + 0.5) * HALF_UNIT_SCALE  # in (0, 1)
         if self.c[row] > 0.0:
             u = self.c[row] + u * (1.0 - self.c[row])
@@ -183,7 +183,7 @@ class Distributions:
         return x if x > 0.0 else 0.0
 
     def power(self, x: float) -> float:
-        """Return e to the power of `x`, or of 300 if `x` is larger.
+        """Return e to the power of `x`, with `x` capped at 300.
 
         Without this limit, Python would raise an error on overflow, and C would not.
         """

@@ -16,8 +16,8 @@ class Faults:
     """The faults of a scenario, stored as the rows of a table.
 
     The payload of a PACKET_FAULT packet is the row number for the start of a fault, and the row
-    number plus `rows` for its end. In the packet for the end, the receiver and the sender are the
-    servers that were chosen for `who` and `to`.
+    number plus `rows` for its end. In the packet that ends a fault, the receiver and the sender are
+    the servers that were chosen for `who` and `to`.
 
     Attributes:
         fault: The number of the [[scenario.event]] entry. All rows of an entry share their random
@@ -31,8 +31,8 @@ class Faults:
             learner. For a link fault, this is the sender. For a partition, it is a server that is
             chosen when the partition begins.
         to: For a link fault, the receiver. For a transfer, the next leader or RANDOM_SERVER. For a
-            partition, the group of `who`. If both ends of a link are random, they are RANDOM_SERVER
-            and RANDOM_PEER.
+            partition, the group that `who` belongs to. If both ends of a link are random, they are
+            RANDOM_SERVER and RANDOM_PEER.
         duration: The distribution of the fault's duration, or NONE if the fault does not end by
             itself.
         amount: For FAULT_SLOW, the extra delay in ns. For a partition, its index in `groups`.
@@ -57,7 +57,7 @@ class Faults:
         self.nodes = config.nodes
         rows = config.faults
         self.rows = len(rows)
-        self.has_unknown = 0  # 1 if `apply` met a fault of an unknown kind
+        self.has_unknown = 0  # 1 if `apply` encountered an unknown kind of fault
         self.fault = integers([row[0] for row in rows])
         self.do = integers([row[1] for row in rows])
         self.at_low = integers([row[2] for row in rows])
@@ -68,7 +68,7 @@ class Faults:
         self.duration = integers([row[7] for row in rows])
         self.amount = integers([row[8] for row in rows])
         self.groups = integers(config.groups or [0])
-        # Whether all links of a fault connect the random server with one and the same other server
+        # Whether all links of a fault connect the random server to the same fixed server
         # (see `target`).
         ends: dict[int, set[int]] = {}
         for row in rows:
@@ -166,7 +166,7 @@ class Faults:
     def has_effect(self, do: int, server: int, to: int) -> int:
         """Return whether a fault changes anything.
 
-        The end of a fault without effect is not scheduled. Otherwise, pausing a server that is
+        If a fault has no effect, its end is not scheduled. Otherwise, pausing a server that is
         already paused could end the first pause early.
         """
         if do in (FAULT_PARTITION, FAULT_HEAL):
@@ -182,11 +182,11 @@ class Faults:
         return 1
 
     def target(self, row: int, who: int, other: int) -> int:
-        """Resolve the server id or placeholder `who` of a row to a server, or to NONE.
+        """Resolve a row's `who` value (a server id or placeholder) to a server, or to NONE.
 
-        A random server is never `other`, so the two can be the ends of a link. If a fault has
-        several links with different other ends, the random server can be one of these ends, because
-        the same random server is used for all links of the fault.
+        A random server is never `other`, so the two can be the ends of a link. However, all of a
+        fault's links share one random server. If those links lead to different servers, the random
+        server may therefore be one of them.
         """
         if who >= NONE:
             return who
@@ -292,7 +292,7 @@ class Faults:
         self.queue.remove(NONE, self.cancelled, link)
 
     def isolate(self, server: int, by: int) -> None:
-        """Block (`by` is 1) or unblock (-1) all links of a server."""
+        """Block all of a server's links if `by` is 1, or unblock them if it is -1."""
         for i in range(self.nodes):
             if i != server:
                 self.network.block_link(i, server, by)
@@ -314,9 +314,9 @@ class Faults:
         self.queue.schedule(until, make_packet(PACKET_FAULT, 0, leader, row + self.rows), 0)
 
     def partition(self, row: int, server: int, group: int, by: int) -> None:
-        """Block (`by` is 1) or unblock (-1) all links between servers of different groups.
+        """Block all links between different groups if `by` is 1, or unblock them if it is -1.
 
-        Unless `server` is NONE, it belongs to `group`. The array `groups` holds the group of every
+        Unless `server` is NONE, it belongs to `group`. The `groups` array holds the group of every
         other server.
         """
         start = self.amount[row]
@@ -351,9 +351,10 @@ class Faults:
         self.stop.record_step_down(server)
 
     def restart(self, server: int, now: int) -> None:
-        """Start a crashed server as a follower that knows no leader.
+        """Restart a crashed server as a follower with no known leader.
 
-        If the scenario persists nothing (`loses_state`), it starts in term 0 and has not voted.
+        If the scenario persists nothing (`loses_state`), the server starts in term 0 with no vote
+        cast.
         """
         if self.network.alive[server] or not self.network.up[server]:
             return
@@ -369,7 +370,7 @@ class Faults:
         self.timeouts.boot(server, now)
 
     def pause(self, server: int, paused: int, now: int) -> None:
-        """Pause a server (`paused` is 1) so that it handles nothing, or resume it (0)."""
+        """Pause a server if `paused` is 1, or resume it if 0. A paused server handles nothing."""
         if not self.network.alive[server] or self.server_queue.paused[server] == paused:
             return
         self.trace(TRACE_PAUSE if paused else TRACE_RESUME, server, now)
@@ -386,6 +387,6 @@ class Faults:
                 self.leases.skip_stall(server, since)
 
     def trace(self, event: int, server: int, now: int) -> None:
-        """Record an event of a server in the trace, if the trial is traced."""
+        """Record a server event in the trace, if the trial is traced."""
         if self.trace_buffer.enabled:
             self.trace_buffer.record(now, event, server, NONE, 0, self.raft.term[server], 0, 0)

@@ -1,4 +1,4 @@
-"""The holder of a lease that is stored in the cluster, such as a Kubernetes controller."""
+"""A lease holder, such as a Kubernetes controller, whose lease is stored in the cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class LeaseHolder:
         self.start(NONE, NO_TERM)
 
     def start(self, leader: int, term: int) -> None:
-        """Start a trial with the leader of `term`, or NONE."""
+        """Start a trial in which `leader` leads in `term`. `leader` may be NONE."""
         self.leader = leader
         self.term = term
         self.outages = 0
@@ -88,8 +88,8 @@ class LeaseHolder:
         """Add the last outage to `lost_leases` and `leaseless_ns` if the lease was lost."""
         self.is_pending = 0
         if self.is_lost():
-            # A client keeps working until it gives up renewing. A holder that is a server of the
-            # cluster is unavailable from the start of the outage.
+            # A client keeps working until it gives up renewing. A holder that is itself a cluster
+            # member is unavailable from the start of the outage.
             gives_up_at = self.renewal_at + self.deadline_ns
             away_since = gives_up_at if self.holder == HOLDER_CLIENT else self.since
             self.lost_leases += 1

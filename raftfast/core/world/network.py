@@ -21,16 +21,16 @@ class Network:
     (`per_link`). A latency is a row of `distributions`. Per-link arrays are indexed by sender *
     nodes + receiver.
 
-    A message is lost with the loss probability of its link. A message that is not lost arrives
-    twice with the duplication probability, and the copy has its own latency. If `ordered` is set,
-    no message overtakes another on the same link. If `tcp` is set, lost messages are retransmitted
-    (see connections.py).
+    A link's loss probability is the chance that a message is lost. Its duplication probability is
+    the chance that a surviving message arrives twice; the copy has its own latency. If `ordered` is
+    set, no message overtakes another on the same link. If `tcp` is set, lost messages are
+    retransmitted (see connections.py).
 
     Attributes:
         sent: The number of messages sent, not counting copies.
         lost: The number of messages dropped, not counting packets that are marked as DUPLICATE.
-        simple: 1 if messages need nothing but a uniform or constant latency in this trial. `send`
-            then takes a fast path.
+        simple: 1 if the network's only effect in this trial is a uniform or constant latency.
+            `send` then takes a fast path.
     """
 
     def __init__(
@@ -88,7 +88,7 @@ class Network:
         self.loss = probabilities[0]
         self.duplicate = probabilities[1]
         self.lossy = int(self.per_link or self.loss > 0.0 or self.duplicate > 0.0)
-        # `send` computes the most common latencies itself, without a call of `sample`.
+        # `send` computes the most common latencies itself, without calling `sample`.
         self.uniform_latency = int(
             self.distributions.is_uniform(latency)
             and self.distributions.span_of(latency) < SHORT_SPAN
@@ -136,7 +136,7 @@ class Network:
                 self.last_arrival[i] = 0
 
     def start_idle(self, leader: int) -> None:
-        """Start a trial in which the followers have long exchanged messages only with `leader`."""
+        """Start a trial in which the links between followers have been idle for a long time."""
         for i in range(self.nodes):
             for j in range(self.nodes):
                 if leader not in (i, j):
@@ -160,7 +160,7 @@ class Network:
         return self.loss_of(sender, to) < 1.0
 
     def send_outbox(self, at: int) -> None:
-        """Send the message in the outbox of the state machine, at `at` (ns)."""
+        """Send the message in the state machine's outbox at time `at` (ns)."""
         packet = self.raft.out_packet
         to = self.raft.out_to
         ordinal = self.next_ordinal(packet)
@@ -223,7 +223,7 @@ class Network:
         return self.link_loss[sender * self.nodes + to] if self.per_link else self.loss
 
     def latency_row(self, pair: int) -> int:
-        """Return the distribution of the latency of a link."""
+        """Return a link's latency distribution."""
         return self.link_latency[pair] if self.per_link else self.latency
 
     def latency_of(self, packet: int, ordinal: int) -> int:
@@ -234,7 +234,7 @@ class Network:
         return self.sample_latency(packet, ordinal)
 
     def sample_latency(self, packet: int, ordinal: int) -> int:
-        """Return the same as `latency_of`, in a trial that is not `simple`."""
+        """Return the same result as `latency_of`, for trials in which `simple` is 0."""
         pair = sender_of(packet) * self.nodes + receiver_of(packet)
         extra_delay = self.extra_delay[pair] if self.dynamic else 0
         key = random_key(DRAW_LATENCY, link_key(packet))
@@ -247,7 +247,7 @@ class Network:
         return self.distributions.longest[self.latency_row(pair)] + extra_delay
 
     def send_outbox_later(self, at: int) -> None:
-        """Send the message in the outbox at `at` (ns), over the links as they are at that time."""
+        """Send the outbox message at time `at` (ns), using the state of the links at that time."""
         packet = self.raft.out_packet + TO_SEND
         to = self.raft.out_to
         if to < 0:
@@ -256,7 +256,7 @@ class Network:
         self.queue.push(at, with_receiver(packet, to), self.raft.out_term)
 
     def send_waiting(self, packet: int, term: int, now: int) -> None:
-        """Send a message that waited for a write, or that was lost and is sent again by TCP."""
+        """Send a message that waited for a write, or a lost message that TCP retransmits."""
         packet -= TO_SEND
         if packet & TO_GROUP:
             group = receiver_of(packet)
@@ -318,7 +318,7 @@ class Network:
             self.queue.push(arrival, packet, term)
 
     def send_checked(self, packet: int, term: int, at: int, ordinal: int) -> None:
-        """Send a message in a trial that is not `simple`.
+        """Send a message in a trial in which `simple` is 0.
 
         The link may drop, duplicate or delay the message, and Dynatune may attach data to it.
         """
@@ -395,7 +395,7 @@ class Network:
             self.trace_buffer.record_message(at, TRACE_SENT, packet, term, arrival)
         self.queue.push(arrival, packet, term)
 
-    # Faults of links.
+    # Link faults.
 
     def heal(self) -> None:
         """Unblock all links, and remove all extra delays."""
@@ -408,7 +408,7 @@ class Network:
         self.blocked[sender * self.nodes + to] = 0
 
     def block_link(self, sender: int, to: int, by: int) -> None:
-        """Block a link (`by` is 1), or undo one block (-1).
+        """Block a link if `by` is 1, or undo one block if it is -1.
 
         Blocks are counted, because faults can overlap. The count is kept from falling below 0,
         because `unblock_link` or `heal` may already have removed the block.

@@ -63,13 +63,13 @@ class Queue:
         self.next_at = at if at < earliest else earliest
 
     def schedule(self, at: int, packet: int, term: int) -> None:
-        """Add a delivery like `push`, but without being inlined. Use this for rare events."""
+        """Add a delivery. Unlike `push`, this method is not inlined, so use it for rare events."""
         self.push(at, packet, term)
 
     def pop(self) -> int:
         """Remove the next delivery and return its packet. The queue must not be empty.
 
-        The attribute `term` holds the term of this delivery until the next call of `pop`.
+        The `term` attribute holds this delivery's term until the next call to `pop`.
         """
         if self.size > 0:
             return self.pop_heap()
@@ -101,8 +101,8 @@ class Queue:
     def remove(self, server: int, cancelled: array[int], link: int) -> None:
         """Remove the work in progress of a crashed server, or remove cancelled faults.
 
-        If `server` is NONE, this method removes the faults whose rows are 1 in `cancelled`. Unless
-        `link` is also NONE, it removes only the faults of that link (see `link_of`).
+        If `server` is NONE, this method removes the faults that are flagged in `cancelled`. Unless
+        `link` is also NONE, it removes only the faults on that link (see `link_of`).
         """
         kept = 0
         for i in range(self.window_size):
@@ -120,14 +120,14 @@ class Queue:
         self.find_next()
 
     def find_next(self) -> None:
-        """Find the next delivery after a change of the queue."""
+        """Find the next delivery after the queue has changed."""
         if self.size > 0:
             self.next_at = self.heap_at[0]
             return
         self.find_in_window()
 
     def deliver_waiting(self, link: int, at: int) -> None:
-        """Deliver, at time `at`, all lost messages of a link that await retransmission.
+        """Deliver all messages awaiting retransmission on a link at time `at`.
 
         `link` identifies the sender and the receiver, as returned by `link_of`.
         """

@@ -25,22 +25,22 @@ class Rng:
         self.base: uint64 = 0
 
     def mix(self, x: uint64) -> uint64:
-        """Return SplitMix64's finaliser of `x`, a bijection that mixes all 64 bits."""
+        """Apply SplitMix64's finaliser to `x`. This is a bijection that mixes all 64 bits."""
         x = ((x ^ (x >> 30)) * MIX_1) & MASK_64
         x = ((x ^ (x >> 27)) * MIX_2) & MASK_64
         return x ^ (x >> 31)
 
     def start_trial(self, seed: uint64, trial: int) -> None:
-        """Select the numbers of `trial` (0 to 2**63 - 1) under `seed` (0 to 2**64 - 1)."""
+        """Select the random numbers for `trial` (0 to 2**63 - 1) and `seed` (0 to 2**64 - 1)."""
         self.base = self.mix((self.mix((seed + STEP_ID) & MASK_64) + trial * STEP_TRIAL) & MASK_64)
 
     def draw(self, key: int, ordinal: int) -> int:
-        """Return an integer, uniform over 0 .. 2**53 - 1."""
+        """Return an integer drawn uniformly from 0 .. 2**53 - 1."""
         x = (self.base + key * STEP_ID + ordinal * STEP_ORDINAL) & MASK_64
         return fold_product(x, x ^ MIX_1) >> 11
 
     def below(self, key: int, ordinal: int, span: int) -> int:
-        """Return an integer, uniform over 0 .. span - 1, or 0 if `span` is 0.
+        """Return an integer drawn uniformly from 0 .. span - 1, or 0 if `span` is 0.
 
         `span` is at most 2**53. Spans below SHORT_SPAN (about two seconds in ns) take a faster
         path.
@@ -50,5 +50,5 @@ class Rng:
         return self.below_short(key, ordinal, span)
 
     def below_short(self, key: int, ordinal: int, span: int) -> int:
-        """Return the same as `below`, for a `span` below SHORT_SPAN."""
+        """Return the same result as `below`. `span` must be less than SHORT_SPAN."""
         return ((self.draw(key, ordinal) >> 21) * span) >> 32

@@ -1,8 +1,8 @@
 """Busy servers: a server does one thing at a time, and everything else waits in its queue.
 
 Each server has one first-in-first-out queue for its messages and expired timers. The processing
-time passes before the handler runs. The write time passes after the handler has run and before its
-message is sent.
+time elapses before the handler runs. The write time elapses between running the handler and sending
+its message.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class ServerQueue:
 
         When the processing time is over, the event queue delivers the packet again, marked as
         PROCESSED. Two kinds of packet are dropped instead. The first is an expired timer that was
-        restarted while it waited; its payload then differs from `timer_start`, the number of the
+        restarted while it waited; its payload then differs from `timer_start`, which identifies the
         timer's latest start. The second is a PACKET_REPOLL for a candidacy that has ended.
         """
         while not self.processing[server] and not self.paused[server] and self.head[server] != NONE:
@@ -174,7 +174,7 @@ class ServerQueue:
     def persist_lead(self, server: int, to_persist: int, now: int) -> int:
         """Write the state that a new leader persists before its first append request.
 
-        Returns when the write is done, in ns.
+        Returns the time at which the write ends, in ns.
         """
         at = now
         if self.lead >= 0 and to_persist & PERSIST_LEAD:

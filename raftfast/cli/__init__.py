@@ -23,8 +23,8 @@ _COMMANDS = (
     "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "history",
     "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
-"""The subcommands, in the order of the help text. Most of them have a module of the same name, and
-the rest are in results.py."""
+"""The subcommands, in the order in which --help lists them. Most of them have a module of the same
+name, and the rest are in results.py."""
 
 _FAILED, _INTERRUPTED, _PIPE_CLOSED = 1, 130, 141
 
@@ -66,7 +66,7 @@ class _Group(click.Group):
         ctx.meta[options.TYPED] = args[1:]
         return super().resolve_command(ctx, args)
 
-    # Click would answer an interrupt with an empty line, and a closed pipe with exit code 1.
+    # By default, click prints an empty line on Ctrl-C, and exits with code 1 on a closed pipe.
     def make_context(self, *args: Any, **extra: Any) -> click.Context:
         with _exit_codes():
             return super().make_context(*args, **extra)
@@ -127,7 +127,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _configure_streams() -> None:
-    """Make writes to stdout either complete or fail, and escape characters that cannot be encoded.
+    """Prevent silent partial writes to stdout, and escape characters that cannot be encoded.
 
     With PYTHONUNBUFFERED, stdout has no buffer. If the disk is then full, the part of a write that
     does not fit is lost without an error. A buffered stream writes the rest or raises an error.
@@ -144,7 +144,7 @@ def _configure_streams() -> None:
 
 @contextmanager
 def _shown_notices() -> Iterator[None]:
-    """Write each `Notice` on stderr, in one line."""
+    """Write each `Notice` to stderr as a single line."""
     with warnings.catch_warnings():
         warnings.simplefilter("always", Notice)
         shown: set[str] = set()
@@ -173,7 +173,7 @@ def _exit_codes() -> Iterator[None]:
     except RaftfastError as error:
         code = _fail(str(error), error.exit_code)
     except KeyboardInterrupt as interrupt:
-        # The interrupt of a sweep has a message that says what was saved.
+        # If a sweep was interrupted, the exception's message says what was saved.
         code = _fail("; ".join(["interrupted", *map(str, interrupt.args)]), _INTERRUPTED)
     except MemoryError:
         code = _fail("out of memory; use fewer --trials", _FAILED)
@@ -188,7 +188,7 @@ def _exit_codes() -> Iterator[None]:
 
 
 def _fail(message: str, code: int) -> int:
-    """Write an error on stderr and return the code."""
+    """Write an error message to stderr and return the exit code."""
     line = f"raftfast: {without_commands(in_line(message))}"
     if code == _INTERRUPTED and sys.stderr is not None and sys.stderr.isatty():
         line = f"\n{line}"  # The terminal has just shown ^C.

@@ -64,13 +64,13 @@ _SHOWN = 3
 @column_options
 @click.option(
     "--allow-changed", is_flag=True,
-    help="Also compare scenarios whose keys, seed or trials differ from the baseline.",
+    help="Compare scenarios even if their keys, seed or trials differ from the baseline.",
 )  # fmt: skip
 @strategy_option("It applies to all scenarios.")
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
 )  # fmt: skip
-@click.option("--junit", metavar="FILE", help="Write JUnit XML with a test case per threshold.")
+@click.option("--junit", metavar="FILE", help="Write JUnit XML, one test case per threshold.")
 @click.option(
     "-v", "--verbose", is_flag=True,
     help="Also list the metrics that changed but have no threshold.",
@@ -104,18 +104,18 @@ def command(
     digest = "equal"                no change at all
     "*" = "+-1%"                    all other metrics; "off" ignores them
 
-    Only thresholds can fail the check. If a scenario has no threshold relative to the baseline, it
-    gets "*" = "+-1%". Throughput is measured relative to a fixed zlib workload, so that results
-    from different machines can be compared.
+    Only thresholds can fail the check. If none of a scenario's thresholds is relative to the
+    baseline, the default threshold "*" = "+-1%" applies. Throughput is measured relative to a fixed
+    zlib workload, so that results from different machines can be compared.
 
     With --measured, the elections of your own Raft implementation are also compared with the
-    baseline. By default, they must not be slower or fail more often; [measured.thresholds] in the
-    check file sets other limits. Benchmarks are matched by name. If there is no check file, only
-    the measured elections are checked.
+    baseline. By default, they must not be slower or fail more often. To set other limits, use
+    [measured.thresholds] in the check file. Benchmarks are matched by name. If there is no check
+    file, only the measured elections are checked.
 
-    The csv format has a row for each threshold and each changed metric; with a baseline, its
-    interval belongs to the difference. The json format can be read by
-    github-action-benchmark, as the tool customSmallerIsBetter.
+    The csv format has a row for each threshold and each changed metric. If there is a baseline, the
+    interval in each row is for the difference from the baseline. The json format can be read by
+    github-action-benchmark if you set its "tool" input to customSmallerIsBetter.
 
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline, 130 interrupted.
@@ -188,7 +188,7 @@ def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checkli
 
 @contextmanager
 def _annotating(wanted: bool, checklist: str) -> Iterator[None]:
-    """If `wanted`, also report errors as GitHub annotations that point to the line in the file."""
+    """If `wanted` is true, also report errors as GitHub annotations on the offending line."""
     try:
         yield
     except RaftfastError as error:
@@ -206,7 +206,7 @@ def _annotate(commands: Iterable[str]) -> None:
 
 
 def _elections(paths: Sequence[str]) -> dict[str, Elections]:
-    """Read the measured elections of all files, and pool them by benchmark."""
+    """Read the measured elections from all files, and pool them by benchmark."""
     from ..comparisons.measured import joined_elections
     from .measured import read_series
 
@@ -214,7 +214,7 @@ def _elections(paths: Sequence[str]) -> dict[str, Elections]:
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
-    """Raise InputError before the run if an output file could not be written after the run.
+    """Check before the run that an output file can be written, and raise InputError if not.
 
     `others` describes the other files that the command reads or writes, which must not be
     overwritten.
@@ -231,7 +231,7 @@ def _check_output(option: str, path: str | None, others: dict[str | None, str]) 
 
 
 def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
-    """Tell the user if there is an unused baseline in the folder of the check file.
+    """Tell the user if there is an unused baseline in the check file's folder.
 
     Raises InputError if all thresholds need a baseline, because the check could then never fail.
     """

@@ -47,8 +47,8 @@ _ALLOWED = {
     "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
     "files of measured times": {"measured", "column", "unit", "per", "band", "plot", "report"},
 }
-"""The parameters that are allowed in each special mode: with --by, with --measured and a scenario,
-and with files of measured times only."""
+"""The parameters that each special mode allows. The modes compare the points of a sweep (--by),
+measured times with a scenario (--measured), and files of measured times with each other."""
 
 
 def _percent(text: str) -> float:
@@ -101,7 +101,7 @@ def _complete_side(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
     help="Like -L, but for a range of values. The range includes STOP.",
 )  # fmt: skip
-@strategy_option('Repeatable. The value "all" ranks every named strategy.', multiple=True)
+@strategy_option('Repeatable. Use "all" to rank every named strategy.', multiple=True)
 @click.option(
     "--reference", metavar="NAME",
     help="The scenario to compare the others with.  [default: the first]",
@@ -109,9 +109,9 @@ def _complete_side(
 @click.option(
     "--file", type=FILE, metavar="FILE.toml", help="Apply a scenario file on top of every preset.",
 )  # fmt: skip
-@preset_option("Start every scenario file from this preset, instead of its own.")
+@preset_option("Base every scenario file on this preset instead of the one it names.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
-@keys_option("Set a key of every scenario, such as cluster.nodes=7. Repeatable.")
+@keys_option("Set a key in every scenario, such as cluster.nodes=7. Repeatable.")
 @click.option(
     "--by", metavar="KEY", help="Compare points of a sweep that differ only in this key.",
 )  # fmt: skip
@@ -128,7 +128,7 @@ def _complete_side(
 )  # fmt: skip
 @click.option(
     "--band", type=_percent, metavar="PERCENT", default="1", show_default=True,
-    help="Ignore differences below this percentage of the reference.",
+    help="Ignore differences below this percentage of the reference value.",
 )  # fmt: skip
 @click.option(
     "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
@@ -137,7 +137,7 @@ def _complete_side(
 @click.option(
     "--stalls", type=_stalls, metavar="RATE",
     help="Also estimate needless elections and downtime at this rate of leader stalls, such as "
-    "1/day. Give own to use the stalls that each scenario defines.",
+    "1/day. Specify 'own' to use the stalls that each scenario defines.",
 )  # fmt: skip
 @stall_ms_option
 @click.option(
@@ -170,11 +170,11 @@ def command(
     settings: RunOptions,
     **options: Any,
 ) -> None:
-    """Compare presets or scenario files with the first one given. All use the same random numbers.
+    """Compare presets or scenario files with the first one given, using the same random numbers.
 
     For each metric, the output shows the difference with its 95 % interval, the ratio, a corrected
-    p-value and a verdict. The table shows the most important metrics, and the formats json and csv
-    include all metrics.
+    p-value and a verdict. The table shows only the most important metrics; the json and csv formats
+    include all of them.
 
     You can also compare elections that you measured before and after a change to your own Raft
     implementation. Each file can hold a column of times, JSON, or the output of a benchmark tool.
@@ -236,7 +236,7 @@ def _names(metrics: str | None) -> list[str]:
 
 
 def _refuse_others(what: str) -> None:
-    """Raise InputError if an option was given that the mode `what` does not allow."""
+    """Raise InputError if the user gave an option that is not allowed in this mode."""
     for param in click.get_current_context().command.params:
         other = param.name or ""
         if other not in _ALWAYS | _ALLOWED[what] and is_given(other):

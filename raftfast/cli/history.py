@@ -38,12 +38,12 @@ _CHECKS = "raftfast.toml"
 @picture_options
 @format_option(*formats.FORMATS)
 def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
-    """Show how each metric with a threshold changed over time, and where steps occurred.
+    """Show how each metric with a threshold changed over time, and where step changes occurred.
 
     If you give one baseline (by default baseline.json), all its versions are read from git. If you
     give several baselines or files of measured elections, they are taken in that order.
 
-    A step is a lasting change in a metric that is too large to be sampling error or noise between
+    A step change is a lasting shift that is too large to be sampling error or noise between
     runs.
     """
     from ..checks import history, thresholds
@@ -96,8 +96,8 @@ def _version(path: str, name: str) -> Version:
 
 
 def _checklist(path: str | None, baseline: str) -> Checklist | None:
-    """Load the file given to --checks, or else raftfast.toml from the folder of the baseline or
-    from the current folder."""
+    """Load the file given to --checks, or else raftfast.toml from the baseline's folder or the
+    current folder."""
     from ..checks.checklist import Checklist
 
     usual = (os.path.join(folder, _CHECKS) for folder in (os.path.dirname(baseline), ""))

@@ -25,7 +25,7 @@ _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
 @click.command("info", short_help="Show the version, the backend and the system.")
 @format_option(*formats.FORMATS)
 def command() -> None:
-    """Show the version, the backend in use and the reason for it, the compilers, and the system.
+    """Show the version, the backend in use and why it was chosen, the compilers, and the system.
 
     vector_path is the set of vector instructions that the engine uses to run several trials at
     once: avx512, avx2, or portable if it uses none. All paths give the same results.

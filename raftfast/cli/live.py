@@ -40,10 +40,10 @@ slow down --help."""
     ScenarioSource,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),
     preset_option(f"Start from a preset: {joined(PRESETS, 'or')}."),
-    builtin_option("Give leader-crash to start with the crash of a leader."),
+    builtin_option("Use leader-crash to start with a leader crash."),
     # Strategies cannot run in real time. The option exists only to give a clear error.
     strategy_option(hidden=True),
-    keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
+    keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable."),
     point_option,
 )
 @click.option(
@@ -82,7 +82,7 @@ def command(
 def _default(source: ScenarioSource) -> Scenario:
     tables: dict[str, Any] = {"name": "live", "cluster": {"nodes": 3}}
     # The heartbeat interval depends on the timeouts, which -p may set. Load the scenario with a
-    # tiny interval, which suits every timeout, to find out what they are.
+    # tiny interval, which is valid with any timeout, to find out what the timeouts are.
     scenario = source.load({**tables, "timeouts": {"heartbeat_ms": 1e-6}})
     heartbeat_ms = scenario.timeouts.election_ms[0] / 3
     return source.load({**tables, "timeouts": {"heartbeat_ms": heartbeat_ms}})

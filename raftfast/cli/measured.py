@@ -49,7 +49,7 @@ def is_measured(word: str) -> bool:
             return False
         if word.endswith(_TABLES):
             return True
-        # A scenario may have any name.
+        # A scenario file may have any name, so check whether the content is TOML.
         tomllib.loads(Path(word).read_text(encoding="utf-8"))
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError):
         return True
@@ -72,7 +72,7 @@ def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
 
 
 def compare_files(paths: Sequence[str], band: float) -> None:
-    """Compare the elections in the first file with those in each other file, and write the result.
+    """Compare the elections in the first file with those in every other file, and write the result.
 
     Benchmarks are matched by name. Raises InputError if a file cannot be read, or if the first file
     shares no benchmark with any other file.
@@ -130,9 +130,9 @@ def compare_with_measured(
 ) -> None:
     """Simulate scenarios, and report which scenario fits each file of measured times best.
 
-    `words`, `common` and `axes` are as in `variants.variants`, except that one scenario is enough.
-    A safety violation ends the command with exit code 1. Raises InputError if a scenario has no
-    failover or a file cannot be read.
+    `words`, `common` and `axes` have the same meaning as in `variants.variants`, except that one
+    scenario is enough. A safety violation ends the command with exit code 1. Raises InputError if a
+    scenario has no failover or a file cannot be read.
     """
     sides = variants(words, common, axes) if axes else sides_of(words, common)
     measured = {path: _with_time(path) for path in paths}
@@ -156,8 +156,8 @@ def compare_with_measured(
 
 
 def _with_time(path: str) -> Floats:
-    """Return the times in a file. Empty cells are left out, and their number is reported on
-    stderr."""
+    """Return the times in a file. Empty cells are skipped, and a note on stderr says how many there
+    were."""
     times = single_times(path, "--measured", read_series([path], "--measured")[path])
     empty = np.isnan(times)
     if empty.any():

@@ -34,7 +34,7 @@ def rate_or_zero(text: str) -> float:
     if problem := ambiguous(count):
         raise click.BadParameter(f"{text!r} {problem}")
     number = quantity(count, {})
-    # "1/m" could be meant as a month.
+    # Reject periods shorter than an hour, because "1/m" might mean once a month.
     if number is None or number < 0 or period_ms < TIMES_MS["hour"]:
         raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
     return number / (period_ms / DAY_MS)

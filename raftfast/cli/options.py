@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 FILE = click.Path(dir_okay=False)
 MODES = ("auto", "bar", "plain", "none")
 
-_QUIET = "Write only errors on stderr, without progress or advice."
+_QUIET = "Write only errors to stderr, without progress or advice."
 _WITHOUT_EFFECT = (
     "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "quiet", "mode",
 )  # fmt: skip
@@ -103,8 +103,8 @@ class ScenarioSource:
         with loader.blaming_option():
             source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
             scenario = source._scenario(defaults).with_code(loader.codes)
-        # A key without an effect is only a warning, as scripts may pass the same keys for every
-        # system. Built-in scenarios get no warning, as they may override how the file ends trials.
+        # A key with no effect causes only a warning, as scripts may pass the same keys for every
+        # system. Built-in scenarios cause none, as they may override the file's stop condition.
         if warns and self.builtin is None and not asked("quiet"):
             for error in scenario.without_effect():
                 tell(str(error))
@@ -130,8 +130,7 @@ class ScenarioSource:
         return scenario if self.builtin is None else scenario.under(self.builtin, self.overrides)
 
     def _point_of_sweep(self, point: int) -> Scenario:
-        """Return the scenario of a point in a results file, with the number of trials that the
-        point has."""
+        """Return the scenario of a point in a results file, with that point's number of trials."""
         from ..sweeps.results import SweepResult
 
         if self.path is None:
@@ -155,7 +154,7 @@ class ScenarioSource:
 
 
 def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
-    """Return the axes of the options -P and -L, which may name the settings of the preset."""
+    """Return the axes defined by -P and -L. These options may name the preset's settings."""
     if not ranges and not lists:
         return []
     from ..scenarios.settings import of_preset
@@ -167,7 +166,7 @@ def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) 
 
 def is_preset_name(argument: str | None) -> bool:
     """Return whether an argument names a preset. A file of the same name takes precedence."""
-    if argument is None or os.path.isfile(argument):  # Listing the presets would slow the start.
+    if argument is None or os.path.isfile(argument):  # Listing the presets would slow startup.
         return False
     from ..scenarios import preset
 
@@ -219,7 +218,7 @@ def _check_path(path: str) -> None:
 
 
 def keep(ctx: click.Context, param: click.Parameter, value: Any) -> None:
-    """Store the value of an option, so that `asked` can return it."""
+    """Store the value of an option so that `asked` can return it."""
     ctx.meta[f"raftfast.{param.name}"] = value
 
 
@@ -241,13 +240,13 @@ def is_given(name: str) -> bool:
 
 
 def tell(first: str, *others: str) -> None:
-    """Write a message on stderr, with control characters escaped."""
+    """Write a message to stderr, with control characters escaped."""
     lines = map(in_line, (f"raftfast: {first}", *others))
     click.echo(without_commands("\n".join(lines)), err=True)
 
 
 def advise(text: str) -> None:
-    """Write advice on stderr, unless the command was given -q."""
+    """Write advice to stderr, unless the command was given -q."""
     if not asked("quiet"):
         tell(text)
 
@@ -255,7 +254,8 @@ def advise(text: str) -> None:
 def advise_readings() -> None:
     """Report on stderr what was read from each file, unless this was already reported.
 
-    The report is delayed until the work starts, so that a refused file produces only its error.
+    The report is delayed until the work starts, so that a rejected file produces only an error
+    message.
     """
     if context := click.get_current_context(silent=True):
         read = readings()
@@ -270,7 +270,7 @@ def advise_once(texts: Iterable[str | None]) -> None:
 
 
 def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
-    """Refuse `-p KEY VALUE` early, before VALUE is mistaken for the scenario file."""
+    """Reject `-p KEY VALUE` early, before VALUE is mistaken for the scenario file."""
     if texts:
         from ..scenarios.layers import split_override
 
@@ -348,7 +348,7 @@ def together(*options: Decorator) -> Decorator:
 def combined(
     name: str, kind: type[ScenarioSource] | type[RunOptions], *options: Decorator
 ) -> Callable[[Command], Command]:
-    """Declare options whose values reach the command in one dataclass, as the argument `name`."""
+    """Declare options whose values are passed to the command as one dataclass argument, `name`."""
 
     def add(command: Command) -> Command:
         @functools.wraps(command)
@@ -372,7 +372,7 @@ scenario_options = combined(
     preset_option("Start from this preset, instead of the one that the file names."),
     builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
     strategy_option(),
-    keys_option("Set a key of the scenario, such as cluster.nodes=7. Repeatable."),
+    keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable."),
     point_option,
 )
 """The argument and options that select a scenario. The command receives them as `source`."""
@@ -421,7 +421,7 @@ def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command
     )  # fmt: skip
     progress = kept_option(
         "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
-        help="How to show progress on stderr. auto shows a bar on a terminal, and lines elsewhere.",
+        help="How to show progress on stderr; auto uses a bar on a terminal and lines elsewhere.",
     )  # fmt: skip
     options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
     return combined("settings", RunOptions, *options)(command)
@@ -462,7 +462,7 @@ column_options = together(
     ),
     kept_option(
         "--per", metavar="COLUMN",
-        help="Group the measured times by the values in this column. Give none to pool all rows.",
+        help="Group the measured times by the values in this column. Use 'none' to pool all rows.",
     ),
 )  # fmt: skip
 """The options --column, --unit and --per, which control how measured times are read."""

@@ -1,4 +1,4 @@
-"""Writes a command's report on stdout, and the files of --plot and --report."""
+"""Writes a command's report to stdout, and saves the files requested by --plot and --report."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ _POINTS_SHOWN = 5
 def show(
     report: Report, trials: int | None = None, seed: int | None = None, page: Report | None = None
 ) -> None:
-    """Write a report on stdout in the requested format, and write the requested files.
+    """Write a report to stdout in the chosen format, and save any requested files.
 
     If a file cannot be written, the report is still printed before InputError is raised.
 
     Args:
-        trials, seed: The values to add to the command line that repeats the result.
+        trials, seed: The values to add to the command line that reproduces the result.
         page: The report to use for the files, if it differs from `report`.
     """
     advise_readings()
@@ -58,8 +58,7 @@ def draw(report: Report) -> None:
 
 
 def check_safety(violations: Iterable[tuple[int | None, int]]) -> None:
-    """Raise RunError if safety was violated. `violations` holds pairs of a point and its
-    violations."""
+    """Raise RunError if safety was violated. `violations` holds (point, count) pairs."""
     if broken := {point: count for point, count in violations if count}:
         some = ", ".join(map(str, [*broken][:_POINTS_SHOWN]))
         raise RunError(f"safety violated; violations: {sum(broken.values()):,}, in points {some}")
@@ -84,7 +83,7 @@ def layout(spec: Spec) -> Layout | None:
 
 
 def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> None:
-    """Refuse an output file before the work starts if the file could not be written afterwards."""
+    """Check that an output file can be written before the work starts."""
     if path is not None:
         from ..output.plots.style import SUFFIXES
 

@@ -32,7 +32,7 @@ _HEADINGS = {
 )  # fmt: skip
 @format_option(*formats.FORMATS)
 def command(name: str | None, lists_all: bool) -> None:
-    """List the presets, or show the preset NAME with its sources, its limits and its TOML."""
+    """List the presets, or show the preset NAME with its sources, limitations and TOML text."""
     from ..scenarios import preset
 
     if name is None:
@@ -51,7 +51,7 @@ def command(name: str | None, lists_all: bool) -> None:
     texts: list[list[Item]] = [
         [Heading(title, 3), text] for title, text in titles.items() if text is not None
     ]
-    # A terminal gets a valid scenario file, whose first comment contains the other fields.
+    # On a terminal, print a valid scenario file, whose first comment contains the other fields.
     lines = Lines(toml.splitlines(), "toml", indent=0)
     page: list[Item] = [Heading(name), about.description, *chain(*texts), lines]
     csv = [*fields], [[*fields.values()]]

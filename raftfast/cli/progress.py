@@ -29,7 +29,7 @@ class Reporter:
     Attributes:
         unit: The name of what is counted, such as "trials".
         is_bar: Whether to show a bar instead of lines.
-        short: Whether to report even a short run, with a bar from the start or a final line.
+        short: Whether even a short run shows progress, as an immediate bar or a final line.
         context: Text to show before the counts.
     """
 
@@ -68,7 +68,7 @@ class Reporter:
         """Return a line with the work done, the rate since the first call, and the time left."""
         exact = getattr(done, "exact", done)
         text = f"{done:,} of {self.total:,} {self.unit} ({100 * exact / max(self.total, 1):.0f} %)"
-        # A continued sweep begins with points that are done already.
+        # In a resumed sweep, some points are already done at the start.
         before, since = self.first or (0, self.started_at)
         if exact > before:
             rate = (exact - before) / max(self.clock() - since, 1e-9)

@@ -26,7 +26,7 @@ _results = click.argument("results", metavar="RESULTS.db")
 @_results
 @format_option(*formats.FORMATS)
 def status(results: str) -> None:
-    """Show how many points are done, left and failed, and how fast the sweep last ran.
+    """Show how many points are done, remain or have failed, and how fast the sweep last ran.
 
     You can also use this command while the sweep is running.
     """
@@ -94,7 +94,7 @@ def status(results: str) -> None:
 @where_option
 @click.option(
     "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
-    help="More columns to show, from those of `raftfast export`.  [default: as many as fit]",
+    help="More columns to show, named as in `raftfast export`.  [default: as many as fit]",
 )  # fmt: skip
 @click.option(
     "--importance", is_flag=True,
@@ -172,9 +172,9 @@ def export(
     point: int | None,
     samples: str | None,
 ) -> None:
-    """Write one row for each finished point, in the order of the sweep.
+    """Write one row for each finished point, in sweep order.
 
-    Each row has the number of the point, its swept keys, and the columns trials, censored,
+    Each row has the point's number, its swept keys, and the columns trials, censored,
     violations and digest. The statistics of every metric follow, such as election_ms.mean and
     election_ms.p99, and then every rate. Columns that end in .low and .high hold 95 % intervals.
     Swept values that are lists are written as JSON.

@@ -100,7 +100,7 @@ def command(
 
 def simulate(scenario: Scenario, settings: RunOptions) -> Result:
     """Run a scenario, with progress and advice on stderr."""
-    from ..runs.result import run  # Imports numpy, which must not count as time of the run.
+    from ..runs.result import run  # Imports numpy, which must not count towards the run time.
     from .progress import reporting
 
     with reporting(settings.trials or scenario.trials) as progress:
@@ -116,12 +116,12 @@ def _warn_missed_events(result: Result) -> None:
         return
     end_ms = result.samples["followed_ms" if stop.on == "followed" else "election_ms"].max()
     end_ms += stop.stable_ms if stop.on == "stable" else 0
-    # An event at the very end of a trial has happened.
+    # An event at the very end of a trial counts as having happened.
     advise_once(late_events(start, stop, math.nextafter(end_ms, math.inf)))
 
 
 def report_violations(result: Result, source: ScenarioSource, name: str | None = None) -> None:
-    """Report the violated invariants on stderr, with a command that replays the first such trial.
+    """Report the violated invariants on stderr, with a command to replay the first unsafe trial.
 
     `name` identifies the scenario if several were run.
     """
@@ -151,8 +151,7 @@ def equal_timeouts(timeouts: Timeouts) -> str | None:
 
 
 def _check_samples(path: str) -> None:
-    """Raise InputError before the run if the samples could not be written to this file
-    afterwards."""
+    """Check before the run that samples can be written to this file. Raises InputError if not."""
     from ..runs.sample_files import SUFFIXES
 
     check_name(path, SUFFIXES, "--samples")

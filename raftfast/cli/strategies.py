@@ -55,7 +55,7 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 @click.argument("name", required=False, metavar="[NAME]", shell_complete=_complete)
 @click.option(
     "-v", "--verbose", is_flag=True,
-    help="Also list the timers and voting rules of real systems. Other formats always do.",
+    help="Also list real systems' timers and voting rules. Only the table format omits them.",
 )  # fmt: skip
 @format_option(*formats.FORMATS)
 def command(name: str | None, verbose: bool) -> None:
@@ -63,9 +63,9 @@ def command(name: str | None, verbose: bool) -> None:
 
     You can pass a named strategy to the --strategy option of run, compare, sweep, trace and check.
 
-    NAME can also be a timer or a voting rule of real systems. Give a key such as timeouts.timer, a
-    value such as poll, or both, as in timeouts.timer=poll. The output then shows which systems use
-    the rule, and when it does harm.
+    NAME can also be a timer or a voting rule used by real systems. Give a key such as
+    timeouts.timer, a value such as poll, or both, as in timeouts.timer=poll. The output then shows
+    which systems use the rule, and when it does harm.
     """
     from msgspec.structs import asdict
 

@@ -23,7 +23,8 @@ OPTION = "--strategy"
 
 @dataclass
 class Loader:
-    """Loads the classes that options name as FILE.py:Class, and replaces each name by a reference.
+    """Loads the classes that options name as FILE.py:Class, and replaces each name with a
+    reference.
 
     Attributes:
         strategy: The value of --strategy, if it was given.
@@ -55,7 +56,7 @@ class Loader:
         return overrides if self.strategy is None else [*overrides, self._override(self.strategy)]
 
     def axes(self, axes: Sequence[Axis]) -> list[Axis]:
-        """Return the axes of -P and -L, after loading the classes that they name."""
+        """Return the axes defined by -P and -L, after loading the classes that they name."""
         return [
             replace(axis, columns=([*map(self.reference, axis.columns[0])],))
             if whole_key(axis.keys[0]) == STRATEGY
@@ -68,7 +69,7 @@ class Loader:
 
     @contextmanager
     def blaming_option(self) -> Iterator[None]:
-        """Make errors about the value of --strategy name that option instead of -p."""
+        """Attribute errors in the value of --strategy to that option instead of to -p."""
         try:
             yield
         except InputError as error:

@@ -76,13 +76,13 @@ def _shard(text: str) -> tuple[int, int]:
 @click.argument("file", required=False, metavar="[FILE|PRESET]")
 @click.option(
     "-o", "--out", metavar="FILE",
-    help="Save the results in this file. By default, a sweep file NAME.toml saves them in NAME.db, "
-    "and a resumed sweep keeps its file. Other sweeps are not saved.",
+    help="Save the results in this file. By default, the results of the sweep file NAME.toml go to "
+    "NAME.db, and a resumed sweep keeps its file. Other sweeps are not saved.",
 )  # fmt: skip
 @preset_option("Start from this preset, instead of a sweep file.")
 @builtin_option("Fault or event to simulate, such as leader-crash (see `raftfast run --help`).")
 @strategy_option("To vary it, use -L strategy=A,B.")
-@keys_option("Set a key of every point. Repeatable.")
+@keys_option("Set a key for every point. Repeatable.")
 @click.option(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
     help="Vary a key over a range that includes STOP, such as network.loss=0%..5%:1%. Repeatable.",
@@ -134,8 +134,9 @@ def command(
     A range such as timeouts.election_ms has the parts .low, .high, .width and .ratio (high divided
     by low), and you can vary each part like a key. If you vary only .low, the ratio stays the same.
 
-    The table shows the three best points and the effect of each key. The formats csv and md print
-    the same as `raftfast export`, and json prints the same as `raftfast status`.
+    The table shows the three best points and the effect of each key. The csv and md formats give
+    the same output as `raftfast export`, and the json format gives the same output as `raftfast
+    status`.
     """
     from ..output.reports.ranking import SweepReport
     from ..sweeps.runner import check_code, shard_of, sweep
@@ -228,7 +229,7 @@ def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
 
 
 def _report_progress(reporter: Reporter, at: SweepProgress) -> None:
-    """Show the finished points and the trials of this run, including fractions of long trials."""
+    """Show how many points and trials are done, counting part of any long trial in progress."""
     from ..runs.batch import TrialsDone
 
     done = TrialsDone(at.trials + int(at.trials_running))
@@ -249,8 +250,8 @@ def _warn_equal_timeouts(spec: Spec) -> None:
 
 
 def _telling(spec: Spec) -> list[int]:
-    """Return the points to check for caveats: the first, the last, and a few with other clusters or
-    events."""
+    """Return the points to check for caveats: the first, the last, and a few with different
+    clusters or events."""
     others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
     return sorted({0, spec.size - 1}.union(*others))
 
@@ -266,7 +267,7 @@ def _warn_late_events(spec: Spec) -> None:
 
 
 def _check_out(out: str | None) -> None:
-    """Refuse an empty name for the results file, and warn if the name looks like an export."""
+    """Reject an empty name for the results file, and warn if its suffix is an export format."""
     if out == "":
         raise InputError("must be the name of a file", key="--out")
     stem, suffix = os.path.splitext(out or "")
@@ -337,8 +338,7 @@ def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> N
 
 
 def _write(report: SweepReport, form: str) -> None:
-    """Write the result on stdout. For csv and md, the output is the same as from `raftfast
-    export`."""
+    """Write the result to stdout. The csv and md formats match those of `raftfast export`."""
     if form in ("csv", "md"):
         sys.stdout.flush()
         export(report.result, form, sys.stdout.buffer)

@@ -46,7 +46,7 @@ def _trial(text: str) -> int | str:
 @scenario_options
 @click.option(
     "--trial", type=_trial, metavar="K|worst", required=True,
-    help="Number of the trial, counted from 0, or worst for the slowest trial of the run.",
+    help="Trial number, counted from 0, or 'worst' for the slowest trial of the run.",
 )  # fmt: skip
 @click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
@@ -55,10 +55,10 @@ def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summ
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
     With --trial worst, raftfast first runs all trials to find the one with the longest election. If
-    stop.on is "duration", it picks the trial with the longest time without a leader. The options
+    stop.on is "duration", it picks the trial that spent the most time without a leader. The options
     -n, -j and --progress apply to that search.
 
-    The formats text and table give the same output.
+    The text and table formats give the same output.
     """
     scenario = source.load()
     if scenario.strategy_note:

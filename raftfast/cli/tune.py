@@ -41,7 +41,7 @@ from .output import picture_options, show
 @click.argument("files", nargs=-1)
 @click.option(
     "--prometheus", metavar="URL",
-    help="Read the metrics from this Prometheus, such as http://localhost:9090.",
+    help="Read the metrics from this Prometheus server, such as http://localhost:9090.",
 )  # fmt: skip
 @click.option(
     "--since", type=seconds, metavar="DURATION", default="90d", show_default=True,
@@ -56,8 +56,8 @@ from .output import picture_options, show
 @click.option(
     "--goal", type=click.Choice(["failover", "availability"]), default="failover",
     show_default=True,
-    help="With failover, find the fastest failover that meets --needless. With availability, "
-    "minimise the total time without a leader.",
+    help="What to optimise: 'failover' finds the fastest failover within the --needless limit, "
+    "and 'availability' minimises the total time without a leader.",
 )  # fmt: skip
 @click.option(
     "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,
@@ -70,7 +70,7 @@ from .output import picture_options, show
     "--clients names another.",
 )  # fmt: skip
 @preset_option("Assume this system instead of detecting it from the files.")
-@keys_option("Set a key or a setting, such as the current election-timeout=2500. Repeatable.")
+@keys_option("Set a key or a current setting, such as election-timeout=2500. Repeatable.")
 @click.option(
     "--stalls", type=rate_or_zero, metavar="RATE",
     help="How often the leader stalls, such as 1/day. Count only stalls of the leader; in a "
@@ -107,17 +107,17 @@ def command(
 ) -> None:
     """Recommend an election timeout from a cluster's logs and metrics.
 
-    FILES can be any mixture of the members' logs, the /metrics pages of etcd, and the output of
-    `ping` or `fio`, also in folders and archives. Logs can come from etcd, k3s, RKE2, PD, Consul,
-    Nomad or Vault. Instead, you can give a scenario file in which the leader stalls repeatedly, or
-    a preset. A preset alone needs --stalls and --stall-ms. With files, these options replace the
-    stalls found in the files.
+    FILES can be any mixture of the members' logs, etcd's /metrics pages, and the output of `ping`
+    or `fio`. Folders and archives are also accepted. Logs can come from etcd, k3s, RKE2, PD,
+    Consul, Nomad or Vault. Alternatively, you can give a preset, or a scenario file in which the
+    leader stalls repeatedly. A preset alone needs --stalls and --stall-ms. If you give files, these
+    options override the stalls found in them.
 
-    A shorter timeout replaces a crashed leader faster. But leaders also stall now and then, and
-    every stall that outlasts the timeout causes a needless election. If the files show why leaders
-    stall, the answer begins with that cause.
+    With a shorter timeout, a crashed leader is replaced sooner. But leaders also stall now and
+    then, and every stall that outlasts the timeout causes a needless election. If the files show
+    why leaders stall, the answer begins with that cause.
 
-    This command chooses its own number of trials and uses all cores, so it has no -n or -j.
+    This command chooses its own number of trials and uses all cores, so it has no -n or -j option.
     """
     from ..output.reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario

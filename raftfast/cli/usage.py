@@ -1,4 +1,4 @@
-"""Formats usage errors in one line that states what is wrong and what would be right."""
+"""Formats each usage error as a single line that says what is wrong and how to fix it."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def _problem(error: click.UsageError) -> str:
 
 
 def _called(param: click.Parameter) -> str:
-    """Return the long name of an option, or the name of an argument in the usage."""
+    """Return the long name of an option, or the name of an argument as shown in the usage line."""
     if isinstance(param, click.Option):
         return next((name for name in param.opts if name.startswith("--")), param.opts[0])
     return (param.metavar or param.human_readable_name).strip("[].")
@@ -77,7 +77,7 @@ def _meant(error: click.NoSuchOption) -> str:
 
 
 def _keys_called(option: str) -> list[str]:
-    """Return the scenario keys whose name, or last component, equals the name of an option."""
+    """Return the scenario keys whose full name or last component matches an option's name."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
 

@@ -36,7 +36,7 @@ class Variant:
     """A scenario to compare.
 
     Attributes:
-        keys: The keys that vary, each with the option that gave its value.
+        keys: The keys that vary, each with the option that supplied its value.
         label: A shorter name for tables, or an empty string.
     """
 
@@ -47,7 +47,7 @@ class Variant:
 
     def load(self) -> Scenario:
         """Load the scenario. If a varied value is invalid, the InputError names the option that
-        gave it."""
+        supplied it."""
         try:
             return self.source.load(warns=False)
         except InputError as error:
@@ -107,9 +107,9 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
 
     Args:
         words: The presets and scenario files.
-        common: The arguments that apply to all scenarios. Its file is applied on top of presets,
-            and its preset is the base of files.
-        axes: The axes of -P and -L.
+        common: The arguments that apply to all scenarios. --file is applied on top of each preset,
+            and each scenario file starts from --preset.
+        axes: The axes defined by -P and -L.
     """
     if not axes:
         if len(words) < 2:

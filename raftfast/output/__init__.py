@@ -1,1 +1,1 @@
-"""Presents results: `reports` has their content, and the other packages write or draw it."""
+"""Presents results. `reports` builds the content, and the other packages write or draw it."""

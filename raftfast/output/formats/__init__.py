@@ -1,4 +1,4 @@
-"""Writes results on stdout. Each module here implements one format, with a function
+"""Writes results to stdout. Each module here implements one format, with a function
 `text(report)`."""
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ FORMATS = (*dict.fromkeys(["table", "json", "csv", "md", *_MODULES]),)
 """The names of all formats. The first is the default."""
 
 _ALSO = {"text": "table"}
-"""Aliases of formats, which `raftfast trace` accepts."""
+"""The format aliases that `raftfast trace` accepts."""
 
 
 def write(report: Report, form: str) -> None:
-    """Write a result on stdout in one of FORMATS."""
+    """Write a result to stdout in one of the formats listed in FORMATS."""
     text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
     is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
@@ -38,7 +38,7 @@ def _is_for_github() -> bool:
 
 
 def say(items: Sequence[Item]) -> None:
-    """Write a message on stdout."""
+    """Write a message to stdout."""
     from ..reports.document import Listing
 
     write(Listing(lambda _: items), FORMATS[0])

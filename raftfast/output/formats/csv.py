@@ -1,4 +1,4 @@
-"""The format csv, with a header row."""
+"""The csv format, with a header row."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The format json: strict JSON that uses only ASCII."""
+"""The json format: strict JSON that uses only ASCII."""
 
 from __future__ import annotations
 
@@ -19,5 +19,5 @@ def text(report: Report) -> str:
     document = report.json()
     if isinstance(document, dict) and (read := readings()):
         document = {**document, "read": [reading.json() for reading in read]}
-    # A workflow of GitHub takes "##[" anywhere in a line for a command.
+    # GitHub Actions treats "##[" anywhere in a line as the start of a workflow command.
     return json.dumps(document, indent=2, allow_nan=False).replace("##[", "#\\u0023[") + "\n"

@@ -1,4 +1,4 @@
-"""The format md: Markdown, for pull requests."""
+"""The md format: Markdown, for pull requests."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def _lines(item: OnPage) -> Iterator[str]:
         for row in (item.header, rule, *item.rows):
             yield f"| {' | '.join(map(_inline, row))} |"
     elif isinstance(item, Lines):
-        # Code that is indented, not fenced, can itself be nested in a fence.
+        # Unlike fenced code, indented code can be nested inside another fence.
         yield from [f"```{item.language}"] if item.language else []
         yield from (f"{'' if item.language else '    '}{line}" for line in item.lines)
         yield from ["```"] if item.language else []

@@ -1,4 +1,4 @@
-"""The format table: plain text that fits the terminal."""
+"""The table format: plain text that fits the terminal."""
 
 from __future__ import annotations
 
@@ -93,8 +93,7 @@ def _table(table: Table, width: int) -> list[str]:
 
 
 def _bars(chart: Chart) -> list[str]:
-    """Return one line for each bin, with its range and with a bar and a percentage for each
-    histogram."""
+    """Return one line per bin, showing its range and then each histogram's bar and percentage."""
     samples, names = chart.samples, chart.names
     block = "█" if _can_write("█") else "#"
     totals = [sum(counts) for counts in samples]

@@ -41,22 +41,22 @@ def report(result: Any) -> Report:
 
 
 def html(result: Any) -> str | None:
-    """Return the report of a result as HTML, or None if it cannot be made, as for a closed
-    sweep."""
+    """Return a result's report as HTML, or None if it cannot be built (for example, because the
+    sweep has been closed)."""
     with suppress(RaftfastError):
         return fragment(report(result))
     return None
 
 
 def text(result: Any) -> str | None:
-    """Return the report of a result as plain text, or None if it cannot be made."""
+    """Return a result's report as plain text, or None if it cannot be built."""
     with suppress(RaftfastError):
         return click.unstyle(table.text(report(result))).rstrip("\n")
     return None
 
 
 def plot(result: Any) -> Axes | NDArray[np.object_]:
-    """Draw a result so that notebooks and pyplot.show() see it, and return its axes."""
+    """Draw a result so that notebooks and pyplot.show() can display it, and return its axes."""
     pyplot = importlib.import_module("matplotlib.pyplot")
     figure = report(result).figure()
     pyplot.figure(FigureClass=lambda **_: figure)

@@ -9,7 +9,7 @@ const UNITS = {
 const AMOUNT =
   new RegExp(`(-?[\\d,]*\\.?\\d+(?:e[-+]\\d+)?)(?: (${Object.keys(UNITS).join("|")})\\b)?`);
 
-/** The first number of a cell, in one unit for the column; without one, it counts as the largest. */
+/** Return a cell's first number, converted to a common unit, or Infinity if there is none. */
 function amount(text) {
   if (text === "hardly any") return 0;
   const [, number, unit] = AMOUNT.exec(text) ?? [];
@@ -38,7 +38,7 @@ for (const heading of document.querySelectorAll("th")) {
   heading.append(button);
 }
 
-// The picture: the values of the nearest point, by mouse or arrow keys.
+// The plot: show the values of the point selected with the mouse or the arrow keys.
 
 const picture = document.getElementById("picture");
 
@@ -47,7 +47,7 @@ if (picture) {
   const box = picture.parentNode;
   const [mark, words] = [picture.querySelector("i"), document.querySelector("output")];
   const steps = document.getElementById("steps");
-  let chosen = null; // The number of a series, and that of a point in it.
+  let chosen = null; // The index of a series, and the index of a point within it.
 
   function show([line, point]) {
     const [x, y, text, table] = series[line][point];
@@ -71,19 +71,19 @@ if (picture) {
     show(chosen);
   }
 
-  /** Choose the point that is so many points further in its series. */
+  /** Move the selection along its series by the given number of points. */
   function step(by) {
     const [line, point] = chosen ?? [0, -Math.sign(by)];
     choose([line, Math.max(0, Math.min(series[line].length - 1, point + by))]);
   }
 
-  /** Stop showing a point, unless it is a step. */
+  /** Hide the tooltip or, if the reader is stepping through events, show the current event. */
   function leave() {
     if (steps && chosen) show(chosen);
     else mark.hidden = words.hidden = true;
   }
 
-  /** The nearest point of some series, and its distance in pixels. */
+  /** Return the nearest point in the given series, and its distance in pixels. */
   function nearest(lines, x, y) {
     const { clientWidth: width, clientHeight: height } = picture;
     let best = [null, Infinity];

@@ -24,7 +24,7 @@ _BEFORE_UNIT = re.compile(r"(?<=\d) (?=%|(?:ms|s|min|h)\b)")
 
 
 def write_page(path: str | os.PathLike[str], report: Report, figure: Figure) -> None:
-    """Write a report as an HTML file, either completely or not at all.
+    """Write a report as an HTML file, without ever leaving a partial file.
 
     The file shows the headline, the plot, the rest of the report, and the collapsed scenario files.
     Raises InputError if it cannot be written.
@@ -89,7 +89,7 @@ def to_html(figure: Figure, label: str) -> str:
     svg = file.getvalue().decode()
     for colour, variable in _COLOURS.items():
         svg = svg.replace(f": {colour}", f": var(--{variable})")
-    # Its size follows from the page.
+    # Remove the fixed size, so that the plot scales with the page.
     svg = re.sub(r' (width|height)="[\d.]+pt"', "", svg[svg.index("<svg") :], count=2)
     svg = svg.replace("<svg", f'<svg role="img" aria-label="{label}"', 1)
     series = explained(figure)

@@ -1,4 +1,4 @@
-"""The plots of `raftfast top --per` and `--frontier`."""
+"""The plots for `raftfast top --per` and `--frontier`."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ _PANELS_MAX, _TICKS_MAX, _ROWS_MAX = 6, 8, 24
 
 @style()
 def draw_history(history: History, title: str, facts: str) -> Figure:
-    """Draw one panel for each metric, with the interval of each value and a line at each step."""
+    """Draw one panel per metric, with each value's interval and a line at each step change."""
     first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
     trends = [trend for trend in history.trends if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
@@ -50,8 +50,7 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
 
 @style()
 def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure:
-    """Draw the change of each result in per cent, with its interval and the bounds of its
-    threshold.
+    """Draw the percentage change in each result, with its interval and its threshold's bounds.
 
     Without a baseline, the intervals are drawn around the values themselves.
     """
@@ -64,7 +63,7 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
     drawn = []
     for result in rows:
         value, threshold = result.value or 0.0, result.threshold
-        # Without a reference, the interval and the bounds are those of the value itself.
+        # Without a reference, the interval and the bounds apply to the value itself.
         offset = value if result.reference is None else 0.0
         scale = 100 / abs(result.reference or value)
         middle = 0.0 if result.reference is None else value - result.reference
@@ -87,7 +86,7 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
 
 @style()
 def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figure:
-    """Draw the change of each benchmark in per cent, with its interval."""
+    """Draw the percentage change in each benchmark, with its interval."""
     known = [(name, row) for name, row in rows if row.ratio is not None]
     shown = sorted(known, key=lambda pair: pair[1].p_corrected)[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"

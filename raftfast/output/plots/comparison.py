@@ -30,12 +30,12 @@ def draw_differences(
     dots: Sequence[tuple[int, float]] = (),
     margin: float = 0.06,
 ) -> None:
-    """Draw the difference of each row, from top to bottom.
+    """Draw each row's difference from the reference, from top to bottom.
 
     Args:
         names: The name of each row.
-        styles: The number of each row's line style.
-        dots: The individual differences behind the averages, each with the number of its row.
+        styles: The index of each row's line style.
+        dots: The individual differences behind the averages, each with its row index.
         margin: The free space on both sides, as a fraction of the range.
     """
     factor = 100.0 if is_rate(metric) else 1.0
@@ -75,7 +75,7 @@ def draw_effects(
     facts: str,
     label: Callable[[str], str] = str,
 ) -> Figure:
-    """Draw how each value of a key differs from the reference, with one panel for each metric.
+    """Draw the effect of each value of a key relative to the reference, one panel per metric.
 
     `means` holds the averages over all groups of points, and each group is drawn as a dot. `label`
     returns the short name of a value. `title` and `facts` are passed to `new_figure`.
@@ -127,7 +127,7 @@ def draw_comparison(
     pairs = compared.pairs[: SIDES_MAX - 1]
     rows = by_metric(map(compared.shown_rows, pairs))
     metrics = [metric for metric in rows if metric not in AGAINST]
-    metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # The least certain comes last.
+    metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # Put the noisiest metric last.
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
     names = [shorten(label(side.name), _LINE_CHARACTERS) for side in compared.sides[:SIDES_MAX]]
 
@@ -145,7 +145,7 @@ def draw_comparison(
     samples = [sample_of(result, column) for result in results]
     set_axes(axes, samples, results)
     for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
-        # The reference shines through if another curve is the same.
+        # The reference curve is thicker, so that it stays visible under an identical curve.
         how = {**line_style(i), "linewidth": 1.6 if i else 3.2, "label": name}
         draw_curve(axes, sample, shade=0.5 / (1 + len(names)), **how)
     mark_limits(axes, samples)

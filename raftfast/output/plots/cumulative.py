@@ -40,7 +40,7 @@ def column_of(result: Result) -> str:
 
 
 def sample_of(result: Result, column: str) -> Sample:
-    """Return the times of a column, including censored trials. Trials without a time are left out,
+    """Return the times in a column, including censored trials. Trials without a time are left out,
     unless no trial has one."""
     times = result.samples[column]
     counted = ~np.isnan(times) | (result.samples["censored"] > 0)
@@ -98,7 +98,7 @@ def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) ->
     axes.fill_between(times, least, most, color=style["color"], alpha=shade, lw=0)
     axes.plot(times, share, **style)
     name = f"{style['label']}\n" if "label" in style else ""
-    # One for each per cent, and some where the curve is flat.
+    # Add a tooltip at each whole percentage, and a few more where the curve is flat.
     shown = np.union1d(np.searchsorted(share, range(1, 100)), range(0, _POSITIONS, 25))
     shown = shown[shown < _POSITIONS]
     texts = [f"{name}{number(share[i])} % within {number(times[i], 4)} ms" for i in shown]

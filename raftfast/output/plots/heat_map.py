@@ -44,8 +44,8 @@ _BEYOND = (0.7, 0.7, 0.7, 1.0)
 
 _DARK = 0.55
 _ON_DARK, _ON_LIGHT = "#fefefe", "#111111"
-"""The colours of text on dark and on light cells. They differ from the colours of the HTML report
-and its text, which are swapped in dark mode."""
+"""The colours of text on dark and on light cells. They must differ from the HTML report's
+background and text colours, which are swapped in dark mode."""
 
 _TEXT_IN, _INTERVAL_IN = 0.42, 0.85
 """The minimum width of a cell that shows its value, and of a cell that also shows the interval."""
@@ -63,11 +63,11 @@ _UNSURE = "~"
 class Layout:
     """The assignment of swept keys to the axes and panels of a heat map.
 
-    Keys that get neither an axis nor panels are held at their value in the best point.
+    Any key that is not assigned to an axis or to the panels is fixed at the best point's value.
 
     Attributes:
         x, y, facet: The keys that the user chose, or None.
-        order: All keys, the most important first. They fill the remaining places in this order.
+        order: All keys, most important first. Unassigned axes and panels are filled in this order.
     """
 
     x: str | None = None
@@ -125,7 +125,7 @@ class Layout:
         free = sorted({*range(len(varying))} - {*places.values()}, key=importance)
         across, up = (places.get(option, -1) for option in ("--x", "--y"))
         if across < 0 and up < 0:
-            # Long labels are easier to read at the vertical axis.
+            # Long labels are easier to read on the vertical axis.
             across, up = sorted(free[:2], key=lambda i: widths[i])
         elif min(across, up) < 0:
             across, up = (free[0] if i < 0 else i for i in (across, up))
@@ -148,7 +148,7 @@ def draw_heat_maps(
 ) -> Figure:
     """Draw a column over two axes, with one panel for each combination of the other axes.
 
-    The title names the keys that are held at their value in the best point.
+    The title names the keys that are fixed at the best point's values.
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
@@ -253,7 +253,7 @@ class _Cells:
 
 
 def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimension) -> None:
-    """Label the axes, which all panels share, at the left and below."""
+    """Label the shared axes along the left and bottom edges of the grid of panels."""
     x, y = (range(0, len(axis), math.ceil(len(axis) / _TICKS_MAX)) for axis in (across, up))
     names = [across.labels[i] for i in x]
     is_long = sum(len(name) + 2 for name in names) > _CHARACTERS / columns
@@ -271,6 +271,6 @@ def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimensio
 
 
 def _fitted(label: str, characters: int) -> str:
-    """Shorten a label, first by dropping the table name of its key and then by cutting out its
+    """Shorten a label, first by dropping the table prefix from its key and then by cutting out its
     middle."""
     return shorten(label if len(label) <= characters else short_name(label), characters)

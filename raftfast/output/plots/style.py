@@ -26,12 +26,12 @@ SUFFIXES = (".svg", ".png", ".pdf")
 """The file types in which a plot can be saved."""
 
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
-"""The palette of Okabe and Ito, whose colours colour-blind readers can tell apart. Yellow is left
-out, because it is hard to see on white."""
+"""The Okabe-Ito palette, which is designed for colour-blind readers. Yellow is left out, because it
+is hard to see on white."""
 
 DASHES = ("-", "--", ":", "-.")
 INK, FAINT, GRID = "#222222", "#666666", "#dddddd"
-"""The colours of text, of secondary text, and of lines in the background."""
+"""The colours of the main text, secondary text and grid lines."""
 
 MISSING: dict[str, Any] = {"facecolor": "none", "edgecolor": FAINT, "hatch": "////", "linewidth": 0}
 """The style of an area without a result."""
@@ -64,10 +64,10 @@ _STYLE: dict[Any, Any] = {
     "legend.frameon": False,
     "lines.linewidth": 1.8,
     "savefig.dpi": 200,
-    # The same picture gives the same file.
+    # A fixed salt makes identical plots produce identical files.
     "svg.hashsalt": "raftfast",
     "text.color": INK,
-    # A "$" in a name is no formula.
+    # A "$" in a name must not start a formula.
     "text.parse_math": False,
     "xtick.color": FAINT,
     "xtick.labelcolor": INK,
@@ -102,13 +102,13 @@ def new_figure(
 
     while len(title) > _TITLE_MAX and (end := max(map(title.rfind, ("; ", ". ")))) > 0:
         title = f"{title[:end]}."
-    # A number stays on one line with its unit, and a key with its value.
+    # Keep a number on the same line as its unit, and a key on the same line as its value.
     title = shorten(title, 2 * _TITLE_MAX)
     title += f" {shorten(held, _TITLE_MAX)}" if held else ""
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(WIDTH_IN, height_in))
-    # Where it breaks lines, matplotlib takes "$" for a formula, unless it is escaped.
+    # When matplotlib wraps text, it treats an unescaped "$" as the start of a formula.
     facts = facts and f"{made} with raftfast: {in_line(facts)}"
     title, facts = (text.replace("$", "\\$") for text in (title, facts))
     how: dict[str, Any] = {"x": 0.1 / WIDTH_IN, "ha": "left", "wrap": True, "parse_math": True}
@@ -119,7 +119,7 @@ def new_figure(
 
 
 def line_style(number: int) -> dict[str, Any]:
-    """Return the colour and dashes for a line, counted from 0. There are 28 different styles."""
+    """Return the colour and dash pattern for the line with this index. There are 28 styles."""
     dashes = DASHES[number // len(COLOURS) % len(DASHES)]
     return {"color": COLOURS[number % len(COLOURS)], "linestyle": dashes}
 
@@ -162,7 +162,7 @@ def shorten(text: str, most: int) -> str:
 
 
 def with_unit(key: str) -> str:
-    """Return a key, followed by its unit if it is a system's setting whose name lacks the unit."""
+    """Return a key, adding "(ms)" if it is a system's time setting whose name has no unit."""
     return f"{key} (ms)" if is_time(key) else key
 
 
@@ -176,9 +176,9 @@ def metric_name(metric: str) -> str:
 
 
 def write(figure: Figure, path: str | os.PathLike[str]) -> None:
-    """Write a figure to a file whose name ends in one of SUFFIXES, completely or not at all.
+    """Write a figure to a file, without ever leaving a partial file.
 
-    Raises InputError if the file cannot be written.
+    The file's suffix must be listed in SUFFIXES. Raises InputError if the file cannot be written.
     """
     with whole_file(path, "--plot") as file:
         save(figure, file, Path(path).suffix[1:].lower())

@@ -97,7 +97,7 @@ def draw_sweep(
 def _without_filtered(
     varying: Sequence[Axis], column: PlottedColumn
 ) -> tuple[list[Axis], PlottedColumn]:
-    """Return the axes and the column without the values whose points are all filtered out."""
+    """Return the axes and the column, omitting axis values whose points are all filtered out."""
     shape = [len(axis) for axis in varying]
     size = math.prod(shape)
     if not varying or not column.is_done[:size].any():
@@ -168,7 +168,7 @@ def _draw_values(
 
 
 def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how: Any) -> None:
-    """Draw marks. Many marks are drawn colour by colour, which takes a tenth of the time."""
+    """Draw markers. Large sets are drawn one colour at a time, which is ten times as fast."""
     if colours.size <= _INTERVALS_MAX:
         axes.scatter(x, y, 24, colours.tolist(), **how)
         return

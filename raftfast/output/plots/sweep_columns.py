@@ -28,7 +28,7 @@ _EXPLAINED_MAX = 1000
 
 @dataclass(frozen=True)
 class PlottedColumn(GridColumn):
-    """A column of a sweep with its name, and with `largest` set if large values are best."""
+    """A named column of a sweep. `largest` is true if large values are best."""
 
     name: str
     largest: bool
@@ -101,13 +101,13 @@ class PlottedColumn(GridColumn):
         return low - margin, high + margin
 
     def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
-        """Return a value and the ends of its interval with this many digits, and "?" for an unknown
-        one."""
+        """Format a value and the ends of its interval with the given numbers of digits. Unknown
+        numbers are shown as "?"."""
         columns = (self.value, digits), (self.low, end_digits), (self.high, end_digits)
         return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
 
     def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
-        """Attach a tooltip with its keys and its value to each point."""
+        """Attach a tooltip to each point, showing the point's keys and value."""
         shown = np.flatnonzero(np.isin(self.point, self.ranked[:_EXPLAINED_MAX]))
         texts = []
         for i in shown:
@@ -157,7 +157,7 @@ class Dimension:
 
     @classmethod
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
-        """Return the dimension of keys with these values."""
+        """Build a dimension from keys and their values."""
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))

@@ -53,8 +53,8 @@ _MESSAGES: dict[str, tuple[str, Any, float]] = {
     "vote refused": (COLOURS[1], "-", 0.9),
     "vote granted": (COLOURS[2], "-", 1.8),
 }
-"""The colour, dashes and width of each kind of message. Granted votes are wider, so that they can
-be counted without colour."""
+"""The colour, dash pattern and line width for each kind of message. Granted votes have thicker
+lines, so that readers can count them without relying on colour."""
 
 _LATE = "too late"
 _FATES: dict[str, dict[str, Any]] = {
@@ -66,7 +66,7 @@ _TIMER, _TIMER_LABEL = GRID, "time left until an election"
 _LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
 
 _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
-"""The heights of the bars, as shares of the height of a lane."""
+"""The heights of the bars, as fractions of the lane height."""
 
 _AXES_IN = WIDTH_IN - 0.6
 _CAPTION_IN = 0.95
@@ -81,7 +81,7 @@ _LINE_IN, _CHARACTER_IN = 0.135, 0.062
 
 @style()
 def draw_timeline(transcript: Transcript) -> Figure:
-    """Draw the election of a trial or, if the trial has several, the longest election.
+    """Draw a trial's election. If the trial has several elections, draw the longest one.
 
     `time_axis(timeline(transcript)).position(at_ms)` gives the horizontal position of a time.
     """
@@ -148,7 +148,7 @@ def time_axis(shown: Timeline) -> TimeAxis:
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
-    # Fold gaps that are long compared with the timeline or a timeout, but never a message delay.
+    # Collapse gaps that are long relative to the timeline or a timeout, but not message delays.
     timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
     wait_ms = max(
@@ -329,12 +329,12 @@ class TimeAxis:
         self._positions *= _END / (self._positions[-1] or 1.0)
 
     def position(self, at_ms: float) -> float:
-        """Return the position of a time. Times before the axis give 0, and times after it give
+        """Return the position of a time. Times beyond either end of the axis are clamped to 0 or
         1."""
         return float(np.interp(at_ms, self.times, self._positions, right=1.0))
 
     def shows(self, at_ms: float) -> bool:
-        """Return whether a time is on the axis and not in a fold."""
+        """Return whether a time is on the axis, outside the collapsed gaps."""
         return any(begin <= at_ms <= end for begin, end in self.scenes)
 
 

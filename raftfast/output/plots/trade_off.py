@@ -43,7 +43,7 @@ def draw_frontier(
         axes.plot(x[i], y[i], marker="o", color=colour, fillstyle="full" if is_best else "none")
         axes.annotate(
             shorten(label(price.name), _NAME_CHARACTERS), (x[i], y[i]),
-            # Neighbours are often close to each other.
+            # Alternate labels above and below, because points are often close together.
             (7, -12) if i % 2 else (7, 5),
             textcoords="offset points", color=colour, weight="bold" if is_best else "normal",
         )  # fmt: skip
@@ -58,8 +58,8 @@ def draw_frontier(
 
 @style()
 def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
-    """Draw the needless elections of each option against its failover time or, if the goal is
-    availability, against its time without a leader.
+    """Plot each option's rate of needless elections against its failover time. If the goal is
+    availability, the time without a leader replaces the failover time.
 
     `title` and `facts` are passed to `new_figure`.
     """

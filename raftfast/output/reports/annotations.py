@@ -70,7 +70,7 @@ def of_report(report: CheckRun) -> list[str]:
 
 
 def of_error(error: RaftfastError, checklist: str) -> str:
-    """Return the workflow command for an error that aborted the check of this file."""
+    """Return the workflow command for an error that aborted the run of this check file."""
     place = None
     if isinstance(error, StaleError):
         place = key_lines.of_key(checklist, error.scenario, error.key)
@@ -86,7 +86,7 @@ def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool,
     if checked.breaches:
         return True, _breaches(checked.breaches, checked.entry.scenario.stop.lasting_ms)
     undecided = [str(result) for result in checked.results if _is_notable(result)]
-    # On another platform, digests can differ although no metric does.
+    # On another platform, digests can differ even if all metrics are equal.
     is_other = checked.changes or any(result.status == CHANGED for result in checked.results)
     if baseline is not None and is_other:
         return False, [*undecided, f"no threshold is breached; {baseline.renew}"]
@@ -94,13 +94,13 @@ def _effects(checked: CheckedScenario, baseline: Baseline | None) -> tuple[bool,
 
 
 def _is_notable(result: CheckResult) -> bool:
-    """Return whether an undecided result deserves a warning. Results for "*" and for throughput do
-    not, because some of them are nearly always undecided."""
+    """Return whether an undecided result deserves a warning. Results for throughput and for the
+    wildcard threshold "*" never do, because some of them are nearly always undecided."""
     return result.status == UNDECIDED and result.has_own_threshold and result.metric != THROUGHPUT
 
 
 def _breaches(breached: Iterable[CheckResult], lasting_ms: float | None = None) -> list[str]:
-    """Return the current and the earlier values of the first breached metrics."""
+    """Return the current and the earlier values of the first few breached metrics."""
     first = {result.metric: result for result in reversed([*breached])}
     return _first([_effect(result, lasting_ms) for result in reversed(first.values())], "metrics")
 
@@ -128,8 +128,8 @@ def _effect(result: CheckResult, lasting_ms: float | None) -> str:
 
 
 def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
-    """Return why a scenario differs from the baseline, naming changed keys as its system names
-    them."""
+    """Explain why a scenario differs from the baseline, using the simulated system's own names for
+    the changed keys."""
     source, scenario = report.checklist.source, checked.entry.scenario
     if checked.reference is None or (checked.same and not checked.changes):
         metric = next((breach.metric for breach in checked.breaches), "")
@@ -161,7 +161,7 @@ def described(
         key, _, both = line.partition(": ")
         if not changed or key not in behind:
             first, _, other = both.replace(" now (", " (").removesuffix(" now").partition(_BEFORE)
-            # Long values are shown by their beginning, which may be the same.
+            # Long values are truncated, so two different values may look the same.
             yield key, f"{key} changed" if first == other else f"{key} {first} -> {other}"
 
 
@@ -190,7 +190,7 @@ def _from_workspace(path: str) -> str:
         return path
     try:
         within = os.path.relpath(os.path.abspath(path), root)
-    except ValueError:  # On Windows, it is on another drive.
+    except ValueError:  # On Windows, the path may be on another drive.
         return path
     return path if within.startswith("..") else within
 

@@ -1,5 +1,5 @@
-"""The report that compares files of measured elections with several benchmarks or groups of
-rows."""
+"""The report that compares files of measured elections when they contain several benchmarks or
+groups of rows."""
 
 from __future__ import annotations
 
@@ -74,8 +74,8 @@ class BenchmarksReport(Report):
             yield from ((name, report, other) for other in report.others if other.path == path)
 
     def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
-        """Yield the main comparison of each benchmark, preceded by the comparison of its failed
-        elections if it has any."""
+        """Yield the main comparison for each benchmark. If some of its elections failed, yield the
+        comparison of failure rates first."""
         for name, report, other in self._sides(path):
             if failures := other.row("censored"):
                 yield f"{name}, no leader", failures

@@ -65,7 +65,8 @@ class CheckReport(Report):
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         """Return a row for each threshold and each changed metric.
 
-        The interval belongs to the difference or, if there is no baseline, to the value.
+        The interval is for the difference from the baseline, or for the value itself if there is no
+        baseline.
         """
         rows = []
         for checked in self.report.checked:
@@ -82,8 +83,8 @@ class CheckReport(Report):
         return draw_check(gated, self._headline(), self._title())
 
     def _groups(self) -> Iterator[tuple[str, CheckResults, CheckResults, CheckedScenario | None]]:
-        """Yield for each scenario and each set of measured elections, yield a heading, the results
-        to list, and the results to summarise."""
+        """For each scenario and each set of measured elections, yield a heading, the results to
+        list, the results to summarise, and the scenario (if any)."""
         for checked in self.report.checked:
             heading = f"{checked.name}: {_how(checked)}"
             yield heading, *_split_rest(checked, self.is_verbose), checked
@@ -91,7 +92,7 @@ class CheckReport(Report):
             yield _elections(part, self.report.baseline is not None), part.results, (), None
 
     def _results(self) -> Iterator[Sequence[Item]]:
-        """Yield the results of each scenario, with one line for each result if it fits."""
+        """Yield the results of each scenario, with one line per result where there is room."""
         for heading, shown, rest, checked in self._groups():
             lines: list[str] = [Aside(f"  {line}") for line in (checked.changes if checked else ())]
             lines += (line for result in shown for line in _result_lines(result))
@@ -188,7 +189,7 @@ def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
 
 
 def _elections(measured: CheckedElections, has_baseline: bool) -> str:
-    """Return the heading of measured elections, with their numbers."""
+    """Return the heading for a set of measured elections, including how many there are."""
     sample, reference = measured.sample, measured.reference
     text = f"{MEASURED}{f' of {measured.benchmark}' * bool(measured.benchmark)}: {sample.size:,}"
     text += " means of several iterations" if measured.elections.are_means else ""
@@ -214,12 +215,12 @@ def _how(checked: CheckedScenario) -> str:
 def _split_rest(
     checked: CheckedScenario, is_verbose: bool
 ) -> tuple[list[CheckResult], list[CheckResult]]:
-    """Split the results into those to list, breaches first, and those to summarise in one line."""
+    """Split the results into those to list (breaches first) and those to summarise in one line."""
     shown: list[CheckResult] = []
     rest: list[CheckResult] = []
     for result in checked.results:
         if result.status == CHANGED and result.metric.endswith(".faster"):
-            continue  # A probability between both runs, not a value that changed.
+            continue  # This probability compares the two runs; it is not a value that changed.
         is_covered = result.threshold is not None and not result.has_own_threshold
         quiet = is_covered and result.status != BREACHED
         quiet |= result.status == CHANGED and not is_verbose
@@ -228,8 +229,8 @@ def _split_rest(
 
 
 def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
-    """Yield a status and a summary for the metrics that only "*" covers, and for the metrics
-    without a threshold."""
+    """Yield a status and a summary for the metrics covered only by the wildcard threshold "*", and
+    for the metrics without a threshold."""
     if covered := [result for result in rest if result.status != CHANGED]:
         yield OK, _rest_words(covered)
     if changed := len(rest) - len(covered):
@@ -237,7 +238,7 @@ def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
 
 
 def _rest_words(rest: Sequence[CheckResult]) -> str:
-    """Summarise in one line the metrics that only "*" covers and that are not breached."""
+    """Return a one-line summary of the unbreached metrics covered only by the wildcard "*"."""
     text = rest[0].threshold.text if rest[0].threshold is not None else ""
     undecided = sum(result.status == UNDECIDED for result in rest)
     if len(rest) == 1 and not undecided:

@@ -1,4 +1,4 @@
-"""The report of a comparison: of scenarios, or of the points of a sweep that differ in one key."""
+"""The report that compares scenarios, or sweep points that differ in one key."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from ...tuning.stall_rates import Stalls
 
 _DETAILED_MAX = 4
-"""The maximum number of scenarios whose differences a terminal shows. With more, it shows only
-their values."""
+"""The maximum number of scenarios whose differences are shown on a terminal. If there are more,
+only their values are shown."""
 
 _GROUPS_MAX = 12
-"""The maximum number of groups of points to show individually. With more, only their averages are
-shown. This is also the number of comparisons in an HTML report."""
+"""The maximum number of groups of points to show individually. If there are more, only their
+averages are shown. This is also the maximum number of comparisons in an HTML report."""
 
 _CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
 
@@ -58,7 +58,7 @@ class ComparisonReport(Report):
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
             self.groups.setdefault(_common(pair.group), []).append(pair)
-        # Many strategies are easier to choose from if the fastest comes first.
+        # It is easier to choose among many strategies if the fastest comes first.
         self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > _DETAILED_MAX
         self.about = [*filter(None, [source])] if compared.by else self._facts(varied)
 
@@ -69,7 +69,7 @@ class ComparisonReport(Report):
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
         if prices := self.compared.prices:
-            # This table comes first, because a choice needs both failover and needless elections.
+            # Put this table first: choosing depends on both failover time and needless elections.
             sections.insert(0, _price_section(prices, self.compared.stalls, self._label))
         if names := [name for name, x in self.results.items() if x.scenario.late_events]:
             # A scenario that is spared its fault looks best, so this must come before the verdict.
@@ -144,7 +144,7 @@ class ComparisonReport(Report):
 
     def _scenarios(self, width: int | None) -> list[Section]:
         pairs = self.compared.pairs
-        # A page has the values of two scenarios beside their difference.
+        # With only two scenarios, an HTML report shows their values in the table of differences.
         sides = self._sides(pairs).items(width) if width or len(pairs) > 1 else []
         return [[*map(Strong, self._sentences())], sides, *self._differences(pairs, width)]
 
@@ -152,7 +152,7 @@ class ComparisonReport(Report):
         """Return a table of differences for each pair, unless there are too many pairs."""
         every, rows = self.compared.pairs, self.compared.shown_rows
         few = every if len(every) <= _DETAILED_MAX else ()
-        # The headline of a page names its only pair.
+        # If there is only one pair, the headline of an HTML report already names it.
         is_named = width is None and len(every) == 1
         return [
             [
@@ -174,8 +174,8 @@ class ComparisonReport(Report):
         return []
 
     def _points(self, width: int | None) -> list[Section]:
-        """Return the average effect of each value, the number of each verdict, and then the
-        groups."""
+        """Return the average effect of each value, the verdict counts, and then the results for
+        each group of points."""
         compared, groups = self.compared, self.groups
         names = list(dict.fromkeys(pair.name for pair in compared.pairs))
         others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
@@ -205,7 +205,7 @@ class ComparisonReport(Report):
         return sections
 
     def _verdict_counts(self) -> Table:
-        """Return for each value and metric, the number of groups with each verdict."""
+        """Return a table of how many groups have each verdict, by value and metric."""
         counts: dict[tuple[str, str], Counter[str]] = {}
         for pair in self.compared.pairs:
             for row in self.compared.shown_rows(pair):
@@ -332,7 +332,7 @@ def _price_conditions(stalls: Stalls | str | None) -> str:
 
 
 def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
-    """Return a sentence that names the unbeaten scenarios, the fastest first."""
+    """Return a sentence that names the unbeaten scenarios, fastest first."""
     best = sorted((x for x in prices if not x.beaten_by), key=lambda x: x.expectation.failover_ms)
     if best[0].expectation.leaderless == 1:
         return "None of these scenarios replaces a crashed leader."

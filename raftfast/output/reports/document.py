@@ -28,7 +28,7 @@ class CodeText(str):
 
 
 class Heading(NamedTuple):
-    """The title of a part of a long document."""
+    """A section title in a long document."""
 
     text: str
     level: int = 2
@@ -101,14 +101,14 @@ class Report:
     """A result that can be written in every format. Each format is built only when it is requested.
 
     Attributes:
-        command: The command line that reproduces the result. It is empty in Python.
+        command: The command line that reproduces the result. It is empty for Python API calls.
     """
 
     command: Sequence[str] = ()
 
     def document(self, width: int | None = None) -> Document:
-        """Return the content for lines of `width` characters. None stands for an HTML report, which
-        has more room and can hold plots."""
+        """Return the content for lines of `width` characters. A width of None means an HTML report,
+        which has more room and can hold plots."""
         raise NotImplementedError
 
     def json(self) -> object:
@@ -124,7 +124,7 @@ class Report:
         raise NotImplementedError
 
     def files(self) -> Mapping[str, str]:
-        """Return the scenario files behind the result, as texts by their titles."""
+        """Return the text of each scenario file behind the result, keyed by title."""
         return {}
 
     def repeat(self) -> list[Item]:
@@ -134,8 +134,8 @@ class Report:
 
 @dataclass
 class Listing(Report):
-    """A report built from ready-made parts. `items` returns the parts of its document for a
-    width."""
+    """A report built from ready-made parts. `items` takes a line width and returns the parts of the
+    document."""
 
     items: Callable[[int | None], Sequence[Item]]
     data: object = None

@@ -1,4 +1,4 @@
-"""The report on the history of a baseline, or of a series of measured files."""
+"""The report on the history of a baseline, or of a series of files of measured times."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ class HistoryReport(Report):
         if len(self.history.versions) == 1:
             return "There is only one version so far."
         trends = self.history.trends
-        # The first and the last of many noisy runs can differ without any step.
+        # The first and the last of many noisy runs can differ even without a step change.
         moved = [x for x in trends if x.has_changed and (x.steps or len(x.points) < 3)]
         if not moved:
             if stepped := [trend for trend in trends if trend.steps]:
@@ -99,7 +99,7 @@ class HistoryReport(Report):
         return f"{trend.metric} of {trend.name} {'rose' if last > first else 'fell'} {size}{steps}."
 
     def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:
-        """Return a table with a row for each version at which a metric stepped."""
+        """Return a table with a row for each version at which a metric had a step change."""
         by_version: dict[int, dict[str, HistoryStep]] = {}
         for trend in trends:
             for step in trend.steps:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _UNSURE = "~"
 _MOST = "up to"
-_DOUBLE = 2.0  # From this ratio on, an effect is given in "times" instead of per cent.
+_DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
 _VALUE_MIN, _KEY_MAX = 7, 32
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
@@ -74,12 +74,12 @@ def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[S
     )
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
     if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > width:
-        # The best and the worst value matter more, and the first sentence has the largest effect.
+        # Drop the "up to" column: the others matter more, and the headline has the largest effect.
         header, *rows = (row[:-3] + row[-2:] for row in (header, *rows))
         del widths[-3]
     numbers = len(header) - 2
     if width:
-        # Long values share what the numbers leave.
+        # Long values share the width that is left after the numeric columns.
         space = max(2 * _VALUE_MIN, width - sum(widths[:numbers]) - 2 * (numbers + 1))
         most = max(space // 2, space - min(widths[numbers:]))
         rows = [
@@ -165,7 +165,7 @@ def _ratio(ratio: float) -> str:
 
 
 def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
-    """Return the header and the rows of a table of effects on a time, as ratios."""
+    """Return the header and rows of a table that shows effects on a time metric as ratios."""
     rows = [["", "effect", "95 % interval", _MOST, "best", "worst"]]
     for effect in ranking.effects:
         cells = ["?", "", "", "", ""]
@@ -199,7 +199,7 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
 
 
 def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
-    """Return the header and the rows of a table of effects, as differences."""
+    """Return the header and rows of a table that shows effects as differences."""
     factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
     ends = [
         [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects

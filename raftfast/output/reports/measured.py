@@ -52,8 +52,8 @@ class Measured:
         return self.sample.size - self.sample.seen
 
     def row(self, statistic: str) -> Comparison | None:
-        """Return the comparison of a quantile, of "mean" or of "censored", or None if there is
-        none."""
+        """Return the comparison for a statistic, or None if it is missing. The statistic can be a
+        quantile, "mean" or "censored"."""
         return next((x for x in self.rows if x.metric.partition(".")[2] == statistic), None)
 
     def to_dict(self) -> dict[str, Any]:
@@ -111,8 +111,8 @@ class FilesReport(Report):
         )
 
     def main_row(self, other: Measured) -> Comparison | None:
-        """Return the comparison that decides the verdict: of the medians or, for averaged times, of
-        the means."""
+        """Return the comparison that decides the verdict. It compares medians, or means if the
+        times are themselves averages."""
         return other.row("mean" if self.are_means else "p50")
 
     def _finding(self, other: Measured) -> str:
@@ -158,7 +158,7 @@ class FilesReport(Report):
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
-            # `raftfast check` looks at both.
+            # Mention the mean, because `raftfast check` tests it as well as the median.
             texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")
         if self.are_means:
             texts.append(
@@ -185,7 +185,7 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
     seen = [side.sample.ascending[: side.sample.seen] for side in sides]
     edges, _ = histogram(np.concatenate(seen), _BINS)
     if any(side.without_leader for side in sides) and np.isfinite(edges[-1]):
-        # The longest time is at the last edge, and stays below it.
+        # The longest time lies on the last edge, so nudge that edge up to keep it in its bin.
         edges = np.append(edges[:-1], (np.nextafter(edges[-1], np.inf), np.inf))
     counts = [np.histogram(times, edges)[0].tolist() for times in seen]
     for side, bins in zip(sides, counts, strict=True):
@@ -207,7 +207,8 @@ def change_cells(row: Comparison) -> list[str]:
 
 
 def _places(*times_ms: float | None) -> int:
-    """Return how many decimals show three digits of the shortest time, but at least one."""
+    """Return the number of decimal places (at least one) that shows the shortest time to three
+    significant digits."""
     shortest_ms = min(filter(None, times_ms), default=100.0)
     return max(1, 2 - math.floor(math.log10(shortest_ms)))
 
@@ -241,8 +242,8 @@ def _range(row: Comparison) -> str:
 
 @dataclass(frozen=True)
 class Fit:
-    """The scenarios that were fitted to the times in one file, with their results, the best fit
-    first."""
+    """The scenarios that were fitted to the times in one file, with their results. The best fit
+    comes first."""
 
     path: str
     fits: Sequence[tuple[str, Result, MeasuredComparison]]
@@ -269,7 +270,7 @@ class Fit:
             f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
             f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
         )
-        # The headline of a page comes first.
+        # An HTML report must begin with its headline.
         return [
             *(first if width else first[::-1]),
             [Table(header, [*map(_quantile, best.quantiles)])],
@@ -289,8 +290,8 @@ class Fit:
         }  # fmt: skip
 
     def rows(self) -> list[list[Any]]:
-        """Return a row for each quantile, and a row "ks" with the Kolmogorov-Smirnov distance and
-        its p-value."""
+        """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
+        and its p-value."""
         best = self.fits[0][2]
         rows: list[list[Any]] = [
             [
@@ -304,8 +305,8 @@ class Fit:
 
 @dataclass
 class FitReport(Report):
-    """The report on which scenario fits the elections in each file best, and how it differs from
-    them."""
+    """The report that names the best-fitting scenario for each file of measured elections, and
+    shows how the simulated times differ from the measured times."""
 
     fits: Sequence[Fit]
 

@@ -35,7 +35,7 @@ _CLAUSES = {
     "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns"),
     "rate.censored": ("trials reach the time limit", "{}"),
 }
-"""The start of the clause about each main metric, and the phrase that holds its verdict. Other
+"""For each main metric, the opening words of its clause and a template for its verdict. Other
 metrics appear only in the table."""
 
 _NAMES = {
@@ -50,12 +50,12 @@ _NAMES = {
 
 
 def value(metric: str, number: float | None) -> str:
-    """Format the value of a metric. Times get one decimal and counts get two. Rates are in per
-    cent, with at least two significant digits."""
+    """Format the value of a metric. Times have one decimal place and counts have two. Rates are in
+    per cent, with at least two significant digits."""
     if number is None:
         return "-"
     if is_rate(metric):
-        # The significant digits of 99.995 % availability are those of the missing 0.005 %.
+        # For an availability such as 99.995 %, count the significant digits in the missing 0.005 %.
         rest = 100 * (1 - number if metric == "rate.availability" else number)
         places = 2 if rest == 0 else min(max(2, 1 - math.floor(math.log10(abs(rest)))), _PLACES_MAX)
         return f"{100 * number:.{places if rest < _SMALL else 2}f}"
@@ -63,8 +63,8 @@ def value(metric: str, number: float | None) -> str:
 
 
 def difference(row: Comparison) -> str:
-    """Format a difference with its interval, as in "118.5 (107.9 to 129.1)". Differences of rates
-    are in percentage points."""
+    """Format a difference with its interval, as in "118.5 (107.9 to 129.1)". Differences between
+    rates are in percentage points."""
     factor = 100.0 if is_rate(row.metric) else 1.0
     ends = [None if end is None else factor * end for end in row.ci95]
     middle = None if row.difference is None else factor * row.difference
@@ -93,7 +93,8 @@ def ratio(row: Comparison) -> str:
 def details(rows: Iterable[Comparison], width: int | None) -> Table:
     """Return a table with the difference, interval, ratio, p-value and verdict of each metric.
 
-    An HTML report also gets both values. A terminal shows those in the table of all scenarios.
+    In an HTML report, the table also includes the two values being compared. On a terminal, they
+    appear in the table of all scenarios instead.
     """
     is_page = width is None
     cells = []
@@ -115,7 +116,7 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
 
 
 def verdicts(rows: Sequence[Comparison]) -> list[str]:
-    """Return a clause for each kind of difference, and then for equal and undecided metrics."""
+    """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
     main = {row.metric: row for row in rows if row.metric in _CLAUSES}
     phrases: dict[str, list[str]] = {}
     for metric, row in main.items():
@@ -143,7 +144,7 @@ def _words(row: Comparison) -> str:
 
 
 def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
-    """Return metrics by their plain names, as in "election time (mean, p99) and messages"."""
+    """List metrics by their plain names, as in "election time (mean, p99) and messages"."""
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
         column, _, statistic = metric.partition(".")
@@ -161,7 +162,7 @@ def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
 
 
 def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
-    """Return a line of advice for each undecided metric, or only for the first if there are
+    """Return a line of advice for each undecided metric, or only for the first few if there are
     many."""
     lines = [
         f"For {name}, {row.metric} is {row.words}"
@@ -179,7 +180,7 @@ class SideTable:
     """A table with a row for each scenario and a column for each metric.
 
     BEST marks the best value of a column, and MAYBE marks values that may be as good. A cell is
-    empty if the scenario has no such value, as happens to the mean if some elections never ended.
+    empty if the scenario has no such value, as with the mean when some elections never ended.
     If `is_ranking` is true, the rows are sorted by the first column.
     """
 
@@ -207,7 +208,7 @@ class SideTable:
             column = rows[metric]
             known = next(row for row in column if row is not None)
             values = [known.reference, *(row.value if row else None for row in column)]
-            # A mean and a restricted mean are equal without censored trials, so they compete.
+            # Rank means with restricted means, because they are equal if no trial is censored.
             rivals = [x or y for x, y in zip(column, rows.get(_twin(metric), column), strict=True)]
             rated = [known.reference, *(row.value if row else None for row in rivals)]
             rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
@@ -274,8 +275,8 @@ def _marks(
 def _may_tie(i: int, best: int, rows: Sequence[Comparison | None], sign: float) -> bool:
     """Return whether scenario `i` may be as good as the best scenario.
 
-    If either of them is the reference, their verdict decides. Otherwise, they tie if their
-    intervals overlap.
+    If either of them is the reference, the verdict of their comparison is used. Otherwise, they tie
+    if their intervals overlap.
     """
     if 0 in (i, best):
         row = rows[max(i, best) - 1]

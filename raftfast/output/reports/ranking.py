@@ -190,13 +190,13 @@ def text(value: Any, column: str = "") -> str:
 
 
 def _unsure_rows(ranking: Ranking) -> list[bool]:
-    """Return for each row, whether it may be as good as the first row of its group."""
+    """Return a flag for each row that says whether it may be as good as its group's first row."""
     return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
 
 
 def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
-    """Return whether a point's interval overlaps the best point's. An unknown end counts as
-    infinite."""
+    """Return whether a point's interval overlaps the best point's interval. An unknown end counts
+    as infinite."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False
     (low, high), (best_low, best_high) = (
@@ -241,8 +241,8 @@ class RankingReport(Report):
         return Document([[Strong(headline(self.ranking))], *parts, self.repeat()], about)
 
     def json(self) -> object:
-        """Return the rows. A group without any point gets a row that holds only the values of its
-        keys."""
+        """Return the rows. A group with no points is represented by a row that holds only its key
+        values."""
         shown, groups = self.ranking.shown, self.ranking.groups
         rows = (row for x in groups for row in x.rows or [x.values] * bool(self.ranking.per))
         return [{name: row.get(name) for name in shown} for row in rows]
@@ -252,8 +252,8 @@ class RankingReport(Report):
         return self.ranking.shown, [[*map(as_text, row.values())] for row in rows]
 
     def figure(self) -> Figure:
-        """Return a plot of all ranked points. Unless the user chose the axes, the most important
-        keys get them."""
+        """Return a plot of all ranked points. Unless the user chose the axes, they show the most
+        important keys."""
         from ..plots.best_points import draw_best_per, draw_frontier
         from ..plots.heat_map import Layout
         from ..plots.sweep import draw_sweep
@@ -308,7 +308,7 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
     ):
         shown = columns[: max(fitting, needed)]
         names, cells = zip(*shown, strict=True)
-        # The number of a point comes first, so that a terminal has all columns on the right.
+        # The point number comes first, so that a terminal right-aligns every column.
         words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
         table = Table(names, [*zip(*cells, strict=True)], words, _GAP)
     else:
@@ -359,7 +359,7 @@ class SweepReport(RankingReport):
         axes = self.result.spec.parts.axes
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
         keys = [key for effect in self.importance.effects for key in effect.keys]
-        # Only points that differ in one key alone can be compared.
+        # Points can be compared only if they differ in a single key.
         alone = (key for key in keys or self.result.keys_swept if key not in together)
         path = shlex.quote(self.path)
         lines = [f"raftfast top {path}"]

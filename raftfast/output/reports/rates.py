@@ -8,9 +8,10 @@ from ..._util.wording import plural, time
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
 RARE = 0.005
-"""Rates below this many events a month, or a year, are written as "hardly any"."""
+"""A rate is written as "hardly any" if it is below this many events per month (or per year, for
+yearly rates)."""
 _SHARE_SHOWN = 0.01
-"""The share of time without a leader from which that time is written as a percentage."""
+"""Time without a leader is written as a percentage once it reaches this share of the total."""
 
 
 def often(per_month: float, noun: str = "") -> str:
@@ -20,7 +21,7 @@ def often(per_month: float, noun: str = "") -> str:
 
 
 def yearly(per_month: float, noun: str = "") -> str:
-    """Return a rate of rare events, such as "1.2 a year"."""
+    """Format the rate of a rare event, such as "1.2 a year"."""
     return _rate(per_month, noun, "year", "hardly ever")
 
 

@@ -40,7 +40,7 @@ _NOT_STEADY = ("contested_first_term", "multi_term", "censored")
 there."""
 
 _STEADY = ("leader_changes", "needless_campaigns")
-"""The counts that are shown for a cluster that starts with a leader even if they are always 0."""
+"""If a cluster starts with a leader, these counts are shown even when they are always 0."""
 
 _WAITS = {
     "disk-stall": "A leader with a stalled disk counts as available, although writes are delayed.",
@@ -201,7 +201,7 @@ class RunReport(Report):
         text = f"No outage was long enough to cost a client of {lease.system} its lease."
         if lost.any():
             away_s = result.samples["leaseless_ms"] / 1000
-            # An upgrade, for instance, happens once in a trial: its rate would mean nothing.
+            # A rate would be meaningless for an event that happens once a trial, like an upgrade.
             each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
             often = f"in {percent(rate(int((lost > 0).sum()), result.trials))[0]} of {each}"
             worst = f" In the worst trial, the gap was {duration(away_s.max())}."
@@ -214,7 +214,7 @@ class RunReport(Report):
             )
         events = scenario.scenario.event if self.is_steady else ()
         if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
-            # Say so, or the reader would take these losses for all losses of the cluster.
+            # Say that crashes are excluded, or the reader would assume that these are all losses.
             text += " This excludes crashes; to simulate them, use --scenario leader-crash."
         if result.censored:
             text += " But outages count only until the end of a trial: raise stop.limit_ms."
@@ -226,7 +226,7 @@ class RunReport(Report):
         """Return a table of quantiles, leaving out times that are always 0 or that repeat another
         row.
 
-        On a terminal, the intervals get their own rows. In HTML, they follow the values.
+        On a terminal, the intervals have their own rows. In HTML, they follow the values.
         """
         rows: list[list[str]] = []
         seen: list[dict[str, Any]] = []
@@ -254,7 +254,7 @@ class RunReport(Report):
         return [Table(header, rows, gap=1)] if rows else []
 
     def _shares(self) -> Table:
-        """Return a table of the rates and counts with their intervals, without counts that are
+        """Return a table of the rates and counts with their intervals, omitting counts that are
         always 0.
 
         For a cluster that starts with a leader, it always shows changes of leader and needless

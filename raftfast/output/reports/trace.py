@@ -16,8 +16,8 @@ _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
 
 @dataclass
 class TraceReport(Report):
-    """The report of `raftfast trace`. It has a line for each term if `has_terms`, and otherwise for
-    each event."""
+    """The report of `raftfast trace`. It has a line for each term if `has_terms` is true, and
+    otherwise a line for each event."""
 
     transcript: Transcript
     has_terms: bool = True
@@ -57,8 +57,8 @@ class TraceReport(Report):
 
 
 def _cell(value: Any) -> Any:
-    """Convert a value for CSV. Booleans become 0 or 1, and the groups of a partition become "0 1 |
-    2 3 4"."""
+    """Convert a value for CSV. Booleans become 0 or 1, and a partition's groups are written in the
+    form "0 1 | 2 3 4"."""
     if isinstance(value, tuple):
         return " | ".join(" ".join(map(str, group)) for group in value)
     return int(value) if isinstance(value, bool) else value

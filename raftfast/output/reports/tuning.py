@@ -1,4 +1,4 @@
-"""The report of a recommendation."""
+"""The report that presents a tuning recommendation."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .tuning_findings import diagnosis
 from .tuning_remarks import basis, check, current_settings, remarks
 
 _NAME_MAX = 30
-"""The length of the names of settings from which the table uses a shorter heading."""
+"""The table uses a shorter heading once the setting names total this many characters."""
 
 
 @dataclass
@@ -43,7 +43,7 @@ class TuningReport(Report):
         if width is None:
             parts = [headline, *[settings] * advice.is_new, table, *remarks(advice), *self.repeat()]
             return Document([[*causes, *parts]])
-        # If no stall explains the elections, or none is known, there is nothing to compare.
+        # If no stall explains the elections, or no stalls are known, there is nothing to compare.
         has_table = advice.reason != "unexplained" and (advice.has_rates or advice.is_new)
         sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
         sections += [[table] if has_table else [], [*remarks(advice), *check(advice, self.saved)]]
@@ -105,7 +105,7 @@ class TuningReport(Report):
 
 def _table(advice: Recommendation, width: int | None) -> Table:
     """Return a table of the options, from the shortest timeout to the longest."""
-    # Most of the time without a leader is the stalls themselves, whatever the timeout.
+    # The stalls themselves account for most of the time without a leader, whatever the timeout.
     shows_outage = advice.has_rates and advice.objective.goal == "availability"
     shows_leases = advice.has_rates and advice.best.expectation.lost_leases_per_month is not None
     is_openshift = advice.cluster.place == "openshift"

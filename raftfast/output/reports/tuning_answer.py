@@ -1,4 +1,4 @@
-"""Words the answer of `raftfast tune`. Every sentence is derived from the reason for the
+"""Puts the answer of `raftfast tune` into words. Every sentence is derived from the reason for the
 decision."""
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _UNKNOWN_RATE = (
     "members, or give an estimate with --stalls and --stall-ms."
 )
 _WHOLE_DAY = 0.95
-"""Logs of at least this many days are described in whole days."""
+"""If the logs cover at least this many days, their duration is rounded to whole days."""
 
 
 def answer(advice: Recommendation) -> str:
@@ -40,7 +40,7 @@ def named(advice: Recommendation, option: Option) -> str:
         return f"the profile {profile_of(option.settings)} ({value} ms)"
     if name == ELECTION:
         return f"{option.timeout_ms:g} ms"
-    # A value near the timeout is in ms, rounded by ticks. Others are multipliers or tick counts.
+    # Values near the timeout are in ms (ticks cause the gap). Others are factors or tick counts.
     is_in_ms = abs(value - option.timeout_ms) < value / 5
     return f"{value} ms" if is_in_ms else f"{name} = {value}"
 
@@ -74,7 +74,7 @@ def _keep(advice: Recommendation) -> str:
 
 
 def _bound(bound: Bound, *, is_upper: bool) -> str:
-    """Return a bound of the search, followed by a phrase that gives its reason."""
+    """Return a search bound, followed by a phrase that explains it."""
     end = "longest" if is_upper else "shortest"
     return (
         f"{time(bound.timeout_ms)}, "
@@ -102,7 +102,7 @@ def _trouble(advice: Recommendation) -> str:
 
 
 def _longest(advice: Recommendation) -> str:
-    """Return a sentence on what even the longest timeout of the search would achieve."""
+    """Return a sentence on what even the longest timeout considered would achieve."""
     bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
         return f"No timeout was tried above {bound}."
@@ -183,7 +183,7 @@ def _is_over(advice: Recommendation) -> bool:
 
 
 def _so_far(advice: Recommendation) -> str:
-    """Return a sentence that explains why the table expects elections although the logs show
+    """Return a sentence that explains why the table predicts elections although the logs show
     none."""
     return (
         f"No stall was long enough for an election in {days(advice)}, but longer stalls may come: "

@@ -68,8 +68,8 @@ def diagnosis(finding: Finding) -> Diagnosis:
 
 
 _RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
-"""The daily and hourly patterns to look for. Each has its period in s, the window in s within which
-stalls count as simultaneous, its name, and a time format."""
+"""The daily and hourly patterns to look for. Each has a period, a window within which stalls count
+as simultaneous, a name and a time format. The period and the window are in seconds."""
 _LONG = 1 / 3
 """A stall counts as long if it lasts at least this fraction of the longest stall."""
 _STALLS_MIN = 4
@@ -77,8 +77,8 @@ _SHARE_MIN = 2 / 3
 
 
 def habit(stalls: Sequence[Stall]) -> str:
-    """Return a sentence on the time of day or hour at which most long stalls occur, or "" if there
-    is no such pattern."""
+    """Return a sentence on the time of day (or the minute of the hour) at which most long stalls
+    occur, or "" if there is no such pattern."""
     longest_ms = max((stall.length_ms for stall in stalls), default=0.0)
     ends = [stall.end_s for stall in stalls if stall.length_ms >= _LONG * longest_ms]
     for period_s, window_s, name, form in _RHYTHMS:
@@ -87,7 +87,7 @@ def habit(stalls: Sequence[Stall]) -> str:
         counts = [bisect_right(twice, phase + window_s) - i for i, phase in enumerate(phases)]
         first_s = phases[counts.index(max(counts))] if counts else 0.0
         near = [at_s for at_s in ends if (at_s - first_s) % period_s <= window_s]
-        # Several stalls in one period are one incident, not a habit.
+        # Several stalls in one period count as one incident, not as a pattern.
         times = len({(at_s - first_s) // period_s for at_s in near})
         if times >= _STALLS_MIN and len(near) >= _SHARE_MIN * len(ends):
             at = datetime.fromtimestamp(first_s, UTC).strftime(form)

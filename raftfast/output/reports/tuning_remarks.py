@@ -24,10 +24,9 @@ if TYPE_CHECKING:
 
 _YEARLY = DAYS["month"] / DAYS["year"]
 _USUAL_TEXTS = ("flags", "environment", "configuration")
-"""The forms of the settings that are available without --for."""
+"""The output formats for settings that are available without --for."""
 _DEARER = 1.1
-"""The report mentions that the time without a leader grows only if it grows by more than this
-factor."""
+"""An increase in the time without a leader is reported only if it exceeds this factor."""
 _CLEAR = 2.0
 """Two rates differ clearly if their ratio is larger than this."""
 _HOW_TO_APPLY = {
@@ -106,7 +105,7 @@ def _leader_lease(advice: Recommendation) -> str:
 
 
 def _fewer_stalls(advice: Recommendation) -> str:
-    """Return a warning if heartbeats could not be skipped, so that fewer stalls were simulated."""
+    """Return a warning if fewer stalls were simulated because heartbeats could not be skipped."""
     scenario = advice.cluster.scenario.replace(**advice.best.settings)
     if advice.cluster.round_trip_ms <= scenario.timeouts.heartbeat_ms:
         return ""
@@ -162,7 +161,7 @@ def _price(advice: Recommendation) -> str:
 
 
 def check(advice: Recommendation, saved: str | None) -> list[Item]:
-    """Return a command that checks the answer. `saved` is the scenario file of the cluster."""
+    """Return a command that checks the answer. `saved` is the cluster's scenario file."""
     if advice.reason == "unexplained" or not advice.has_rates:
         return []
     best, now = advice.best.settings, advice.current.settings
@@ -174,7 +173,7 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
 
 
 def basis(advice: Recommendation, data: ClusterData) -> list[str]:
-    """Return sentences on the data behind the recommendation, and on their uncertainty."""
+    """Return sentences on the data behind the recommendation, and on the resulting uncertainty."""
     if not advice.has_rates or advice.counted_per_month is None:
         return _coverage(data)
     if data.stalls:
@@ -199,7 +198,7 @@ def basis(advice: Recommendation, data: ClusterData) -> list[str]:
 
 
 def _coverage(data: ClusterData) -> list[str]:
-    """Return a note on which stalls the logs of hashicorp/raft can show."""
+    """Return a note on which stalls are visible in hashicorp/raft logs."""
     if data.lease_ms is None:
         return []
     text = (

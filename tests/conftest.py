@@ -32,6 +32,8 @@ hypothesis.settings.load_profile("raftfast")
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 # The collector would walk through the objects of all libraries and tests again and again.
 gc.set_threshold(50_000)
+# As in raftfast/__main__.py, this lets glibc keep freed memory, which avoids page faults.
+bytes(30 << 20)
 
 
 def pytest_collection_finish() -> None:

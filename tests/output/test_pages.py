@@ -31,6 +31,7 @@ AMOUNTS = {
 }  # fmt: skip
 """Cells of tables, and by what they are sorted."""
 VIOLATIONS = {"resultTypes": ["violations"]}
+AUDIT = "options => axe.run(options).then(results => results.violations)"
 OFFLINE = (
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
     "--no-first-run",
@@ -73,10 +74,10 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
         for width in (1800, 1000, 400):
             page.set_viewport_size({"width": width, "height": 800})
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
-        violations = Axe().run(page, options=VIOLATIONS).response["violations"]
+        page.evaluate(Axe().axe_script)
+        violations = page.evaluate(AUDIT, VIOLATIONS)
         page.emulate_media(color_scheme="dark")
-        dark = Axe().run(page, options={**VIOLATIONS, "runOnly": ["color-contrast"]})
-        violations += dark.response["violations"]
+        violations += page.evaluate(AUDIT, {**VIOLATIONS, "runOnly": ["color-contrast"]})
         assert not violations, (name, violations)
         assert page.evaluate("cells => cells.map(amount)", [*AMOUNTS]) == [*AMOUNTS.values()]
         assert events == [path.as_uri()], name

@@ -26,6 +26,7 @@ import base64
 import code
 import contextlib
 import doctest
+import inspect
 import io
 import json
 import os
@@ -50,6 +51,11 @@ from ..support.command import ROOT, environment, raftfast as run
 from ..support.key_reference import default_file, entries
 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PUBLIC = [
+    name
+    for name in raftfast.__all__
+    if inspect.isclass(value := getattr(raftfast, name)) or inspect.isfunction(value)
+]
 SAMPLE = ROOT / "raftfast/clusters/sample"
 BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
 INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
@@ -207,9 +213,11 @@ def test_the_reference_is_current(name, page):
 
 
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
-@pytest.mark.parametrize("name", [name for name in manual.MAIN if name != "Draw"])
-def test_the_example_of_a_public_name_is_right(name):
-    names = {name: getattr(raftfast, name) for name in manual.MAIN}
+@pytest.mark.parametrize("name", PUBLIC)
+def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    shorten_turns(monkeypatch)
+    names = {name: getattr(raftfast, name) for name in raftfast.__all__}
     test = doctest.DocTestParser().get_doctest(names[name].__doc__, names, name, None, 0)
     failed, attempted = doctest.DocTestRunner().run(test)
     assert attempted and not failed

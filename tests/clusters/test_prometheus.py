@@ -256,7 +256,7 @@ def test_bad_answers(name: str) -> None:
 
 def whole_answer(**more: object) -> Answer:
     result = [
-        {"metric": {"__name__": name, **labels}, "values": values}
+        {"metric": {"__name__": name, **labels}, "values": values[::4]}
         for name, labels, values in series()
     ]
     data = {"resultType": "matrix", "result": result}

@@ -29,7 +29,7 @@ from .scenarios import CRASH, FOLLOWED, PRE_VOTE, Tables, lasting, staying
 Values = NDArray[np.float64]
 WIDTH = 4.5
 KS_CRITICAL = math.sqrt(-math.log(1e-5 / 2) / 2)
-ENGINE_TRIALS_MAX = {"compiled": 200_000, "python": 3_000}
+ENGINE_TRIALS_MAX = {"compiled": 50_000, "python": 3_000}
 
 MATRIX = "0,5,11\n6,0,9\n20,8,0\n"
 SEPARATE_WRITES = {

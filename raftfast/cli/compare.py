@@ -83,7 +83,7 @@ def _complete_side(
     epilog=examples(
         "raftfast compare etcd-3.4 etcd-3.5 consul --scenario leader-crash",
         "raftfast compare before.toml after.toml --until decided",
-        "raftfast compare etcd-3.5 --strategy uniform --strategy slots --strategy mine.py:Slots",
+        "raftfast compare etcd-3.5 --strategy slots --strategy mine.py:Slots",
         "raftfast compare etcd-3.5 --strategy all --stalls 1/day --stall-ms 200..2000",
         "raftfast compare wan.toml -L timeouts.timer=redraw,keep",
         "raftfast compare etcd-3.5 raft-rs consul --stalls 1/day --stall-ms 200..2000",

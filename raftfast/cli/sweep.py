@@ -63,13 +63,13 @@ def _shard(text: str) -> tuple[int, int]:
     short_help="Run every combination of keys and save the results.",
     epilog=examples(
         "raftfast init && raftfast sweep sweep.toml",
-        "raftfast sweep cluster.toml -P cluster.nodes=3..9:2 -L network.loss=0,0.1 -o results.db",
+        "raftfast sweep cluster.toml -P cluster.nodes=3..9:2 -L network.loss=0,0.1",
         "raftfast sweep --scenario leader-crash -L network.latency_ms=1,10,50 \\\n"
         "    -P timeouts.election_ms.low=100ms..1s:100ms \\\n"
         "    -L timeouts.election_ms.ratio=1.5,2,4 -o results.db",
         "raftfast top results.db --per network.latency_ms",
         "raftfast sweep --preset paper --strategy 'low_ms + step*server + 5*u' \\\n"
-        "    -P timeouts.parameters.step=10..60:10 -L network.latency_ms=1,10,25 -o results.db",
+        "    -P timeouts.parameters.step=10..60:10 -L network.latency_ms=1,10,25",
         "raftfast sweep results.db",
     ),
 )

@@ -34,8 +34,8 @@ from .output import picture_options, show
     short_help="Recommend an election timeout for your cluster.",
     epilog=examples(
         "raftfast tune logs/*.log metrics/*.txt",
-        "raftfast tune --preset consul --stalls 1/day --stall-ms 200..5000",
-        "raftfast tune --preset consul -p raft_multiplier=1 --stalls 1/day --stall-ms 200..5000",
+        "raftfast tune consul --stalls 1/day --stall-ms 200..5000",
+        "raftfast tune consul -p raft_multiplier=1 --stalls 1/day --stall-ms 1..5s",
     ),
 )
 @click.argument("files", nargs=-1)

@@ -369,9 +369,9 @@ def _words(
     if hidden := _hidden(measured, simulated, rows[1:2] if p >= SIGNIFICANT else rows[:3]):
         return [hidden]
     if p >= SIGNIFICANT:
-        alike = f"the {measured.size} measured values show no difference from the simulation"
+        alike = f"the {measured.size} measured values do not differ clearly from the simulation"
         if low is not None and high is not None:
-            alike += f"; the medians are within {_ms(max(-low, high))} of each other"
+            alike += f"; the medians differ by at most {_ms(max(-low, high))}"
         return [alike]
     if low is None or high is None:
         few = f"{measured.size} measured and {simulated.size:,} simulated values"

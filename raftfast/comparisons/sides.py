@@ -181,7 +181,7 @@ class TwoSides:
         return all(np.array_equal(x.values, y.values, equal_nan=True) for x, y in times)
 
     def _difference(self, metric: str) -> Difference | None:
-        """Return the difference as `find` does, but never substitute the other kind of mean."""
+        """Like `find`, but never replace a mean by the restricted mean, or vice versa."""
         name, _, statistic = metric.partition(".")
         if name == "rate":
             return self._rate(statistic)

@@ -35,7 +35,9 @@ class Reading(NamedTuple):
     left_out: Mapping[str, list[str]] = {}
 
     def __str__(self) -> str:
-        text = ", ".join(counted(count, noun) for noun, count in self.used.items()) or "nothing"
+        # "Read 10 times" would be ambiguous.
+        used = {"time value" if noun == "time" else noun: n for noun, n in self.used.items()}
+        text = ", ".join(counted(count, noun) for noun, count in used.items()) or "nothing"
         text += f" from column {self.column}" if self.column else ""
         text += f", in {self.unit}" if self.unit else ""
         parts = [f"{self.file}: read {text}", *self.notes]

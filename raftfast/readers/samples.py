@@ -117,7 +117,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
     if table.file.counts != "item":
         table.left_out["table"] += [name for name in names if name != table.name]
     if table.name and table.name != column.name:
-        table.notes.insert(0, f"the table is {table.name}")
+        table.notes.insert(0, f"used the table named {table.name}")
     return table, column
 
 

@@ -67,8 +67,9 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
         min: The lowest value that the system accepts.
         above: A limit that the value must exceed.
         max: The highest value that the system accepts.
-        advised_min_ms: The shortest election timeout that `raftfast tune` recommends. The system
-            rejects a shorter timeout unless another, undeclared setting is changed too.
+        advised_min_ms: The shortest election timeout that `raftfast tune` recommends. The real
+            system accepts a shorter timeout only if you also change a setting that the preset does
+            not model.
         flag: The template for giving the value on the command line. In a template, {} stands for
             the value, and {2} for twice the value.
         environment: The template for giving the value in an environment variable.

@@ -49,7 +49,7 @@ class CatalogEntry(NamedTuple):
     def words(self) -> tuple[str, ...]:
         """The names by which `find` can look up the entry.
 
-        They are the key with or without its table, the value, and KEY=VALUE.
+        The names are the full key, the key without its table, the value, and KEY=VALUE.
         """
         keys = self.key, self.key.rpartition(".")[2]
         return (*keys, self.label, *(f"{key}={self.label}" for key in keys))

@@ -18,7 +18,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 import raftfast as package
-from raftfast import InputError, RunError, Scenario
+from raftfast import InputError, RunError, Scenario, cli
 from raftfast.cli import main, options
 from raftfast.cli.options import ScenarioSource
 
@@ -72,6 +72,13 @@ def test_help_lists_every_command() -> None:
         "trace", "live", "strategies", "presets", "info",
     ]  # fmt: skip
     assert all(len(line.split()) > 2 for line in listed)
+
+
+@pytest.mark.parametrize("width", [80, 120])
+def test_the_help_of_every_command_fits_the_terminal(width, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", str(width))
+    for name in cli.raftfast.list_commands(click.Context(cli.raftfast)):
+        assert max(map(len, raftfast(name, "--help").stdout.splitlines())) <= width, name
 
 
 def test_help_says_how_similar_scenarios_differ() -> None:

@@ -40,7 +40,10 @@ def compare(capsys: pytest.CaptureFixture[str], *words: str, code: int = 0) -> s
     """The stdout of the command; its stderr may only say what was read."""
     assert main(["compare", *words, "--progress", "none"]) == code
     out, err = capsys.readouterr()
-    assert re.sub(r"raftfast: \S+: read [\d,]+ (time|place)s\b.*\n", "", without_advice(err)) == ""
+    assert (
+        re.sub(r"raftfast: \S+: read [\d,]+ (time value|place)s\b.*\n", "", without_advice(err))
+        == ""
+    )
     return out
 
 

@@ -55,7 +55,7 @@ def two_sentences(measured, **options):
 
 def test_without_a_difference_the_largest_possible_one_is_named():
     said = two_sentences(lognormal(3, 100))
-    assert said.startswith("the 100 measured values show no difference from the simulation; ")
+    assert said.startswith("the 100 measured values do not differ clearly from the simulation; ")
 
 
 @pytest.mark.parametrize(

@@ -116,7 +116,7 @@ def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
     ]
     assert metrics.verdicts(rows) == [
         "elections are 10 % faster on average and 3 times as long at p99",
-        "there is no difference beyond 1 % in messages",
+        "any difference in messages is below 1 %",
         "the result is undecided for split votes",
     ]
 

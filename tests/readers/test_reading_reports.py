@@ -224,7 +224,7 @@ def test_every_command_says_once_what_it_read(tmp_path, arguments):
     for name in ("t.csv", "u.csv"):
         (tmp_path / name).write_text(rows("{i},{s}", "run,took", below=["Mean,0.26"]))
     (tmp_path / "s.toml").write_text('network.latency_ms = { samples = "t.csv", column = 2 }')
-    line = "t.csv: read 6 times from column took"
+    line = "t.csv: read 6 time values from column took"
     done = command(*arguments.split(), cwd=tmp_path)
     assert (done.returncode, done.stderr.count(f"raftfast: {line}")) == (0, 1), done.stderr
     done = command(*arguments.split(), "--format", "json", "-q", cwd=tmp_path)
@@ -246,4 +246,4 @@ def test_a_row_without_a_date_below_dated_rows_is_left_out(tmp_path):
     rows = "".join(f"2026-01-0{day},{1200 + 10 * day}\n" for day in (1, 2, 3))
     (tmp_path / "a.csv").write_text(f"date,failover_ms\n{rows}Odchylka,55\n")
     done = command("compare", str(tmp_path / "a.csv"), "default", "-n", "20")
-    assert "3 times from column failover_ms, in ms; left out 1 row (Odchylka)" in done.stderr
+    assert "3 time values from column failover_ms, in ms; left out 1 row (Odchylka)" in done.stderr

@@ -77,7 +77,8 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; dashed: extrapolated to longer stalls than in the logs"
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
-    figure = new_figure(title, facts + _LEAST_NOTE * (_LEAST in x))
+    lowest = min(*x, *(advice.counted_per_month or ()), 1.0)
+    figure = new_figure(title, facts + _LEAST_NOTE * (lowest <= _LEAST))
     axes = figure.subplots()
     plain_log_axis(axes)
     axes.plot(x[:known], y[:known], color=COLOURS[0])

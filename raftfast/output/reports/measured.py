@@ -138,12 +138,14 @@ class FilesReport(Report):
             return f"At least half of the elections in {' and in '.join(most)} found no leader."
         size, first = _slower(median.ratio), self.first.path
         words = f"{other.path} is {size} than {first}"
-        if median.verdict == "same":
+        if median.ratio == 1:
+            words = f"{other.path} and {first} are estimated to be equally fast"
+        elif median.verdict == "same":
             words = f"{other.path} is as fast as {first}: {size}"
         undecided = "The result is undecided: " * (median.verdict == "undecided")
         tail = ""
         if p99 is not None and p99.ratio is not None:
-            tail = f" At p99, it is {_slower(p99.ratio)}."
+            tail = f" At p99, it is {'equally fast' if p99.ratio == 1 else _slower(p99.ratio)}."
         return f"{undecided}{words}{_range(median)}.{tail}"
 
     def _advice(self, other: Measured) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Iterable, Sequence
 
 from ..._util.wording import decimals, joined, numbers
@@ -132,11 +133,18 @@ def verdicts(rows: Sequence[Comparison]) -> list[str]:
     # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
     if same := [x for x, row in main.items() if row.verdict == "same" and x != "rate.availability"]:
         words = max((main[metric].words for metric in same), key=len)
-        clauses.append(f"there is {words} in {listed(same, 'or')}")
+        names, band = _in_prose(listed(same, "or")), words.partition(" beyond ")[2]
+        small = f"any difference in {names} is below {band}"
+        clauses.append(small if band else f"there is no difference in {names}")
     if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:
-        clauses.append(f"the result is undecided for {listed(open_)}")
+        clauses.append(f"the result is undecided for {_in_prose(listed(open_))}")
     # Metrics that are shown only on request have no clause, so they are named directly.
     return clauses or [f"the verdict on {row.metric} is {_words(row)!r}" for row in rows]
+
+
+def _in_prose(names: str) -> str:
+    """Turn a label such as "election time (mean)" into "the mean election time"."""
+    return re.sub(r"(\w+ time) \(([\w. ]+)\)", r"the \2 \1", names)
 
 
 def _words(row: Comparison) -> str:

@@ -126,9 +126,9 @@ def _notes(ranking: Ranking) -> list[str]:
             "their intervals overlap. Use -n to see them, or add trials to tell them apart."
         )
     if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
+        which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
-            f"{'A' if ranking.per else 'The'} best point has {joined(edges)} that was tried, so a "
-            "wider sweep may find a better point."
+            f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     if ranking.frontier:
         notes.append(

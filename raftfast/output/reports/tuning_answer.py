@@ -37,7 +37,7 @@ def named(advice: Recommendation, option: Option) -> str:
     name = advice.varied[-1]
     value = option.settings[name]
     if advice.cluster.place == "openshift" and option.settings in PROFILES.values():
-        return f"the profile {profile_of(option.settings)} ({value} ms)"
+        return f"the {profile_of(option.settings)} profile ({value} ms)"
     if name == ELECTION:
         return f"{option.timeout_ms:g} ms"
     # Values near the timeout are in ms (ticks cause the gap). Others are factors or tick counts.
@@ -281,9 +281,9 @@ def _incident(advice: Recommendation) -> str:
         lengths = time_range(lengths_ms[0], lengths_ms[-1])
         happened = f"{counted(len(lengths_ms), 'stall')} of {lengths} and {happened}"
     return (
-        f"{_keep(advice)} for now. These {recorded(advice)} show {happened}, but one incident does "
-        f"not show how often that happens. Run this again with at least {VOUCHING_DAYS:g} days of "
-        f"{_source(advice)}."
+        f"{_keep(advice)} for now. These {recorded(advice)} show {happened}. Such a short "
+        "period is a single incident, from which no rate can be estimated. Run this again with at "
+        f"least {VOUCHING_DAYS:g} days of {_source(advice)}."
     )
 
 

@@ -425,7 +425,7 @@ class _Cluster:
         self.schedule(now + self.absence_ns, partial(self.restart, server, server.starts))
 
     def restart(self, server: _Server, starts: int, now: int) -> None:
-        """Restart a crashed server unless it has been restarted since."""
+        """Restart a crashed server, unless it has already been restarted since that crash."""
         if server.raft is None and server.starts == starts:
             self.boot(server, now)
             self.log(server, f"restarts as a follower in term {server.persisted[0]}")

@@ -183,8 +183,8 @@ class RunReport(Report):
         if self.is_steady and outage["max"]:
             usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
             texts.append(
-                f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has a "
-                f"median of {usual} and a maximum of {most}."
+                f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has "
+                f"a median of {usual} and a maximum of {most}."
             )
         scenario = self.result.scenario
         events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import importlib
+import os
 from pathlib import Path
 
 _FOLDER = Path(__file__).parent
@@ -11,10 +12,14 @@ _FOLDER = Path(__file__).parent
 
 def digest() -> str:
     """Return a hash of the source files that the build compiles."""
-    files = sorted(
-        [*(_FOLDER.parent / "core").rglob("*.py"), *_FOLDER.glob("*.pxd"), *_FOLDER.glob("*.h")]
-    )
-    return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
+    digest = hashlib.blake2b()
+    # Every start in a clone does this, and `os` is several times as fast as `Path.rglob`.
+    for top, suffixes in ((_FOLDER.parent / "core", ".py"), (_FOLDER, (".pxd", ".h"))):
+        for folder, _, names in sorted(os.walk(top)):
+            for name in sorted(name for name in names if name.endswith(suffixes)):
+                with open(os.path.join(folder, name), "rb") as file:
+                    digest.update(file.read())
+    return digest.hexdigest()
 
 
 def check() -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import platform
 import re
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +40,8 @@ def command() -> None:
 
 
 def _facts() -> dict[str, Any]:
+    from importlib import metadata
+
     from .. import engine
 
     backend = engine.name()

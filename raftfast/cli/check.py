@@ -73,7 +73,7 @@ _SHOWN = 3
 @click.option("--junit", metavar="FILE", help="Write JUnit XML, one test case per threshold.")
 @click.option(
     "-v", "--verbose", is_flag=True,
-    help="Also list the metrics that changed but have no threshold.",
+    help="Also show the throughput, and the changed metrics that have no threshold.",
 )  # fmt: skip
 @picture_options
 @run_options

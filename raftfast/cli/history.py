@@ -41,7 +41,8 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     """Show how each metric with a threshold changed over time, and where step changes occurred.
 
     If you give one baseline (by default baseline.json), all its versions are read from git. If you
-    give several baselines or files of measured elections, they are taken in that order.
+    give several baselines or files of measured elections, they are read in the order in which
+    you list them.
 
     A step change is a lasting shift that is too large to be sampling error or noise between
     runs.

@@ -162,7 +162,9 @@ def top(
     "--point", type=whole(0, 2**31), metavar="K",
     help="Instead of the points, write the trials of point K to the file that --samples names.",
 )  # fmt: skip
-@click.option("--samples", metavar="FILE", help="A .csv, .npz or .parquet file for --point.")
+@click.option(
+    "--samples", metavar="FILE", help="The .csv, .npz or .parquet file to which --point writes."
+)
 def export(
     results: str,
     form: str | None,

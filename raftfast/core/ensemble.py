@@ -294,7 +294,8 @@ class Ensemble:
                 )
 
     def last_broadcast(self, leader: int) -> int:
-        """Return when `leader` sent its last append request before the trial (ns, at most 0)."""
+        """Return the time at which `leader` sent its last append request before the trial (ns, at
+        most 0)."""
         if self.uses_dynatune:
             return self.warm_up_dynatune(leader)
         at = -self.rng.below(random_key(DRAW_CRASH, 0), 0, self.timeouts.heartbeat_ns)
@@ -832,7 +833,8 @@ class Ensemble:
             self.on_leader_contact(server, term)
 
     def timer_start(self, timer_events: int, now: int, written_at: int) -> int:
-        """Return when a server starts its timer, given a write from `now` to `written_at` (ns).
+        """Return the time at which a server starts its timer, given a write from `now` to
+        `written_at` (ns).
 
         A server that is blocked by the write starts its timer after the write (hashicorp/raft). In
         some systems, a candidate starts its timer before the write (LogCabin, `startNewElection`).

@@ -1,7 +1,8 @@
 """Loads strategies that are written in Python or C, and identifies the version of their code.
 
-Code is loaded only for command-line options and Python arguments. A scenario stores only the
-`reference` of its code, so opening a scenario, a results file or a baseline never runs any code.
+Code is loaded only if a command-line option names it, or if it is passed as a Python argument. A
+scenario stores only the `reference` of its code, so opening a scenario, a results file or a
+baseline never runs any code.
 """
 
 from __future__ import annotations

@@ -197,8 +197,8 @@ class Recommendation(Displayed):
     def counted_per_month(self) -> tuple[float, float] | None:
         """The 95 % confidence interval for needless elections per month with the best option.
 
-        The interval counts only the stalls in the logs, without extrapolating to longer stalls. It
-        is None if there are no logs.
+        This confidence interval is based only on the stalls in the logs, and does not extrapolate
+        to longer stalls. It is None if there are no logs.
         """
         if self.cluster.logs is None:
             return None

@@ -221,8 +221,8 @@ def test_throughput_is_advice_unless_a_threshold_says_otherwise(here: Folder) ->
     speed.update(dict.fromkeys(("value", "low", "high"), 1e6 * speed["value"]))
     here.write(json.dumps(document), "b.json")
     done = here.check("--against", "b.json")
-    assert (done.code, done.err) == (0, "")
-    assert "advice     throughput" in done.out
+    assert (done.code, done.err) == (0, "") and "throughput" not in done.out
+    assert "advice     throughput" in here.check("--against", "b.json", "--verbose").out
     here.write(LAN + '[scenario.thresholds]\nthroughput = ">= -50%"\n')
     done = here.check("--against", "b.json")
     assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: throughput\n")

@@ -158,7 +158,7 @@ def test_markdown(here, capsys):
     assert all(line.count(" | ") == 6 for line in lines[head : head + 4])
     assert lines[-1] == "    raftfast compare before.toml after.toml -n 300 -s 5"
     more = compare(capsys, "paper", "etcd-3.5", "consul", "-n", "300", "--format", "md")
-    assert more.startswith("**paper is best in election time (mean")
+    assert more.startswith("**paper has the shortest election time (mean")
     assert "|  | `election_ms.mean` | `election_ms.p99` |" in more
     labels = compare(capsys, "-L", "cluster.nodes=3,5", "-n", "300")
     assert labels.startswith("2 variants of cluster.nodes: cold start, election timeout ")
@@ -309,7 +309,7 @@ def test_two_files_of_measured_elections(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
     assert re.search(r"after.csv is \d+ % slower than before.csv \(95 % interval: \d+ to", words)
-    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. These are enough elections", words)
+    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. The files contain enough", words)
     assert "█" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     assert compare(capsys, "--measured", *two_files).partition("To repeat")[0] in out

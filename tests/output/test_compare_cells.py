@@ -100,7 +100,7 @@ def test_the_highest_availability_is_best():
 
 
 def test_the_best_scenario_of_each_metric():
-    assert sides(row()).best_sentence() == "b is best in election time (mean)."
+    assert sides(row()).best_sentence() == "b has the shortest election time (mean)."
     close = row(), row(value=91.0, ci95=(-11.0, -7.0))
     assert sides(*close).best_sentence() == ""
 

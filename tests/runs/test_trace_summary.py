@@ -63,26 +63,23 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
     ),
     "longer logs": (
         [FIRST, {"cluster": {"log": [0, 5, 5]}}],
-        [
-            "term 1   no majority: S0 gets 1 (S0) of the 2 votes needed; "
-            "S1 and S2 refused it (longer log)"
-        ],
+        ["term 1   no majority: S0 gets 1 (S0); 2 needed; S1 and S2 refused it (longer log)"],
     ),
     "down": (
         [FIRST, {"cluster": {"down": [1, 2]}}],
-        ["term 1   no majority: S0 gets 1 (S0) of the 2 votes needed; S1 and S2 down"],
+        ["term 1   no majority: S0 gets 1 (S0); 2 needed; S1 and S2 down"],
     ),
     "lost": (
         [FIRST, LOST],
         [
-            "term 1   no majority: S0 gets 1 (S0) of the 2 votes needed; its requests to S1 lost; "
+            "term 1   no majority: S0 gets 1 (S0); 2 needed; its requests to S1 lost; "
             "answers of S2 to it lost"
         ],
     ),
     "late": (
         [FIRST, SLOW],
         [
-            "term 1   no majority: S0 gets 1 (S0) of the 2 votes needed; "
+            "term 1   no majority: S0 gets 1 (S0); 2 needed; "
             "the trial ended before S1 and S2 answered",
         ],
     ),
@@ -91,17 +88,11 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
             FIRST,
             {"timeouts": {"server": [{"id": i, "election_ms": 100} for i in range(3)]}},
         ],
-        [
-            "term 1   split vote: S0 gets 1 (S0), S1 gets 1 (S1), S2 gets 1 (S2) "
-            "of the 2 votes needed"
-        ],
+        ["term 1   split vote: S0 gets 1 (S0), S1 gets 1 (S1), S2 gets 1 (S2); 2 needed"],
     ),
     "waiting for all": (
         [FIRST, {"cluster": {"down": [2]}, "protocol": {"wait_for": "all"}}],
-        [
-            "term 1   S0 waited for further answers: S0 gets 2 (S0 S1) "
-            "of the 2 votes needed; S2 down"
-        ],
+        ["term 1   S0 waited for further answers: S0 gets 2 (S0 S1); 2 needed; S2 down"],
     ),
     "just started": (
         [FIRST, {"protocol": {"pre_vote": "on"}}],
@@ -132,7 +123,7 @@ def test_the_summary_names_voters_that_protect_their_leader(refusals, says):
     assert found == [
         "S1 leads term 1",
         "link S1 -> S2 blocked",
-        f"term 2   no majority: S2 gets 1 (S2) of the 2 votes needed; {says}",
+        f"term 2   no majority: S2 gets 1 (S2); 2 needed; {says}",
     ]
 
 

@@ -146,6 +146,12 @@ def test_both_give_the_same_distributions(
     _compare(results[name], tables, trials)
 
 
+def test_a_slower_engine_would_disagree() -> None:
+    slower = {"timeouts": {"election_ms": [165, 330]}}
+    found = _disagreements(simulated({}, 1000), _samples(slower, 4000))
+    assert sum(line.startswith("election_ms") for line in found) == 2  # The mean and the distance.
+
+
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])
 def test_both_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"

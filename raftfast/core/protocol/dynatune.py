@@ -259,7 +259,8 @@ class Dynatune:
         return to_int((self.requested_interval[pair] or self.heartbeat_ns) * rate)
 
     def send_due(self, server: int, rate: float, now: int) -> int:
-        """Mark the followers due a heartbeat at `now`. Return when the next heartbeat is due."""
+        """Mark the followers due a heartbeat at `now`. Return the time at which the next heartbeat
+        is due."""
         for i in range(self.nodes):
             pair = server * self.nodes + i
             self.is_due[pair] = 0
@@ -273,7 +274,8 @@ class Dynatune:
         return self.next_due(server)
 
     def next_due(self, server: int) -> int:
-        """Return when a leader's next heartbeat is due, or NEVER if it has no followers."""
+        """Return the time at which a leader's next heartbeat is due, or NEVER if it has no
+        followers."""
         earliest = NEVER
         for i in range(self.nodes):
             if i != server and self.due[server * self.nodes + i] < earliest:
@@ -281,14 +283,15 @@ class Dynatune:
         return earliest
 
     def schedule(self, server: int, rate: float) -> int:
-        """Schedule the heartbeats after `set_history`, and return when the next one is due."""
+        """Schedule the heartbeats after `set_history`, and return the time at which the next one is
+        due."""
         for i in range(self.nodes):
             pair = server * self.nodes + i
             self.due[pair] = self.sent_at[pair] + self.interval_by_clock(pair, rate)
         return self.next_due(server)
 
     def on_response(self, server: int, follower: int, rate: float, now: int) -> int:
-        """Record a follower's response, and return when the next heartbeat is due.
+        """Record a follower's response, and return the time at which the next heartbeat is due.
 
         The leader measures the round trip and adopts the interval that the follower requests.
         """

@@ -166,7 +166,8 @@ class Timeouts:
             self.clock.start(broadcast_ns)
 
     def start(self, server: int, now: int, boots: int) -> int:
-        """Start a follower's timer at `now`, which may be negative, and return when it is due.
+        """Start a follower's timer at `now`, which may be negative, and return the time at which it
+        is due.
 
         `boots` is 1 if the server boots, and 0 if it has been running for a long time.
         """
@@ -183,7 +184,8 @@ class Timeouts:
         return at
 
     def start_special(self, server: int, now: int, boots: int) -> int:
-        """Return when the server's first timer is due. This is used if `fast_start` is 0.
+        """Return the time at which the server's first timer is due. This is used if `fast_start` is
+        0.
 
         On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
         the next heartbeat. If it would expire before the trial starts, the timer is postponed to
@@ -360,7 +362,8 @@ class Timeouts:
             self.detector.on_heartbeat(server, now)
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
-        """Return when a leader's next heartbeats are due, given that it sends some at `now`.
+        """Return the time at which a leader's next heartbeats are due, given that it sends some at
+        `now`.
 
         `expired` is above 0 if the leader's timer expired at `now`.
         """
@@ -685,7 +688,8 @@ class Timeouts:
         return first
 
     def deadline(self, server: int) -> int:
-        """Return when the timer of `server` expires (ns), or NEVER. Draw any pending timeout."""
+        """Return the time at which the timer of `server` expires (ns), or NEVER. Draw any pending
+        timeout."""
         if self.draw_pending[server]:
             self.due[server] = self.started_at[server] + self.draw(server)
             self.first = NONE

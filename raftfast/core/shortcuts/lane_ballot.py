@@ -80,7 +80,8 @@ class LaneBallot:
 
     @inline
     def first_accepted(self, rivals: int, slot: int) -> Ints:
-        """Return when the first accepted request (`is_accepted`) arrives at `slot`, or LATE."""
+        """Return the time at which the first accepted request (`is_accepted`) arrives at `slot`, or
+        LATE."""
         first = every(LATE)
         for rival in range(rivals):
             asked_at = self.asked_at[self.cell(rival, slot)]
@@ -136,5 +137,5 @@ class LaneBallot:
 
     @inline
     def quorum_at(self) -> Ints:
-        """Return when the rival has a quorum of votes, or LATE."""
+        """Return the time at which the rival has a quorum of votes, or LATE."""
         return self.earliest[self.needed - 1]

@@ -228,7 +228,8 @@ class LaneElection:
 
     @inline
     def enter_as_rival(self, rival: int, asked_at: Ints) -> Ints:
-        """Return when a rival enters the term. The first request reaches it at `asked_at`."""
+        """Return the time at which a rival enters the term. The first request reaches it at
+        `asked_at`."""
         campaign_at = self.campaign_at[rival]
         is_candidate = self.votes.sent_at[rival] < LATE
         # The request that made a rival give up may itself have been cancelled.
@@ -370,7 +371,8 @@ class LaneElection:
 
     @inline
     def vote_answered_at(self, slot: int) -> Ints:
-        """Return when the first rival receives a server's response to its vote request."""
+        """Return the time at which the first rival receives a server's response to its vote
+        request."""
         asked_at = self.votes.asked_at[slot]
         replied_at = pick(self.votes_for(0, slot), self.written_at[slot], asked_at)
         return pick(
@@ -379,7 +381,8 @@ class LaneElection:
 
     @inline
     def reply_time(self, slot: int, asked_at: Ints, responds: Mask, is_early: Mask) -> Ints:
-        """Return when a server sends its response to a request that arrives at `asked_at`.
+        """Return the time at which a server sends its response to a request that arrives at
+        `asked_at`.
 
         `is_early` is true in the lanes in which the request arrives before the server's write.
         """
@@ -391,7 +394,8 @@ class LaneElection:
 
     @inline
     def count_response(self, asked_at: Ints, replied_at: Ints, way_back: Ints) -> Ints:
-        """Count the arrival of a request and its response. Return when the response arrives."""
+        """Count the arrival of a request and its response. Return the time at which the response
+        arrives."""
         is_sent = self.happens(replied_at)
         # A response that waits for a write is one more event.
         self.events += ones(self.happens(asked_at)) + ones(is_sent & (replied_at > asked_at))

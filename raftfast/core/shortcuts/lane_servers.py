@@ -164,7 +164,8 @@ class LaneServers:
 
     @inline
     def due_after_pre_campaign(self) -> Ints:
-        """Return when the timer in slot 0 is next due after its server starts a pre-campaign."""
+        """Return the time at which the timer in slot 0 is next due after its server starts a
+        pre-campaign."""
         if not self.pre_vote_redraws:
             return self.due[0] + self.timeout_ns[0]
         keys = server_keys(DRAW_CANDIDACY, self.id[0])
@@ -184,7 +185,8 @@ class LaneServers:
 
     @inline
     def refuses_until(self, slot: int, kind: int) -> Ints:
-        """Return when a server stops refusing this kind of request to protect the old leader.
+        """Return the time at which a server stops refusing this kind of request to protect the old
+        leader.
 
         A server forgets the old leader when its own timer expires.
         """

@@ -35,7 +35,7 @@ class LostHeartbeats:
         self.misses = integers(nodes)  # the number of consecutive lost heartbeats or responses
 
     def find_links(self, leader: int) -> None:
-        """Collect the lossy links of `leader`, and start counting from its next heartbeat."""
+        """Collect the lossy links of `leader`, and count its heartbeats from the next one on."""
         self.size = 0
         self.first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         self.add_links(leader, 1)

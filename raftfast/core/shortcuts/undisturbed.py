@@ -152,7 +152,8 @@ class Undisturbed:
         )
 
     def ask(self, kind: int, server: int, at: int) -> int:
-        """Request votes or pre-votes at `at`; return when `server` has a quorum, or NEVER.
+        """Request votes or pre-votes at `at`; return the time at which `server` has a quorum, or
+        NEVER.
 
         Returns -1 if another server has a higher term.
         """

@@ -97,7 +97,8 @@ class Clock:
         return self.last_pass() + self.current_sleep()
 
     def last_pass(self) -> int:
-        """Return when the polling loop last ran before a trial that starts with a leader."""
+        """Return the time at which the polling loop last ran before a trial that starts with a
+        leader."""
         return -1 - self.rng.below(random_key(DRAW_POLL_PHASE, 0), 0, self.current_sleep())
 
     def current_sleep(self) -> int:
@@ -141,7 +142,8 @@ class Clock:
         self.stalled_until[server] = end
 
     def after_stall(self, server: int, at: int, since: int) -> int:
-        """Return when a timeout expires, taking the last stall of `server` into account.
+        """Return the time at which a timeout expires, taking the last stall of `server` into
+        account.
 
         The timeout began at `since`, and would have expired at `at` without the stall.
         """
@@ -174,14 +176,14 @@ class Clock:
         return self.rng.below(key, 1, self.interval(key, 0, low, high))
 
     def expiry_seen_at(self, server: int, timeout: int, expired: int, now: int) -> int:
-        """Return when `server` notices the end of a timeout that starts at `now`.
+        """Return the time at which `server` notices the end of a timeout that starts at `now`.
 
         The arguments are the same as for `expires_at`.
         """
         return self.next_poll(server, self.expires_at(server, timeout, expired, now), now)
 
     def expires_at(self, server: int, timeout: int, expired: int, now: int) -> int:
-        """Return when a timeout that starts at `now` expires, in ns.
+        """Return the time at which a timeout that starts at `now` expires, in ns.
 
         A timeout of k ticks expires at the k-th tick. A tick at `now` counts as the first tick,
         because a message that arrives together with a tick is handled before the tick. The tick at
@@ -221,7 +223,8 @@ class Clock:
         return 1 if duration == 0 and wait_ns > 0 else duration
 
     def next_heartbeat(self, server: int, wait_ns: int, expired: int, now: int) -> int:
-        """Return when a leader sends its next heartbeat: `wait_ns` after `now` on its own clock.
+        """Return the time at which a leader sends its next heartbeat: `wait_ns` after `now` on its
+        own clock.
 
         If the clock counts ticks, `wait_ns` must be a multiple of `tick_ns`, and `expired` has the
         same meaning as in `expires_at`.

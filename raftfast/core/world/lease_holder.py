@@ -109,7 +109,8 @@ class LeaseHolder:
         return self.until > self.renewal_at + self.deadline_ns
 
     def held_at(self) -> int:
-        """Return when the outage is over and the lease has a holder, if nothing else happens."""
+        """Return the time at which the outage is over and the lease has a holder, if nothing else
+        happens."""
         if not self.is_lost():
             return self.until
         free_at = self.renewal_at - self.renew_ns + self.expires_ns
@@ -126,7 +127,8 @@ class LeaseHolder:
         return max(free_at, self.until) + self.next_look(0)
 
     def taken_at(self) -> int:
-        """Return when the first contender sees that the lost lease has expired, and takes it."""
+        """Return the time at which the first contender sees that the lost lease has expired, and
+        takes it."""
         readable_at = min(self.first_until, self.until)
         gives_up_at = self.renewal_at + self.deadline_ns
         # The former holder restarts, and does not remember when the lease was last renewed.

@@ -101,7 +101,7 @@ class CheckReport(Report):
                 lines += textwrap.wrap(
                     words, WIDTH, initial_indent=start, subsequent_indent=" " * len(start)
                 )
-            for advice in checked.advice if checked else ():
+            for advice in checked.advice if checked and self.is_verbose else ():
                 lines += map(Aside, _result_lines(advice))
             yield [Strong(heading), Lines(lines, indent=0)]
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import counted, joined, plural, time
 from ...comparisons.api import MAX_TRIALS
+from ...comparisons.metrics import is_rate
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averages, text_of
 from ...scenarios.range_parts import short_name
@@ -241,7 +242,7 @@ class ComparisonReport(Report):
         head = f"{count} {plural('trial', max(many))} each"
         if compared.paired:
             seed = compared.sides[0].seed
-            return f"{head}, paired: all use the same random numbers (seed {seed})"
+            return f"{head}, paired by using the same random numbers (seed {seed})"
         if compared.by is None:
             return f"{head}, unpaired: the seeds differ"
         if any(pair.paired for pair in compared.pairs):
@@ -256,7 +257,10 @@ class ComparisonReport(Report):
         compared = self.compared
         tests = compared.tests
         band = f"{100 * compared.band:g} %"
-        parts = [f'"Same" means that the whole interval is within {band} of the reference.']
+        shown = [row for pair in compared.pairs for row in compared.shown_rows(pair)]
+        parts = []
+        if compared.by is not None or any(row.verdict == "same" for row in shown):
+            parts.append(f'"Same" means that the whole interval is within {band} of the reference.')
         if compared.correction == "none":
             parts.append("The p-values are not corrected for the number of metrics.")
         elif not tests:
@@ -266,14 +270,15 @@ class ComparisonReport(Report):
             parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
             if len(self.groups) > 1:
                 parts.append("Those of the averages are corrected separately.")
-        parts.append("Rates are in per cent.")
+        if any(is_rate(row.metric) for row in shown):
+            parts.append("Rates are in per cent.")
         every = {row.metric for pair in compared.pairs for row in pair.rows}
-        seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
+        seen = {row.metric for row in shown}
         if compared.only_shown:
             parts.append("Only the main metrics were compared; for all, add --metrics all.")
         elif len(seen) < len(every):
             parts.append(f"To see {counted(len(every - seen), 'more metric')}, add --metrics all.")
-        notes = [" ".join(parts)]
+        notes = [" ".join(parts)] if parts else []
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
         notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)

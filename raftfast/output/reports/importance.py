@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -148,8 +147,13 @@ def _change(by: str, effect: Effect, largest: bool) -> str:
         )
     shorter, longer = map(_values, [relative.best, relative.worst][:: -1 if largest else 1])
     text = f"Changing it from {shorter} to {longer} makes that time {_longer(relative.ratio)}"
-    most = "" if relative.most is None else f", and {_longer(relative.most)} in the worst case"
-    return f"{text} on average{most}."
+    if relative.most is None:
+        return f"{text} on average."
+    return f"{text} on average. With some other settings, the effect is {_factor(relative.most)}."
+
+
+def _factor(ratio: float) -> str:
+    return f"a factor of {number(ratio, 2)}" if ratio >= _DOUBLE else _ratio(ratio)
 
 
 def _longer(ratio: float) -> str:
@@ -186,11 +190,8 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
 
 def _interaction(ranking: Importance, interaction: Interaction) -> str:
     """Return a sentence on how the effect of one key depends on another key."""
-    size = _ratio if _is_relative(ranking) else partial(_number, ranking.by)
-    least, most = (
-        re.sub("(.*) times", r"a factor of \1", size(x))
-        for x in (interaction.least, interaction.most)
-    )
+    size = _factor if _is_relative(ranking) else partial(_number, ranking.by)
+    least, most = size(interaction.least), size(interaction.most)
     what, other = _names(interaction.best), _names(interaction.at_most)
     return (
         f"The effect of {what} depends on {other}. The effect is {most} when {other} is "

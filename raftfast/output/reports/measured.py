@@ -153,7 +153,7 @@ class FilesReport(Report):
         median, p99 = self.main_row(other), other.row("p99")
         texts = ["There are too few elections to tell."]
         if median is not None and median.verdict != "undecided":
-            texts = ["These are enough elections to be sure of the verdict."]
+            texts = ["The files contain enough elections for a reliable verdict."]
         elif median is not None and median.more_trials is not None:
             more = median.words.removeprefix("undecided: about ")
             texts = [f"About {more.replace('trials', 'elections in each file')}."]

@@ -238,12 +238,9 @@ class SideTable:
         best."""
         if not self.best:
             return ""
-        parts = [f"{name} is best in {listed(metrics)}." for name, metrics in self.best.items()]
-        parts += (
-            [f"No scenario is clearly best in {listed(self.unclear, 'or')}."]
-            if self.unclear
-            else []
-        )
+        parts = [f"{name} has {_superlatives(metrics)}." for name, metrics in self.best.items()]
+        if self.unclear:
+            parts.append(f"There is no clear winner for {_in_prose(listed(self.unclear))}.")
         return " ".join(parts)
 
     def items(self, width: int | None) -> list[Item]:
@@ -257,6 +254,20 @@ class SideTable:
             maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
             items.append(Aside(f"{BEST} best{maybe}"))
         return items
+
+
+def _superlatives(metrics: Sequence[str]) -> str:
+    """Return a phrase such as "the shortest election time (mean, p99) and the fewest messages"."""
+    by_column: dict[str, list[str]] = {}
+    for metric in metrics:
+        column = metric if is_rate(metric) else metric.partition(".")[0]
+        by_column.setdefault(column, []).append(metric)
+    phrases = []
+    for column, group in by_column.items():
+        most = "shortest" if column.endswith("_ms") else "fewest"
+        most = "highest" if column == "rate.availability" else most
+        phrases.append(f"the {most} {listed(group)}")
+    return joined(phrases)
 
 
 def _twin(metric: str) -> str:

@@ -235,6 +235,8 @@ class RunReport(Report):
             entry = self.metrics[name]
             if not entry["count"] or not entry["max"] or entry in seen:
                 continue
+            if name == "detect_ms" and self.is_steady:  # No failure begins at time 0.
+                continue
             seen.append(entry)
             intervals = [entry["ci95"].get(key) for key in _STATISTICS]
             ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
@@ -275,7 +277,7 @@ class RunReport(Report):
         ]
         labels = dict(_COUNTS)
         if self.has_pre_votes:
-            labels["needless_campaigns"] = "needless, with pre-votes"
+            labels["needless_campaigns"] = "needless campaigns or pre-votes"
         for name, label in labels.items():
             entry = self.metrics[name]
             dull = not entry["max"] or (name == "leader_changes" and entry["max"] == 1)

@@ -52,10 +52,12 @@ def diagnosis(finding: Finding) -> Diagnosis:
             "Check its disk and its processor load, and move the leadership to another member.",
         )
     if finding.kind == "member loses leader":
+        days = facts["days"]
+        period = counted(round(days), "day") if days >= 2 else duration(DAY_S * days)
         others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
         return Diagnosis(
-            f"Only {names} keeps losing contact with the leader. It did so about {count} times in "
-            f"{duration(DAY_S * facts['days'])}, and the other members did so {others}.",
+            f"Only {names} keeps losing contact with the leader. That happened about {count} "
+            f"times in {period}, but {others} to the other members.",
             "Check its network, its disk and its processor load.",
         )
     share = f"{count} of the {facts['total']:.0f}" if count < facts["total"] else f"All {count}"

@@ -96,7 +96,7 @@ class Term:
             yield from (f"S{other.server} gets {_votes(other)}" for other in others)
             return
         votes = ", ".join(f"S{other.server} gets {_votes(other)}" for other in others)
-        yield f"{self.failure}: {votes} of the {counted(self.needed, 'vote')} needed"
+        yield f"{self.failure}: {votes}; {self.needed} needed"
         yield from missing_votes(others, self.is_split)
 
     def _failed_pre_campaigns(self) -> Iterator[str]:

@@ -159,7 +159,8 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
 
 
 def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> float:
-    """Return when a fault or a slow write silenced a leader, or `noticed_ms` if nothing did."""
+    """Return the time at which a fault or a slow write silenced a leader, or `noticed_ms` if
+    nothing did."""
     longest_ms = max((timer.expires_ms - timer.at_ms for timer in transcript.timers), default=0.0)
     # Look back three timeouts, because check-quorum may need an extra timeout to depose the leader.
     # Older faults are not the cause.

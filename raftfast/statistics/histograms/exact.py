@@ -72,7 +72,7 @@ class ExactSummary:
 
         `summary.summarise` describes the entry of each metric. The columns in FINAL do not count as
         censored if they have a value. For fixed-duration trials, FINAL_IF_LASTING is used instead.
-        Rates refer to all trials.
+        Rates are computed over all trials, including censored trials.
 
         Args:
             limit_ms: The time at which trials were censored.

@@ -211,7 +211,7 @@ def test_equal_scenarios_need_no_correction(here, capsys):
     words = ["before.toml", "again.toml"]
     assert document(capsys, *words)["tests"] == 0
     said = " ".join(compare(capsys, *words).split())
-    assert "All p-values are 1, because no trials differ. Rates are" in said
+    assert "All p-values are 1, because no trials differ." in said
 
 
 def test_until_decided_adds_trials(here, capsys):

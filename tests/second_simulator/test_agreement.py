@@ -149,7 +149,8 @@ def test_both_give_the_same_distributions(
 def test_a_slower_engine_would_disagree() -> None:
     slower = {"timeouts": {"election_ms": [165, 330]}}
     found = _disagreements(simulated({}, 1000), _samples(slower, 4000))
-    assert sum(line.startswith("election_ms") for line in found) == 2  # The mean and the distance.
+    text = "\n".join(line for line in found if line.startswith("election_ms"))
+    assert "standard errors" in text and "more or fewer within" in text
 
 
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])

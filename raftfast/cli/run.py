@@ -145,8 +145,9 @@ def equal_timeouts(timeouts: Timeouts) -> str | None:
         return None
     return (
         f"timeouts.election_ms = {low_ms:g} is the same for every server, which splits votes; "
-        f"etcd's --election-timeout {low_ms:g} means [{low_ms:g}, {2 * low_ms:g}]. Only "
-        "small delays break such a tie, so real elections can take far longer than simulated ones"
+        f"etcd's --election-timeout {low_ms:g} means [{low_ms:g}, {2 * low_ms:g}]. Nothing "
+        "but timing jitter breaks such a tie, and real servers with less jitter than the simulated "
+        "ones can take far longer"
     )
 
 

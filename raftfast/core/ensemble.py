@@ -337,8 +337,8 @@ class Ensemble:
     def warm_up_dynatune(self, leader: int) -> int:
         """Tune the followers from the heartbeats that `leader` sent before the trial.
 
-        Each follower has measured enough heartbeats to fill its list. The last heartbeat to a
-        follower was sent at a random time within that follower's heartbeat interval before t = 0.
+        Each follower has measured enough heartbeats to fill its list. Its last heartbeat was sent
+        at a random time between -h and 0, where h is that follower's heartbeat interval.
         If `synchronised` is set, the last heartbeats to all followers were sent together, within
         the shortest interval. These heartbeats have the network's loss and latency, but are never
         duplicated.

@@ -39,9 +39,9 @@ _STEPS = 8
 _SURVIVED_MAX_MS = 100_000
 _KUBERNETES_LOST_PER_MONTH = 1 / 12
 _KUBERNETES_MARGIN = 1.2
-"""The factor that allows for random variation when lost Kubernetes leases are compared. Unless the
-user sets a limit, lease losses with a longer timeout may reach this multiple of the current losses,
-plus one per year."""
+"""The margin for random variation in lost Kubernetes leases. Unless the user sets a limit, a longer
+election timeout is accepted if it loses at most this factor more leases than the current timeout,
+plus one lease a year."""
 
 
 @dataclass(frozen=True)

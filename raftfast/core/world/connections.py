@@ -20,9 +20,9 @@ class Connections:
     retransmitted until a message gets through.
 
     If clients write (`has_entries`), log entries use a separate connection, on which only one entry
-    is in flight at a time. The first attempt on that connection is always a probe, so the attempts
-    there come earlier. These attempts therefore determine when the receiver hears from the sender
-    again (etcd, rafthttp and tracker/inflights.go).
+    is in flight at a time. After a loss, that connection always sends a tail loss probe first, so
+    it retransmits sooner than the connection for heartbeats. It therefore determines when the
+    receiver hears from the sender again (etcd, rafthttp and tracker/inflights.go).
     """
 
     def __init__(self, links: int, has_entries: int) -> None:

@@ -164,11 +164,13 @@ class CheckReport(Report):
         whole = " in total" if len(self.report.checked) > 1 else ""
         facts = f"{self.report.checklist.source}, {trials:,} trials{whole} ({self.report.engine})"
         if not self.report.checked:
-            facts = MEASURED.capitalize()
+            facts = f"Check of {MEASURED}"
         if self.report.baseline is None:
             return facts
         source, made = self.report.baseline.source, self.report.baseline.raftfast
-        return f"{facts} against {source} (raftfast {made.version}, {made.backend})"
+        return (
+            f"{facts} against {source} (saved by raftfast {made.version}, {made.backend} backend)"
+        )
 
     def _saved(self, path: str) -> str:
         size = len(self.report.checked)

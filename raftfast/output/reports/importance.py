@@ -146,7 +146,7 @@ def _change(by: str, effect: Effect, largest: bool) -> str:
             f"{step} {'raises' if largest else 'lowers'} {by} by {_number(by, effect.difference)}."
         )
     shorter, longer = map(_values, [relative.best, relative.worst][:: -1 if largest else 1])
-    text = f"Changing it from {shorter} to {longer} makes that time {_longer(relative.ratio)}"
+    text = f"Changing it from {shorter} to {longer} makes {by} {_longer(relative.ratio)}"
     if relative.most is None:
         return f"{text} on average."
     return f"{text} on average. With some other settings, the effect is {_factor(relative.most)}."

@@ -262,7 +262,7 @@ def _changed(advice: Recommendation) -> str:
 
 
 def _cause(advice: Recommendation) -> str:
-    return f"{_keep(advice)} until the cause is fixed; a shorter timeout would make it worse."
+    return f"{_keep(advice)} until the cause is fixed; a shorter timeout risks more elections."
 
 
 def _unseen(advice: Recommendation) -> str:

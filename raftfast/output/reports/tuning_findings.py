@@ -41,7 +41,7 @@ def diagnosis(finding: Finding) -> Diagnosis:
         lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
         return Diagnosis(
             f"A disk has stalled: {counted(count, 'sync')}{f' on {names}' if names else ''} took "
-            f"{lengths}, but etcd expects every sync within 1 s.",
+            f"{lengths}, but etcd expects every sync to finish within 1 s.",
             _FASTER_DISK,
         )
     if finding.kind == "member stalls":

@@ -67,7 +67,7 @@ def current_settings(advice: Recommendation) -> str:
         option = shlex.quote(f"{name}={inline(now.settings[name]).replace(' ', '')}")
         return (
             f"The current {setting} is unknown, so raftfast assumes {value}, {why}. If yours "
-            f"differs, specify it as in -p {option}."
+            f"differs, give it in the form -p {option}."
         )
     source = "according to the logs" if cluster.source == "logs" else "as you specified"
     text = f"The current {setting} is {value}, {source}."

@@ -228,11 +228,28 @@ def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> N
         ("raftfast run --format js", {"json"}),
     ],
 )
-def test_completion(words: str, wanted: set[str]) -> None:
+def test_completion(
+    words: str,
+    wanted: set[str],
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    for name, value in completing(words).items():
+        monkeypatch.setenv(name, value)
+    with pytest.raises(SystemExit, match="0"):
+        main([])
+    assert {line.partition(",")[2] for line in capsys.readouterr().out.splitlines()} == wanted
+
+
+def test_completion_in_a_new_process() -> None:
+    out = raftfast(env=completing("raftfast run -p cluster.n")).stdout
+    assert [line.partition(",")[2] for line in out.splitlines()] == ["cluster.nodes="]
+
+
+def completing(words: str) -> dict[str, str]:
+    """The variables with which bash asks for the completions of the last word."""
     count = str(len(words.split()) - 1)
-    changes = {"_RAFTFAST_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": count}
-    out = raftfast(env=changes).stdout
-    assert {line.partition(",")[2] for line in out.splitlines()} == wanted
+    return {"_RAFTFAST_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": count}
 
 
 # info

@@ -34,6 +34,7 @@ import re
 import shlex
 import subprocess
 import sys
+from functools import cache
 from itertools import chain
 from pathlib import Path
 
@@ -56,6 +57,8 @@ PUBLIC = [
     for name in raftfast.__all__
     if inspect.isclass(value := getattr(raftfast, name)) or inspect.isfunction(value)
 ]
+TUNE = cache(raftfast.tune)
+"""Several examples ask for the same advice."""
 SAMPLE = ROOT / "raftfast/clusters/sample"
 BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
 INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
@@ -111,10 +114,16 @@ class Session:
 
 def _output_of_command(line: str) -> str:
     output, (command, _, filters) = "", line.partition(" | ")
-    if command.startswith("raftfast ") and " > " not in command:
+    if command.startswith("raftfast "):
         # In this process, which saves 0.3 s of imports.
+        command, is_redirected, rest = command.partition(" > ")
         done = run(*shlex.split(command)[1:], cwd=Path())
-        output, line = done.stdout or done.stderr, filters
+        if is_redirected:  # The shell gets a stand-in with the same output and exit code.
+            stand_in = f"cat; printf %s {shlex.quote(done.stderr)} >&2; exit {done.returncode}"
+            output, line = done.stdout, f"({stand_in}) > {rest}"
+            line += f" | {filters}" * bool(filters)
+        else:
+            output, line = done.stdout or done.stderr, filters
     if line:
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         shell = subprocess.run(
@@ -217,7 +226,7 @@ def test_the_reference_is_current(name, page):
 def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     shorten_turns(monkeypatch)
-    names = {name: getattr(raftfast, name) for name in raftfast.__all__}
+    names = {name: getattr(raftfast, name) for name in raftfast.__all__} | {"tune": TUNE}
     test = doctest.DocTestParser().get_doctest(names[name].__doc__, names, name, None, 0)
     failed, attempted = doctest.DocTestRunner().run(test)
     assert attempted and not failed

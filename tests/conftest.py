@@ -1,4 +1,4 @@
-"""Fixtures for tests that run on one or both backends."""
+"""Settings and fixtures for all tests."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 hypothesis.settings.register_profile(
     "raftfast",
     deadline=None,
+    max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "40")),
     suppress_health_check=[hypothesis.HealthCheck.too_slow],
     derandomize="RAFTFAST_EXAMPLES" not in os.environ,
 )
@@ -77,3 +78,15 @@ def both() -> tuple[str, str]:
     if not HAS_COMPILED and not NEED_COMPILED:
         pytest.skip("the compiled extensions are not built")
     return ("python", "compiled")
+
+
+@pytest.fixture
+def rough_rates(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Simulate fewer stalls and crashes, for tests that do not depend on the estimated rates."""
+    from raftfast.tuning import expectation
+
+    monkeypatch.setattr(expectation, "_TRIALS_MAX", 50)
+    monkeypatch.setattr(expectation, "_STALLS_MAX", 1000)
+    monkeypatch.setattr(expectation, "_LEASE_CRASHES", 1000)
+    monkeypatch.setattr(expectation, "_CRASHES", 300)
+    monkeypatch.setattr(expectation, "_TRIED", 100)

@@ -129,6 +129,12 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         process.wait()
 
 
+@pytest.fixture
+def few_points(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Ask for fewer values of each series. They are still closer together than the scrapes."""
+    monkeypatch.setattr("raftfast.clusters.prometheus._POINTS", 2000)
+
+
 def assert_history(data: ClusterData) -> None:
     assert len(data.stalls) == pytest.approx(STALLS, rel=0.02)
     assert [one.cause for one in data.elections] == ["stall"] * ELECTIONS
@@ -146,17 +152,20 @@ def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, mo
     assert (tables["network"], tables["node"]) == (expected["network"], expected["node"])
 
 
+@pytest.mark.usefixtures("few_points")
 def test_since(prometheus: str) -> None:
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(2, rel=0.02)
     assert len(data.stalls) == pytest.approx(2 * STALLS / DAYS, abs=3)
 
 
+@pytest.mark.usefixtures("few_points")
 def test_two_clusters_need_a_choice_also_by_the_address_of_a_page(prometheus: str) -> None:
     with pytest.raises(InputError, match=r"choose one with \?job=prod or \?job=test"):
         read_cluster(prometheus=f"{prometheus}/graph?g0.expr=up&g0.tab=1")
 
 
+@pytest.mark.usefixtures("few_points")
 def test_the_settings_tell_how_long_stalls_were(prometheus: str) -> None:
     address, present = (
         f"{prometheus}/?job=prod",
@@ -325,8 +334,9 @@ def test_no_address(address: str) -> None:
         read_cluster(prometheus=address)
 
 
-def test_the_password_is_in_no_answer(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftfast.tuning.expectation._STALLS_MAX", 1000)  # Rough rates will do.
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.usefixtures("few_points")
+def test_the_password_is_in_no_answer(prometheus: str) -> None:
     address = prometheus.replace("//", f"//admin:{PASSWORD}@")
     done = command(
         "tune", "--prometheus", f"{address}/?job=prod", "--since", "12h", "--format", "md"

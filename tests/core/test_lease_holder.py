@@ -203,6 +203,7 @@ scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
     return " ".join(run_command("tune", str(path), *options).stdout.split())
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     stall = 'do = "disk-stall", for_ms = 15_000'
     text = tuned(tmp_path, "nomad", "kubernetes", stall, "--lost-leases", "1/year")
@@ -234,6 +235,7 @@ def test_tune_keeps_lost_leases_rare():
     assert "with at most 1 lost lease a year" in rare["finding"]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_tune_says_nothing_of_leases_unless_asked():
     found = run_command("tune", "--preset", "etcd-3.5", "-p", "election-timeout=2500", *STALLS)
     assert "lease" not in found.stdout

@@ -119,6 +119,7 @@ def test_measured_times_are_shown_as_by_the_command(tmp_path: Path) -> None:
     ],
     ids=lambda words: words[0],
 )
+@pytest.mark.usefixtures("rough_rates")
 def test_a_result_prints_what_the_command_prints(words: list[str]) -> None:
     """All but the command that repeats it."""
     shown = str(RESULTS[words[0]][0]()).splitlines()

@@ -59,6 +59,7 @@ def report(folder: Path, *arguments: str) -> Path:
 
 
 # One test for all pages, so that one browser starts, whatever the number of workers.
+@pytest.mark.usefixtures("rough_rates")
 def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
     for name, arguments in PAGES.items():
         path = report(tmp_path, *arguments)

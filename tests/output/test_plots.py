@@ -414,6 +414,7 @@ def test_a_run_without_a_picture_does_not_import_matplotlib() -> None:
     assert "matplotlib" not in modules
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_recommendation_shows_the_price_of_each_timeout():
     found = package.tune(sorted((Path(package.__file__).parent / "clusters/sample").iterdir()))
     figure = draw_tuning(found, "a title", "facts")

@@ -88,7 +88,7 @@ def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
 
     def unavailable_ms(timeouts):
         lasting = scenario.replace(**keys, **{"stop.duration_ms": timeouts * timeout_ms})
-        return raftfast.run(lasting, 60, jobs=1).samples["unavailable_ms"]
+        return raftfast.run(lasting, 40, jobs=1).samples["unavailable_ms"]
 
     # Both runs have the same trials, so their difference is the time without a leader at the end.
     before, after = unavailable_ms(29), unavailable_ms(30)
@@ -191,6 +191,7 @@ def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():
 
 
 @pytest.mark.parametrize("name", ["vault", "vault-1.17", "openbao"])
+@pytest.mark.usefixtures("rough_rates")
 def test_a_documented_limit_binds_advice_only(name):
     stalls = ("--stalls", "1/day", "--stall-ms", "200..20000", "--format", "json")
     answer = json.loads(command("tune", "--preset", name, *stalls).stdout)

@@ -48,6 +48,7 @@ def started(heartbeat_ms=100, timeout_ms=1000, **options):
 
 
 @pytest.mark.parametrize("rate", [[], ["--stalls", "0/day"], stalls("1/week", "100..300")])
+@pytest.mark.usefixtures("rough_rates")
 def test_a_long_round_trip_decides_with_and_without_stalls(tmp_path, rate):
     advice = tune(write_ping(tmp_path, 470), "--preset", "etcd-3.5", *rate)
     expected = {"heartbeat-interval": 470, "election-timeout": 4700}
@@ -55,6 +56,7 @@ def test_a_long_round_trip_decides_with_and_without_stalls(tmp_path, rate):
     assert (advice["recommended"]["needless_per_month"] is None) == (len(rate) < 4)
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_output_of_fio_is_a_disk(tmp_path):
     (path := tmp_path / "fio.txt").write_text(FIO)
     advice = tune(path, "--preset", "etcd-3.5")
@@ -66,6 +68,7 @@ def test_output_of_fio_is_a_disk(tmp_path):
 
 
 @pytest.mark.parametrize("form", ["k3s", "rke2"])
+@pytest.mark.usefixtures("rough_rates")
 def test_a_journal_of_k3s_has_its_defaults_and_its_leases(tmp_path, form):
     history = stalling([1400, 2100, 3300, 7000, 7400, 4100, 7900, 8300, 6900], History(500, 5000))
     advice = tune(*history.write_logs(tmp_path, 21, form))
@@ -85,6 +88,7 @@ def test_the_place_tells_the_settings_that_are_not_given(tmp_path, place):
     assert tune(*given, "--for", place)["recommended"]["settings"]["heartbeat-interval"] == 500
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_openshift_gets_one_of_its_profiles():
     slower = {"heartbeat-interval": 500, "election-timeout": 2500}
     advice = tune("--for", "openshift", *stalls("1/day", "200..1700"))
@@ -117,6 +121,7 @@ def test_a_rotated_log_tells_that_there_is_no_pre_vote(tmp_path, form):
     assert read_cluster(stalling([1700]).write_logs(tmp_path, 9)).preset == "etcd-3.5"
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_returning_follower_needs_pre_vote(tmp_path):
     history = History()
     history.transfer(1, 1)
@@ -135,6 +140,7 @@ def test_slow_disks_come_first(tmp_path, syncs_ms, members):
 
 
 @pytest.mark.parametrize("write", [History.write_pages, History.write_logs])
+@pytest.mark.usefixtures("rough_rates")
 def test_a_member_that_alone_loses_its_leader_is_named(tmp_path, write):
     history = started()
     for hour in range(1, 700, 5):
@@ -145,6 +151,7 @@ def test_a_member_that_alone_loses_its_leader_is_named(tmp_path, write):
     assert advice["recommended"]["settings"]["election-timeout"] == 1000
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_journals_without_an_election_name_the_slow_member(tmp_path):
     history = History()
     history.slow_sync(4 * DAY_S, 2, 7300)
@@ -154,6 +161,7 @@ def test_journals_without_an_election_name_the_slow_member(tmp_path):
     assert "2 syncs on m2 took 2.9 to 7.3 s" in advice["findings"][0]["evidence"]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_one_incident_is_not_a_rate(tmp_path):
     history = started()
     for at_s, length_ms in ((120, 3100), (260, 2600), (400, 4200)):
@@ -186,6 +194,7 @@ def test_the_advice_does_not_stop_one_step_short_of_the_limit(tmp_path):
     assert advice["recommended"]["needless_per_month"] <= 1
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_bound_of_the_search_is_named():
     given = ["--preset", "mongodb", "-p", "electionTimeoutMillis=10000"]
     advice = tune(*given, *stalls("1/day", "100..500"))

@@ -157,6 +157,7 @@ def test_a_cluster_is_given_by_its_file_its_tables_or_as_a_scenario(tmp_path: Pa
         raftfast.tune(tmp_path.glob("*.log"))
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_name_changes_nothing_and_present_settings_are_compared():
     stalls = {"do": "pause", "who": "leader", "every_ms": DAY_MS, "for_ms": {"uniform": [1, 3000]}}
     keys = {"scenario.kind": "steady", "scenario.event": [stalls], "election-timeout": 1000}
@@ -212,6 +213,7 @@ def test_inputs_combine(tmp_path: Path):
     assert far["recommended"]["failover_ms"] > near["recommended"]["failover_ms"]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_settings_can_be_pasted_where_etcd_is_set():
     done = command("tune", "--demo", "--for", "openshift")
     assert '"controlPlaneHardwareSpeed": "Slower"' in done.stdout

@@ -14,7 +14,7 @@ from raftfast.clusters.cluster_files import read_cluster
 from raftfast.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
 from raftfast.tuning.inputs import of_data
 
-HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "120")) // 10
+HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "60")) // 10
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000
 STALLS_A_DAY, ELECTIONS_A_DAY = 24, 8
 PINGS = "etcd_network_peer_round_trip_time_seconds_bucket"

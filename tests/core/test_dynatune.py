@@ -265,7 +265,7 @@ def test_a_leader_crash_starts_in_the_state_of_a_steady_cluster() -> None:
     """Crashes at the start and after one second are detected equally fast."""
     crash = {**STEADY, "event": [{"do": "crash", "who": "leader", "at_ms": 1000}]}
     trials = 5000
-    of = scenario(10, scenario=CRASH), scenario(10, 2000, scenario=crash)
+    of = scenario(10, scenario=CRASH), scenario(10, 1200, scenario=crash)
     at_once, later = (raftfast.run(s, trials).samples["detect_ms"] for s in of)
     later = later - 1000
     error = math.sqrt((at_once.var() + later.var()) / trials)

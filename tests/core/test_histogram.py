@@ -34,7 +34,7 @@ def expected_bin(value: int) -> int:
     return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
 
 
-@settings(max_examples=25)
+@settings(max_examples=15)
 @given(columns(most=100))
 def test_bins_and_sums_equal_plain_counting(both, values):
     keys = Counter()

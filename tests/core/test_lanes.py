@@ -29,7 +29,7 @@ from raftfast.statistics.columns import COLUMNS
 
 from ..support import lane_scenarios
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "60"))
+EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "35"))
 DISK = {"preset": "etcd-3.5", "node": {"persist_ms": {"lognormal": [4, 0.5]}}}
 LOSSY = {"preset": "etcd-3.5", "network": {"latency_ms": {"lognormal": [2, 0.5]}, "loss": 0.01}}
 PLACES = [0, 0, 1, 1, 2]

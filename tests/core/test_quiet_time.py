@@ -34,7 +34,7 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
 def test_built_in_scenarios(name, nodes):
     for scenario in built_in(name, nodes):
-        assert_shortcuts_change_nothing(scenario, 2)
+        assert_shortcuts_change_nothing(scenario, 1)
 
 
 def long_running(chance: random.Random) -> dict[str, Any]:

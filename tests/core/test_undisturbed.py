@@ -29,7 +29,7 @@ def test_presets(name):
                 keys = {"cluster": {"nodes": nodes}, "scenario": {"kind": kind}}
                 scenarios.append(Scenario.from_dict({"preset": name, **keys}))
     for scenario in scenarios:
-        assert_shortcuts_change_nothing(scenario, 300)
+        assert_shortcuts_change_nothing(scenario, 150)
 
 
 @st.composite

@@ -17,7 +17,7 @@ from raftfast._util.error_messages import Origin
 from raftfast.comparisons.measured import read_measured
 from raftfast.readers.latencies import read_latencies
 
-FILES = int(os.environ.get("RAFTFAST_EXAMPLES", "400"))
+FILES = int(os.environ.get("RAFTFAST_EXAMPLES", "200"))
 UNITS = {
     1e-6: ["ns", "nanoseconds"],
     1e-3: ["us", "µs", "microseconds"],

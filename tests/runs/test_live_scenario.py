@@ -158,9 +158,9 @@ def test_the_loop_of_the_gist_is_the_same_on_both_engines(both, clock):
 
 
 def test_the_main_program_of_the_gist(clock):
-    result, lines = run(Scenario.preset("gist-2015"), None, 36_000)
+    result, lines = run(Scenario.preset("gist-2015"), None, 18_000)
     assert result["leaders"][0][0] == 1 and said(lines[:6], "elected with 2 of 3 votes") == 1
-    assert result["elections"] == pytest.approx(470, rel=0.15)
+    assert result["elections"] == pytest.approx(470 / 2, rel=0.15)
     assert result["violations"] == 0
 
 

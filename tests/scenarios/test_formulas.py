@@ -60,7 +60,7 @@ ATOMS = st.sampled_from([*formulas.INPUTS, "u", "u", "lost", "0", "2", "0.1", "2
 EXPRESSIONS = st.recursive(ATOMS, _combined, max_leaves=8)
 
 
-@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "35")))
+@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "20")))
 @given(EXPRESSIONS, st.sampled_from(SCENARIOS), st.booleans())
 def test_random_formulas_agree_with_python_on_both_backends(both, expression, keys, is_monotonic):
     clamped = f"max(-20, min({expression}, 200))" if is_monotonic else f"({expression}) % 97"

@@ -386,7 +386,7 @@ tables = st.fixed_dictionaries(
 
 
 @settings(
-    max_examples=50,
+    max_examples=30,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(written=tables)

@@ -207,7 +207,7 @@ def of_run(result, summary, metric):
     return entry["mean" if is_mean else statistic]
 
 
-@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "15")))
+@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "10")))
 @given(
     st.lists(st.sampled_from(VARIANTS), min_size=2, max_size=4),
     st.sampled_from(

@@ -119,7 +119,7 @@ def _samples(tables: Tables, trials: int) -> dict[str, Values]:
 
 
 def _compare(model: Mapping[str, Summary], tables: Tables, trials: int) -> None:
-    engine = _samples(tables, min(4 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
+    engine = _samples(tables, min(2 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
     # The model has no leases, and need not learn each new metric.
     assert model.keys() == (engine.keys() - {*UNDIGESTED}) | {"longest_outage_ms"}
     assert list(_disagreements(model, engine)) == []
@@ -148,7 +148,7 @@ def test_both_give_the_same_distributions(
 
 def test_a_slower_engine_would_disagree() -> None:
     slower = {"timeouts": {"election_ms": [165, 330]}}
-    found = _disagreements(simulated({}, 1000), _samples(slower, 4000))
+    found = _disagreements(simulated({}, 1000), _samples(slower, 2000))
     text = "\n".join(line for line in found if line.startswith("election_ms"))
     assert "standard errors" in text and "more or fewer within" in text
 

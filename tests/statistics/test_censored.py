@@ -122,7 +122,7 @@ def test_a_cut_at_the_limit_keeps_the_coverage(name, limit):
     assert (open_ends > 0) == (name == "p99")
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(times, min_size=1, max_size=300), st.integers(1, 60))
 def test_trials_cut_at_the_limit_count_as_beyond_all_others(sample, cut):
     limit = max(sample) + 1

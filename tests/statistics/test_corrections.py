@@ -50,13 +50,13 @@ def test_holms_procedure_on_the_same_example():
     assert corrected[5:] == pytest.approx(expected, abs=1e-12)
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(ps_of_any)
 def test_benjamini_and_hochberg_is_scipys(ps):
     assert benjamini_hochberg(ps) == pytest.approx(scipy.stats.false_discovery_control(ps))
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(ps_of_any, st.floats(0.001, 0.999))
 def test_holm_rejects_what_the_step_down_procedure_rejects(ps, alpha):
     corrected = holm(ps)

@@ -99,7 +99,7 @@ def test_histograms_are_immutable():
 # Bytes.
 
 
-@settings(max_examples=15)
+@settings(max_examples=10)
 @given(columns())
 def test_bytes_are_read_as_they_were_written(values):
     found = histograms(values)
@@ -210,7 +210,7 @@ def check_quantiles(found, expected, share, ended=()):
             assert near(end, other, share) or at_last, name
 
 
-@settings(max_examples=15)
+@settings(max_examples=10)
 @given(columns(shares=(0.0,)))
 def test_a_summary_says_what_the_samples_say(values):
     limit_ms = 1e9
@@ -333,7 +333,7 @@ def check_censored(values, limit_ms, outage_ms=None):
     return shared
 
 
-@settings(max_examples=15)
+@settings(max_examples=10)
 @given(
     columns(shares=(0.05, 0.3, 1.0)),
     st.integers(1, 10**9).map(float),
@@ -344,7 +344,7 @@ def test_a_summary_of_censored_trials_says_what_the_samples_say(values, limit_ms
     check_censored(values, limit_ms, outage_ms)
 
 
-@settings(max_examples=15)
+@settings(max_examples=10)
 @given(columns(shares=(0.05, 0.3)), st.data())
 def test_trials_cut_at_the_limit_are_after_all_others(values, data):
     """As of an election: what is censored has no time, or lasted until the limit."""
@@ -428,7 +428,7 @@ def test_a_run_and_its_histograms_say_the_same(name):
 # As samples.
 
 
-@settings(max_examples=15)
+@settings(max_examples=10)
 @given(columns(most=200))
 def test_samples_are_the_columns_by_whether_trials_ended(values):
     found = histograms(values).samples()

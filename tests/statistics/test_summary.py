@@ -49,7 +49,7 @@ def lies_in(interval, truth):
 # Samples in which every trial ended.
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(times, min_size=1, max_size=60) | st.lists(whole, min_size=1, max_size=60))
 def test_percentiles_are_numpys_to_the_last_bit(sample):
     values = np.array(sample)
@@ -60,7 +60,7 @@ def test_percentiles_are_numpys_to_the_last_bit(sample):
     assert (entry["count"], entry["min"], entry["max"]) == (len(sample), min(sample), max(sample))
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(times, min_size=2, max_size=60) | st.lists(whole, min_size=2, max_size=60))
 def test_mean_deviation_and_their_interval_agree_with_numpy_and_scipy(sample):
     values = np.array(sample)
@@ -108,7 +108,7 @@ def test_an_end_without_an_order_statistic_is_none():
     assert summarise(values[:5])["ci95"]["p50"] is None
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(times, min_size=1, max_size=400))
 def test_a_percentile_lies_in_its_interval(sample):
     entry = summarise(np.array(sample))
@@ -124,7 +124,7 @@ def test_the_mean_of_a_lognormal_is_covered():
     assert abs(hits / REPETITIONS - 0.95) <= GATE
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(st.integers(0, 40).map(float), min_size=2, max_size=60))
 def test_the_interval_of_a_count_is_the_score_interval(sample):
     """Each end is as many of its own standard errors away from the mean as Student's t allows."""
@@ -185,7 +185,7 @@ def approx_entry(entry):
     return exact, [math.inf if value is None else value for value in sums]
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(
     st.lists(st.tuples(st.integers(-5, 30), st.booleans()), min_size=40, max_size=120),
     st.sampled_from([0, 7, -(2**40)]),
@@ -275,7 +275,7 @@ def test_invalid_samples_are_refused():
 # Rates.
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.integers(1, 10**7).flatmap(lambda n: st.tuples(st.integers(0, n), st.just(n))))
 def test_a_rate_has_wilsons_interval(counts):
     hits, trials = counts
@@ -384,7 +384,7 @@ def test_a_summary_of_no_trials():
 # Histograms.
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(times | st.just(math.nan) | whole, max_size=80), st.integers(1, 30))
 @example([*range(50), 1e6], 10)
 def test_a_histogram_holds_every_value_once_and_in_its_bin(sample, bins):

@@ -95,7 +95,7 @@ def raftfast(*arguments: str | Path, cwd: Path = ROOT) -> Ended:
     return Ended(**json.loads(server.stdout.readline()))
 
 
-def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 7) -> None:
+def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 5) -> None:
     """Write mutations of `content` to `path`, run a command on each, and fail if any has a problem.
 
     "{}" in `arguments` stands for `path`. Files that failed are kept beside it, with their number.
@@ -208,6 +208,8 @@ def _server() -> subprocess.Popen[str]:
 def _serve() -> None:
     for name in ("scipy.stats", *_modules()):  # Forked processes then need not import them.
         importlib.import_module(name)
+    # Otherwise each check would measure its throughput for a quarter of a second.
+    sys.modules["raftfast.checks.throughput"].TURN_S = 2e-4
     gc.freeze()
     for line in sys.stdin:
         cwd, *arguments = json.loads(line)

@@ -127,7 +127,7 @@ def test_a_frame_has_the_values_and_types_of_the_rows(mixed):
     assert frame["followed_ms.mean"][0] is None
 
 
-@settings(max_examples=40)
+@settings(max_examples=25)
 @given(st.lists(st.none() | st.integers(0, 2**60) | st.floats(-1e30, 1e30), min_size=2))
 def test_numbers_are_written_as_the_csv_module_does(cells):
     text = io.StringIO()

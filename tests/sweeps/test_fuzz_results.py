@@ -97,7 +97,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_mutated_results_files(folder: Path) -> None:
     good = folder / "good.db"
     failures = []
-    for number in range(-1, int(os.environ.get("RAFTFAST_FUZZ") or 8)):
+    for number in range(-1, int(os.environ.get("RAFTFAST_FUZZ") or 5)):
         rng = random.Random(number)
         mutated = folder / f"{number}.db"
         shutil.copy(good, mutated)

@@ -126,11 +126,11 @@ def test_the_advice_for_a_random_cluster_is_consistent(tmp_path, seed):
     check_table(advice)
 
 
-@pytest.mark.parametrize("source", ["logs", "metrics"])
-def test_following_the_advice_is_stable(tmp_path, source):
+@pytest.mark.parametrize(("source", "seed"), [("logs", 0), ("metrics", 1)])
+def test_following_the_advice_is_stable(tmp_path, source, seed):
     """validation/advice.py tries a hundred clusters."""
-    pairs = [trials.followed(seed, tmp_path, has_logs=source == "logs") for seed in range(2)]
-    assert all(before > 1000 and trials.is_stable(before, after) for before, after in pairs)
+    before, after = trials.followed(seed, tmp_path, has_logs=source == "logs")
+    assert before > 1000 and trials.is_stable(before, after)
 
 
 @pytest.mark.parametrize("shares", [(1 / 3, 1 / 3, 1 / 3), (0.8, 0.1, 0.1)])

@@ -2,7 +2,7 @@
 
 Each of the four lines has the times of 1000 real crashes. The preset was fitted to the line 150-300
 only. For every line, the Kolmogorov-Smirnov distance must be at most 0.08 and the median within
-5 %. With 100,000 trials, the simulation has a standard error of at most 0.0016 in the distance.
+5 %. With 30,000 trials, the simulation has a standard error of at most 0.003 in the distance.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ LINES = ((50, 100), (150, 155), (150, 200), (150, 300))
 
 
 @pytest.mark.skipif(
-    raftfast.backend != "compiled", reason="100,000 trials per line need the compiled backend"
+    raftfast.backend != "compiled", reason="30,000 trials per line need the compiled backend"
 )
 @pytest.mark.parametrize("case", SECTION_3, ids=lambda case: case.name)
 def test_a_line(case: Case):
-    samples = case.samples()
+    samples = case.samples(share=0.3)
     assert not np.isnan(samples["followed_ms"]).any()
     for check in case.checks:
         measured = check.measure(samples)

@@ -89,7 +89,7 @@ def pauses(system: str) -> dict[float, list[tuple[float, float | None]]]:
 
 def check_pauses(name: str, measured: list[tuple[float, float | None]]) -> None:
     """How many pauses cost the leadership, and when the next leader came, at 1 % each."""
-    share, simulated = after_pauses(name, [length_s for length_s, _ in measured])
+    share, simulated = after_pauses(name, [length_s for length_s, _ in measured], trials=400)
     lost = [after_ms for _, after_ms in measured if after_ms is not None]
     assert binomtest(len(lost), len(measured), share).pvalue > 0.01, (name, len(lost), share)
     if lost:

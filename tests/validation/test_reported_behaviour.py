@@ -183,6 +183,8 @@ def test_a_leader_is_unavailable_while_it_is_paused_or_has_no_quorum():
 def test_every_built_in_scenario_works_with_every_preset(name: str):
     for preset in ("default", "etcd-3.5", "consul", "tikv", "gist-2015", "figure16", "availsim"):
         scenario = Scenario.preset(preset).under(name)
+        if name == "member-down":  # Its day of heartbeats takes seconds.
+            scenario = scenario.replace(**{"stop.duration_ms": 3 * 3_600_000})
         assert raftfast.run(scenario, 1).samples["election_ms"].shape == (1,)
         assert builtin.describe(name).endswith(".")
 

@@ -46,7 +46,7 @@ def test_slower_elections_fail_without_a_file_of_scenarios(here: Folder) -> None
     done = here.check("--measured", "after.csv", "--against", "b.json", "--junit", "j.xml")
     assert done.code == 3
     assert done.err == f"raftfast: {MEASURED}: breached: election_ms.mean, election_ms.p50\n"
-    assert done.out.startswith("Measured elections against b.json")
+    assert done.out.startswith("Check of measured elections against b.json")
     assert f"\n{MEASURED}: 300; 300 in the baseline\n  ok         rate.censored" in done.out
     assert "\n  breached   election_ms.mean <= +0%" in done.out
     assert all(len(line) <= 80 for line in done.out.splitlines())

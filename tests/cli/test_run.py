@@ -417,7 +417,7 @@ def test_advice_for_equal_timeouts() -> None:
     same = ("run", "-n", "10", "-p", "timeouts.election_ms=1000")
     advice = raftfast(*same, "--preset", "etcd-3.5").stderr
     assert advice.startswith("raftfast: timeouts.election_ms = 1000 is the same for every server")
-    assert "means [1000, 2000]. Only small delays break such a tie" in advice
+    assert "means [1000, 2000]. Nothing but timing jitter breaks such a tie" in advice
     for more in ("-q", "--preset=consul", "-ptimeouts.timer=fixed"):
         assert raftfast(*same, more).stderr == ""
 

@@ -32,8 +32,9 @@ OVERDUE_S = 2.0
 stored."""
 
 _FAILURES = (RaftfastError, MemoryError)  # These errors cause only one point to fail.
-# Summarise about this many bins at a time, so that they fit into the CPU caches.
-_BLOCK_BINS = 60_000
+# Summarise about this many bins at a time: enough to spread numpy's cost per call, but few enough
+# to fit into the CPU caches.
+_BLOCK_BINS = 250_000
 
 
 class Piece(NamedTuple):

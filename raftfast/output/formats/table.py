@@ -7,6 +7,7 @@ import os
 import sys
 import textwrap
 from itertools import count, pairwise
+from shutil import get_terminal_size
 
 import click
 
@@ -24,23 +25,13 @@ def text(report: Report) -> str:
 
     If stdout is not a terminal, the width is the value of COLUMNS, or 80 characters.
     """
-    width = max(_WIDTH_MIN, _columns() or WIDTH)
+    width = max(_WIDTH_MIN, get_terminal_size((WIDTH, 0)).columns)
     document = report.document(width)
     sections = [
         "".join(f"{line}\n" for item in section for line in _lines(item, width))
         for section in (document.about, *document.sections)
     ]
     return "\n".join(filter(None, sections))
-
-
-def _columns() -> int:
-    """Return the width of the terminal, or 0. Importing shutil for this would slow every start."""
-    if (given := os.environ.get("COLUMNS", "")).isdecimal() and int(given):
-        return int(given)
-    try:
-        return os.get_terminal_size(1).columns
-    except OSError:
-        return 0
 
 
 def _lines(item: Item, width: int) -> list[str]:

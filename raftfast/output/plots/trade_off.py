@@ -77,7 +77,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; dashed: extrapolated to longer stalls than in the logs"
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
-    lowest = min(*x, *(advice.counted_per_month or ()), 1.0)
+    lowest = min([*x, *(advice.counted_per_month or ())])
     figure = new_figure(title, facts + _LEAST_NOTE * (lowest <= _LEAST))
     axes = figure.subplots()
     plain_log_axis(axes)

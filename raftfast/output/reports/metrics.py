@@ -19,14 +19,14 @@ _CELL = 7
 _SMALL = 0.1
 _PLACES_MAX = 8
 
-_ELECTIONS, _THERE_ARE = "elections are", "there are"
+_ELECTIONS, _THERE_IS, _THERE_ARE = "elections are", "there is", "there are"
 _CLAUSES = {
     "election_ms.mean": (_ELECTIONS, "{} on average"),
     "election_ms.restricted_mean": (_ELECTIONS, "{} on average (up to the time limit)"),
     "election_ms.p99": (_ELECTIONS, "{} at p99"),
     "election_ms.p99.9": (_ELECTIONS, "{} at p99.9"),
-    "unavailable_ms.mean": ("there is", "{} unavailable time"),
-    "unavailable_ms.restricted_mean": ("there is", "{} unavailable time"),
+    "unavailable_ms.mean": (_THERE_IS, "{} unavailable time"),
+    "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time"),
     "rate.availability": ("availability is", "{}"),
     "rate.split_first_term": ("split votes occur", "{}"),
     "messages.mean": (_THERE_ARE, "{} messages"),
@@ -124,7 +124,7 @@ def verdicts(rows: Sequence[Comparison]) -> list[str]:
         if row.verdict in ("lower", "higher"):
             start, phrase = _CLAUSES[metric]
             phrase = phrase.format(_words(row))
-            if row.value == 0 and start == "there is":  # Avoid "100 % less".
+            if row.value == 0 and start == _THERE_IS:  # Avoid "100 % less".
                 phrase = "no unavailable time"
             elif row.value == 0 and start != _ELECTIONS and metric != "rate.availability":
                 start, phrase = _THERE_ARE, f"no {listed([plain(metric)])}"

@@ -45,7 +45,9 @@ MODULES = {
         "cancel dynatune events lanes_row next_replay now row run run_trial safety status strategy "
         "timeouts trace_buffer"
     ),
-    "measurement/bin_table": "bins_of_ranks encode",
+    "measurement/bin_table": (
+        "before encode encode_sums find index small_sums starts values_of_ranks"
+    ),
 }
 VECTOR_MODULES = {
     "measurement/histogram": "add clear fold overflowed read_bins read_sums trials",

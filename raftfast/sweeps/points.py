@@ -120,18 +120,18 @@ class Runner:
         """
         outcome = Outcome()
         block: list[_Counted] = []
-        collector = Collector()
+        collector = Collector(_BLOCK_BINS)
         until = time.monotonic() + overdue_s
         for counted in self._count_all(pieces, outcome):
             block.append(counted)
             collector.add(self._builder)
             if collector.bins > _BLOCK_BINS:
-                _summarise(block, collector.take(), outcome)
-                block = []
+                _summarise(block, collector.block(), outcome)
+                block, collector = [], Collector(_BLOCK_BINS)
             if time.monotonic() > until:
                 break
         if block:
-            _summarise(block, collector.take(), outcome)
+            _summarise(block, collector.block(), outcome)
         self._worker, self._trials = None, 0
         return outcome
 
@@ -177,17 +177,16 @@ class Runner:
         self._builder.clear()
         digests = b""
         samples = []
-        events = 0
-        elapsed_s = 0.0
+        events = elapsed_ns = 0
         end = piece.first + piece.trials
         for start in range(piece.first - piece.first % BLOCK, end, BLOCK):
             if self.stopped.is_set():
                 return None
             count, skipped = min(BLOCK, end - start), max(piece.first - start, 0)
             self._trials -= skipped
-            began = time.perf_counter()
+            began = time.perf_counter_ns()
             values, handled = worker.run(scenario.seed, start, count)
-            elapsed_s += time.perf_counter() - began
+            elapsed_ns += time.perf_counter_ns() - began
             if values.shape[1] < count:
                 return None
             self._trials += count
@@ -196,7 +195,7 @@ class Runner:
             if self.samples:
                 samples.append((piece.point, start, count, pack_samples(values)))
         outcome.samples += samples
-        return _Counted(piece, scenario, digests, elapsed_s, events)
+        return _Counted(piece, scenario, digests, elapsed_ns / 1e9, events)
 
     def _count_block(self, values: NDArray[np.int64], skipped: int) -> bytes:
         """Count a block's trials, omitting the first `skipped` trials, and return its digest."""

@@ -16,58 +16,149 @@ class BinTable:
     """
 
     def __init__(self, keys: array[int], before: array[int], starts: array[int]) -> None:
+        """Wrap the arrays. `before` and `starts` are undefined until `index` has been called."""
         self.keys = keys
         self.before = before
         self.starts = starts
 
-    def bins_of_ranks(self, series: array[int], count: int, ranks: array[int], size: int) -> None:
-        """Replace each of the `size` ranks by the bin that contains the value of that rank.
+    def index(self, counts: array[int], size: int, series_count: int) -> None:
+        """Compute `before` and `starts` from the keys and counts of all `size` entries."""
+        total = 0
+        i = 0
+        for series in range(series_count):
+            self.starts[series] = i
+            while i < size and self.keys[i] < (series + 1) * HISTOGRAM_BINS:
+                self.before[i] = total
+                total += counts[i]
+                i += 1
+        self.starts[series_count] = size
+        self.before[size] = total
+
+    def find(self, keys: array[int], size: int) -> None:
+        """Replace each of the `size` keys by the index of the first entry whose key is not smaller.
+
+        The search within a series is linear, because callers usually look for one of the first
+        bins.
+        """
+        for i in range(size):
+            series = keys[i] // HISTOGRAM_BINS
+            entry = self.starts[series]
+            while entry < self.starts[series + 1] and self.keys[entry] < keys[i]:
+                entry += 1
+            keys[i] = entry
+
+    def small_sums(self, series: array[int], count: int, sums: array[int]) -> None:
+        """Add up the values below EXACT_END in each of the `count` series.
+
+        `sums` receives the sum of each series, followed by the sum of squares of each series.
+        """
+        for row in range(count):
+            total = 0
+            squares = 0
+            for i in range(self.starts[series[row]], self.starts[series[row] + 1]):
+                value = max(self.keys[i] - series[row] * HISTOGRAM_BINS - 1, 0)
+                if value >= EXACT_END:
+                    break
+                weighted = value * (self.before[i + 1] - self.before[i])
+                total += weighted
+                squares += weighted * value
+            sums[row] = total
+            sums[count + row] = squares
+
+    def values_of_ranks(
+        self,
+        series: array[int],
+        count: int,
+        ranks: array[int],
+        size: int,
+        centers: array[float],
+        ranges: array[float],
+        values: array[float],
+    ) -> None:
+        """Write the value of each of the `size` ranks to `values`.
 
         Rank 1 is the smallest value that is not missing. `ranks` is a matrix with one row for each
-        of the `count` series.
+        of the `count` series. A bin's value is its entry in `centers`, except that the minimum and
+        the maximum are exact. For series s, ranges[2 * s] and ranges[2 * s + 1] are the minimum and
+        the maximum of the values that share bins.
         """
         width = size // count
         for row in range(count):
             first = self.starts[series[row]]
-            last = self.starts[series[row] + 1] - 1
+            end = self.starts[series[row] + 1]
             base = series[row] * HISTOGRAM_BINS
+            least = ranges[2 * series[row]]
+            most = ranges[2 * series[row] + 1]
             first += self.keys[first] == base  # The bin of missing values has no ranks.
             for i in range(row * width, (row + 1) * width):
                 wanted = self.before[first] + ranks[i]
                 low = first
-                left = last - first + 1
+                left = end - first
                 while left > 1:
                     half = left >> 1
                     low += half * (self.before[low + half] < wanted)
                     left -= half
-                ranks[i] = self.keys[low] - base
+                value = centers[self.keys[low] - base]
+                if value >= EXACT_END:
+                    # The centre of a bin may lie beyond the minimum or the maximum.
+                    value = most if wanted == self.before[end] else min(max(value, least), most)
+                    value = least if ranks[i] == 1 else value
+                values[i] = value
 
-    def encode(self, first: int, end: int, bins_each: int, out: array[byte]) -> int:
+    def encode(self, first: int, end: int, bins_each: int, out: array[byte], at: int) -> int:
         """Encode the series first .. end - 1 as two MessagePack lists, `gaps` and `counts`.
 
         statistics/histograms/packing.py describes the lists. Each series is given a range of
-        `bins_each` keys. Returns the number of bytes written.
+        `bins_each` keys. Writes from position `at`, and returns the position after the lists.
         """
         size = self.starts[end] - self.starts[first]
-        at = self.write_length(out, 0, size)
+        at = self.write_length(out, at, 0x90, 0xDC, size)
         previous = -1
         for series in range(first, end):
             shift = series * HISTOGRAM_BINS - (series - first) * bins_each
             for i in range(self.starts[series], self.starts[series + 1]):
                 at = self.write_number(out, at, self.keys[i] - shift - previous)
                 previous = self.keys[i] - shift
-        at = self.write_length(out, at, size)
+        at = self.write_length(out, at, 0x90, 0xDC, size)
         for i in range(self.starts[first], self.starts[end]):
             at = self.write_number(out, at, self.before[i + 1] - self.before[i])
         return at
 
-    def write_length(self, out: array[byte], at: int, length: int) -> int:
-        """Write the MessagePack header of a list, and return the position after it."""
+    def encode_sums(
+        self,
+        names: array[int],
+        numbers: array[byte],
+        first: int,
+        end: int,
+        width: int,
+        out: array[byte],
+        at: int,
+    ) -> int:
+        """Encode the entries first .. end - 1 of `HistogramBuilder.read_sums` as a MessagePack map.
+
+        Each number is cut to `width` bytes. Writes from position `at`, and returns the position
+        after the map.
+        """
+        at = self.write_length(out, at, 0x80, 0xDE, end - first)
+        for entry in range(first, end):
+            at = self.write_number(out, at, names[entry])
+            at = self.write(out, at, 0xC4, 1, 4 * width)
+            for number in range(4 * entry, 4 * entry + 4):
+                for i in range(width):
+                    out[at + i] = numbers[number * SUM_BYTES + i]
+                at += width
+        return at
+
+    def write_length(self, out: array[byte], at: int, tiny: int, wide: int, length: int) -> int:
+        """Write the MessagePack header of a list or a map, and return the position after it.
+
+        `tiny` and `wide` are the type bytes for lengths of 4 bits and of 16 bits.
+        """
         if length < 16:
-            return self.write(out, at, 0x90 + length, 0, 0)
+            return self.write(out, at, tiny + length, 0, 0)
         if length >> 16 == 0:
-            return self.write(out, at, 0xDC, 2, length)
-        return self.write(out, at, 0xDD, 4, length)
+            return self.write(out, at, wide, 2, length)
+        return self.write(out, at, wide + 1, 4, length)
 
     def write_number(self, out: array[byte], at: int, number: int) -> int:
         """Write a non-negative integer in its shortest form, and return the position after it."""

@@ -54,11 +54,14 @@ class HistogramBuilder:
 
     def clear(self) -> None:
         """Reset the histograms to zero trials."""
+        counts = (
+            self.counts
+        )  # The C compiler can only turn the loop into `memset` for a local name.
         for series in range(2 * self.columns):
             for shared in range(2):
                 self.find_keys(series, shared)
                 for key in range(self.lowest, self.highest + 1):
-                    self.counts[key] = 0
+                    counts[key] = 0
             self.minimum[series] = HISTOGRAM_VALUE_END
             self.maximum[series] = 0
             for i in range(10 * series, 10 * series + 10):
@@ -256,15 +259,18 @@ class HistogramBuilder:
         A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys are in ascending order. Both
         arrays must have room for one more entry than there are bins in use.
         """
+        own = self.counts
+        first = at
         for series in range(2 * self.columns):
             for shared in range(2):
                 self.find_keys(series, shared)
                 for key in range(self.lowest, self.highest + 1):
                     # Write empty bins as well, because that is faster than an unpredictable branch.
-                    count = self.counts[key]
-                    keys[at] = offset + key
-                    counts[at] = count
-                    at += count != 0
+                    keys[at] = key
+                    at += own[key] != 0
+        for i in range(first, at):
+            counts[i] = own[keys[i]]
+            keys[i] += offset
         return at
 
     def find_keys(self, series: int, shared: int) -> None:
@@ -281,21 +287,43 @@ class HistogramBuilder:
             self.lowest = base + self.first_bin[series // 2]
             self.highest = base + min(self.last_bin[series // 2], EXACT_END)
 
-    def read_sums(self, sums: array[int], at: int, offset: int) -> int:
-        """Write 13 numbers per series with large values, from index `at`. Return the end index.
+    def read_sums(self, names: array[int], numbers: array[byte], at: int, offset: int) -> int:
+        """Write an entry for each series with large values, from entry `at`. Return the end entry.
 
-        The first three numbers are `offset` plus the series number, the smallest large value, and
-        the largest value. The other ten are the two limbs (low, high) of five sums. The first sum
-        is the sum of the values. The next three are the sums of low * low, low * high and high *
-        high, where low and high are the limbs of each value. The fifth sum holds the part of high *
-        high that is counted separately, in units of 2**(2 * TOP_SHIFT).
+        An entry of `names` is `offset` plus the series number. An entry of `numbers` consists of
+        the minimum, maximum, sum and sum of squares of the large values. Each of these four numbers
+        is little-endian and SUM_BYTES long. The bytes must be zero before the call.
         """
         for series in range(2 * self.columns):
-            if self.maximum[series] > 0:
-                sums[at] = offset + series
-                sums[at + 1] = self.minimum[series]
-                sums[at + 2] = self.maximum[series]
-                for i in range(10):
-                    sums[at + 3 + i] = self.sums[10 * series + i]
-                at += 13
+            if self.maximum[series] == 0:
+                continue
+            names[at] = offset + series
+            place = 4 * SUM_BYTES * at
+            self.add_bytes(numbers, place, self.minimum[series], 0)
+            self.add_bytes(numbers, place + SUM_BYTES, self.maximum[series], 0)
+            total = place + 2 * SUM_BYTES
+            squares = place + 3 * SUM_BYTES
+            for limb in range(2):
+                i = 10 * series + limb
+                shift = limb * LIMB_BITS
+                self.add_bytes(numbers, total, self.sums[i], shift)
+                # The square of a value is low**2 + 2 * low * high * B + high**2 * B**2, where B is
+                # 2**LIMB_BITS. `count_long` keeps the top part of high**2 in a sum of its own.
+                self.add_bytes(numbers, squares, self.sums[i + 2], shift)
+                self.add_bytes(numbers, squares, self.sums[i + 4], shift + LIMB_BITS + 1)
+                shift += 2 * LIMB_BITS
+                self.add_bytes(numbers, squares, self.sums[i + 6], shift)
+                self.add_bytes(numbers, squares, self.sums[i + 8], shift + 2 * TOP_SHIFT)
+            at += 1
         return at
+
+    def add_bytes(self, numbers: array[byte], at: int, amount: int, shift: int) -> None:
+        """Add amount * 2**shift to the little-endian number that begins at index `at`."""
+        at += shift >> 3
+        carry = 0
+        while amount > 0 or carry > 0:
+            carry += numbers[at] + ((amount & 255) << (shift & 7))
+            numbers[at] = carry & 255
+            carry >>= 8
+            amount >>= 8
+            at += 1

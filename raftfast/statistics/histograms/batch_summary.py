@@ -17,7 +17,7 @@ from ..._util.array_types import Floats, Ints
 from ..._util.limits import NS_PER_MS
 from ...core.constants import EXACT_END, HISTOGRAM_BINS
 from .. import censored, uncensored
-from ..censored import Tallies, running_sum
+from ..censored import Tallies
 from ..columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
 from ..summary import RATES, wilson
 from .bins import bin_centers, exact_moments, merged_bins
@@ -71,21 +71,22 @@ class BatchSummary:
         self.is_cut = self._count(self._series + 1) > 0
         # For each series, find the minimum, maximum and sums of the values that share bins. The
         # minimum and maximum are 0 if the series has no such values.
-        self._ranges = np.zeros((2, block.size * SERIES_COUNT))
+        self._ranges = np.zeros((block.size * SERIES_COUNT, 2))
         (starts,) = np.diff(large_series, prepend=-1).nonzero()
-        ranges, series = block.large[:2].astype(np.float64), large_series[starts]
-        self._ranges[0, series] = np.minimum.reduceat(ranges[0], starts)
-        self._ranges[1, series] = np.maximum.reduceat(ranges[1], starts)
-        sums = np.add.reduceat(block.large[2:], starts, axis=1)
-        self._with_sums, self._sums = series, np.column_stack([sums, [0, 0]])
+        self._with_sums = large_series[starts]
+        self._ranges[self._with_sums, 0] = np.minimum.reduceat(block.ranges[:, 0], starts)
+        self._ranges[self._with_sums, 1] = np.maximum.reduceat(block.ranges[:, 1], starts)
+        self._sums = np.vstack([np.add.reduceat(block.sums(), starts), [0, 0]]).T
 
     def _use(self, block: HistogramBlock) -> None:
-        self._block, self._keys, self._counts = block, block.keys, block.counts
+        self._table, self._keys, self._counts = block.table, block.keys, block.counts
         self._before, self._starts = block.before, block.starts
 
     def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
         """Return, for each series, the index of its first key whose bin is at least `first_bin`."""
-        return self._keys.searchsorted(series * HISTOGRAM_BINS + first_bin)
+        found = series * HISTOGRAM_BINS + first_bin
+        self._table.find(found.ravel().data, found.size)
+        return found
 
     def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
         """Return the number of values in each series, in all bins or from `first_bin` onwards."""
@@ -112,13 +113,17 @@ class BatchSummary:
         Unknown statistics are nan. Only points with a censored trial have restricted means.
         """
         sizes = self._count(self._series, 1)
-        table = np.tile(uncensored.nothing(PERCENTILES), (*sizes.shape, 1))
         is_cut = self.is_cut
         is_complete = (sizes > 0) & ~is_cut
-        repeats = self._repeats_first_point(is_complete, sizes)
-        if (chosen := is_complete & ~repeats).any():
-            table[chosen] = self._complete(chosen, sizes[chosen])
-        np.copyto(table[1:], table[0], where=repeats[1:, :, np.newaxis])
+        rows = np.array([uncensored.nothing(PERCENTILES)])
+        row_numbers = np.zeros_like(sizes)
+        if is_complete.any():
+            repeats = self._repeats_first_point(is_complete, sizes)
+            chosen = is_complete & ~repeats
+            rows = np.concatenate([rows, self._complete(chosen, sizes[chosen])])
+            row_numbers[chosen] = np.arange(1, len(rows))
+            row_numbers += repeats * row_numbers[0]
+        table = rows.take(row_numbers, axis=0)
         restricted = np.where(self.censored[:, np.newaxis] > 0, table[:, :, 1], np.nan)
         if is_cut.any():
             table[is_cut], restricted[is_cut] = self._censored(is_cut)
@@ -137,7 +142,7 @@ class BatchSummary:
         This is true of most metrics, whose statistics can then be copied instead of computed.
         """
         last = self._starts[self._series + 1] - 1
-        bins = np.append(self._keys, 0)[last] - self._series * HISTOGRAM_BINS
+        bins = self._keys[last] - self._series * HISTOGRAM_BINS
         is_constant = is_complete & (last == self._starts[self._series]) & (bins <= EXACT_END)
         events = np.nan_to_num(self._events, nan=-1.0)
         repeats = is_constant & is_constant[0] & (bins == bins[0]) & (sizes == sizes[0])
@@ -147,7 +152,7 @@ class BatchSummary:
 
     def _complete(self, chosen: NDArray[np.bool_], sizes: Ints) -> Floats:
         series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
-        least, most = self._ranges[:, series, np.newaxis]
+        known = bin_centers().data, self._ranges.ravel().data
 
         def pick(ranks: Ints) -> Floats:
             """Return the values at the given ranks.
@@ -155,15 +160,13 @@ class BatchSummary:
             The minimum, the maximum and values below EXACT_END are exact. Other values are within
             0.05 %.
             """
-            bins = np.array(ranks, order="C")
-            for matrix in bins.reshape(-1, series.size * bins.shape[-1]):
-                self._block.table.bins_of_ranks(series.data, series.size, matrix.data, matrix.size)
-            values = bin_centers().take(bins)
-            # The centre of a bin may lie beyond the minimum or the maximum.
-            large = np.minimum(np.maximum(values, least), most)
-            np.copyto(large, most, where=ranks == sizes[:, np.newaxis])
-            np.copyto(large, least, where=ranks == 1)
-            np.copyto(values, large, where=bins > EXACT_END)
+            values = np.empty(ranks.shape)
+            size = series.size * ranks.shape[-1]
+            for matrix, found in zip(
+                ranks.reshape(-1, size), values.reshape(-1, size), strict=True
+            ):
+                wanted = series.data, series.size, matrix.data, size
+                self._table.values_of_ranks(*wanted, *known, found.data)
             values /= units[:, np.newaxis]
             return values
 
@@ -179,24 +182,21 @@ class BatchSummary:
         # Recompute with exact integers if the sums are too large for floats, or if the values are
         # times, which must be divided by their unit.
         rest = sizes * np.maximum(squares, sizes).astype(np.float64) >= 2.0**53
-        rest |= (units > 1) & (totals > 0) | (self._ranges[1, series] > 0)
+        rest |= (units > 1) & (totals > 0) | (self._ranges[series, 1] > 0)
         totals, squares = small[:, rest] + self._large_sums(series[rest])
         moments[:, rest] = exact_moments(sizes[rest], totals, squares, units[rest])
         return moments
 
     def _large_sums(self, series: Ints) -> NDArray[np.object_]:
         """For each series, return the sum and sum of squares of the values that share bins."""
-        places = np.where(self._ranges[1, series] > 0, self._with_sums.searchsorted(series), -1)
+        places = np.where(self._ranges[series, 1] > 0, self._with_sums.searchsorted(series), -1)
         return self._sums[:, places]
 
     def _small_sums(self, series: Ints) -> Ints:
         """For each series, return the sum and sum of squares of the values below EXACT_END."""
-        owners, entries = _entries(self._starts[series], self._find(series, EXACT_END + 1))
-        values = np.maximum(self._keys[entries] - series[owners] * HISTOGRAM_BINS - 1, 0)
-        weighted = values * self._counts[entries]
-        # Running sums may overflow, but their differences are still correct.
-        bounds = owners.searchsorted(np.arange(series.size + 1))
-        return np.array([np.diff(running_sum(x)[bounds]) for x in (weighted, weighted * values)])
+        sums = np.empty((2, series.size), dtype=np.int64)
+        self._table.small_sums(series.data, series.size, sums.ravel().data)
+        return sums
 
     # Metrics with censored values.
 
@@ -225,7 +225,7 @@ class BatchSummary:
         first_shared = self._find(series, EXACT_END + 1)[owners]
         is_shared = entries >= first_shared
         is_first, is_last = entries == first_shared, is_shared & (entries == end[owners] - 1)
-        least, most = np.where(is_shared, self._ranges[:, series[owners]], centers)
+        least, most = np.where(is_shared, self._ranges[series[owners]].T, centers)
         if is_censored:
             so_far = self._before[entries + 1] - self._before[first_shared]
             early = (so_far // 2 - (so_far - counts) // 2) * is_shared

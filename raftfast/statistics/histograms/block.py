@@ -11,10 +11,8 @@ from numpy.typing import NDArray
 
 from ... import engine
 from ..._util.array_types import Ints
-from ...core.constants import HISTOGRAM_BINS, LIMB_BITS, TOP_SHIFT
-from ..censored import running_sum
+from ...core.constants import HISTOGRAM_BINS, SUM_BYTES
 from ..columns import COLUMNS
-from .bins import series_starts
 
 SERIES_COUNT = 2 * len(COLUMNS)
 """The number of series per point. Each column has two series: series 2 * column holds the values
@@ -23,7 +21,7 @@ of the trials that ended, and series 2 * column + 1 the values of the censored t
 POINT_KEYS = SERIES_COUNT * HISTOGRAM_BINS
 """The number of keys that each point occupies in a block."""
 
-_SUMS = 13  # `HistogramBuilder.read_sums` writes this many numbers for each series.
+_ENTRY_BYTES = 4 * SUM_BYTES
 
 
 @dataclass(frozen=True)
@@ -35,42 +33,60 @@ class HistogramBlock:
         keys: The non-empty bins in ascending order, each as series * HISTOGRAM_BINS + bin.
         counts: The number of values in each of these bins.
         large_series: The series that have large values, in ascending order.
-        large: One row for each field of `LargeValues`, and one column per series in `large_series`.
-            The numbers are Python integers, because sums can exceed 64 bits.
+        large: The four fields of `LargeValues` for each series in `large_series`. Sums can exceed
+            64 bits, so each field is a little-endian number of SUM_BYTES bytes.
     """
 
     size: int
     keys: Ints
     counts: Ints
     large_series: Ints
-    large: NDArray[np.object_]
-
-    @cached_property
-    def starts(self) -> Ints:
-        """The index in `keys` at which each series begins, followed by the number of keys."""
-        return self.keys.searchsorted(series_starts(self.size * SERIES_COUNT))
-
-    @cached_property
-    def before(self) -> Ints:
-        """The sum of the counts before each key, followed by the total count."""
-        return running_sum(self.counts)
+    large: NDArray[np.uint8]
 
     @cached_property
     def table(self) -> Any:
         """The bins as the engine's `BinTable`."""
-        return engine.load().BinTable(self.keys.data, self.before.data, self.starts.data)
+        series_count = self.size * SERIES_COUNT
+        before, starts = (np.empty(n + 1, dtype=np.int64) for n in (self.keys.size, series_count))
+        table = engine.load().BinTable(self.keys.data, before.data, starts.data)
+        table.index(self.counts.data, self.keys.size, series_count)
+        return table
+
+    @property
+    def starts(self) -> Ints:
+        """The index in `keys` at which each series begins, followed by the number of keys."""
+        return np.asarray(self.table.starts)
+
+    @property
+    def before(self) -> Ints:
+        """The sum of the counts before each key, followed by the total count."""
+        return np.asarray(self.table.before)
+
+    @cached_property
+    def ranges(self) -> Ints:
+        """The minimum and the maximum of the large values, with one row for each large series."""
+        return self.large[:, :2, :8].copy().view("<i8")[:, :, 0]
+
+    def sums(self) -> NDArray[np.object_]:
+        """Return the sum and sum of squares as Python integers, with one row per large series."""
+        fields = self.large[:, 2:].view(f"V{SUM_BYTES}").ravel().tolist()
+        from_bytes = int.from_bytes
+        numbers = [from_bytes(field, "little") for field in fields]
+        return np.fromiter(numbers, np.object_, len(numbers)).reshape(-1, 2)
 
 
 class Collector:
-    """Collects the counts of a `HistogramBuilder` into a block, one point at a time.
+    """Collects the counts of a `HistogramBuilder` into one block, one point at a time.
 
     Attributes:
         bins: The number of non-empty bins collected so far.
     """
 
-    def __init__(self) -> None:
-        self._keys = self._counts = self._sums = memoryview(np.empty(0, dtype=np.int64).data)
-        self._size = self.bins = self._sums_end = 0
+    def __init__(self, bins: int = 0) -> None:
+        """Start without any points, and with room for about `bins` bins."""
+        self._keys, self._counts = (np.empty(2 * bins, dtype=np.int64).data for _ in range(2))
+        self._series, self._large = np.empty(0, dtype=np.int64).data, bytearray()
+        self._size = self.bins = self._entries = 0
 
     def add(self, builder: Any) -> None:
         """Add the counts of a builder as the next point. Raises ValueError if it overflowed."""
@@ -82,20 +98,25 @@ class Collector:
         if len(self._keys) <= (end := self.bins + min(len(COLUMNS) * builder.trials, POINT_KEYS)):
             self._keys = _grown(self._keys, self.bins, end)
             self._counts = _grown(self._counts, self.bins, end)
-        if len(self._sums) < (end := self._sums_end + _SUMS * SERIES_COUNT):
-            self._sums = _grown(self._sums, self._sums_end, end)
+        if len(self._series) < (end := self._entries + SERIES_COUNT):
+            self._series = _grown(self._series, self._entries, end)
+            self._large = self._large.ljust(_ENTRY_BYTES * len(self._series), b"\0")
         self.bins = builder.read_bins(self._keys, self._counts, self.bins, self._size * POINT_KEYS)
-        self._sums_end = builder.read_sums(self._sums, self._sums_end, self._size * SERIES_COUNT)
+        first_series = self._size * SERIES_COUNT
+        self._entries = builder.read_sums(self._series, self._large, self._entries, first_series)
         self._size += 1
 
-    def take(self) -> HistogramBlock:
-        """Return a block with the points collected so far, and start a new block."""
-        keys = np.array(self._keys[: self.bins], dtype=np.int64)
-        counts = np.array(self._counts[: self.bins], dtype=np.int64)
-        sums = np.array(self._sums[: self._sums_end], dtype=np.int64).reshape(-1, _SUMS).T
-        block = HistogramBlock(self._size, keys, counts, sums[0], _large_values(sums[1:]))
-        self._size = self.bins = self._sums_end = 0
-        return block
+    def block(self) -> HistogramBlock:
+        """Return a block with the points collected so far. It shares this collector's memory."""
+        keys, counts = np.asarray(self._keys[: self.bins]), np.asarray(self._counts[: self.bins])
+        series = np.asarray(self._series[: self._entries])
+        large = large_entries(self._large)[: self._entries]
+        return HistogramBlock(self._size, keys, counts, series, large)
+
+
+def large_entries(data: bytearray) -> NDArray[np.uint8]:
+    """Return a view of the bytes in the shape of `HistogramBlock.large`."""
+    return np.frombuffer(data, dtype=np.uint8).reshape(-1, 4, SUM_BYTES)
 
 
 def _grown(numbers: memoryview, used: int, needed: int) -> memoryview:
@@ -106,14 +127,3 @@ def _grown(numbers: memoryview, used: int, needed: int) -> memoryview:
     grown = np.empty(2 * needed + 1, dtype=np.int64)
     grown[:used] = numbers[:used]
     return memoryview(grown.data)
-
-
-def _large_values(rows: Ints) -> NDArray[np.object_]:
-    """Convert the output of `HistogramBuilder.read_sums` to the fields of `LargeValues`.
-
-    The rows hold the minima, the maxima, and five sums that are each split into two integers.
-    """
-    numbers = rows.astype(object)
-    total, lows, mixed, highs, tops = numbers[2::2] + (numbers[3::2] << LIMB_BITS)
-    squares = lows + (mixed << LIMB_BITS + 1) + (highs + (tops << 2 * TOP_SHIFT) << 2 * LIMB_BITS)
-    return np.array([numbers[0], numbers[1], total, squares])

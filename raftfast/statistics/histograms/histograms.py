@@ -25,7 +25,7 @@ from .. import summary, uncensored
 from ..columns import COLUMNS, TIMES, weights
 from .batch_summary import BatchSummary
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
-from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock
+from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
 from .packing import TRIALS_MAX, pack, unpack
 from .rows import METRICS, PERCENTILES
 
@@ -90,9 +90,12 @@ class Histograms:
         """
         collector = Collector()
         collector.add(builder)
-        block = collector.take()
-        sums = zip(block.large_series.tolist(), block.large.T.tolist(), strict=True)
-        return cls(block.keys, block.counts, {series: LargeValues(*row) for series, row in sums})
+        block = collector.block()
+        fields = zip(block.ranges.tolist(), block.sums().tolist(), strict=True)
+        values = (LargeValues(*ends, *sums) for ends, sums in fields)
+        large = dict(zip(block.large_series.tolist(), values, strict=True))
+        # Copy the arrays, so that the collector's spare capacity is freed.
+        return cls(block.keys.copy(), block.counts.copy(), large)
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Histograms:
@@ -315,12 +318,15 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
 
 def block_of(records: Sequence[Histograms]) -> HistogramBlock:
     """Combine the histograms of one or more points into a block."""
-    large = [
-        (point * SERIES_COUNT + series, *values)
+    large = {
+        point * SERIES_COUNT + series: values
         for point, record in enumerate(records)
         for series, values in sorted(record.large.items())
-    ]
-    table = np.array(large, dtype=object).reshape(-1, 5).T
+    }
+    fields = (x.to_bytes(constants.SUM_BYTES, "little") for row in large.values() for x in row)
     keys = np.concatenate([x.keys + point * POINT_KEYS for point, x in enumerate(records)])
     counts = np.concatenate([record.counts for record in records])
-    return HistogramBlock(len(records), keys, counts, table[0].astype(np.int64), table[1:])
+    series = np.array([*large], dtype=np.int64)
+    return HistogramBlock(
+        len(records), keys, counts, series, large_entries(bytearray().join(fields))
+    )

@@ -5,12 +5,13 @@ The bytes may come from an untrusted file, so their size is limited and their co
 
 from __future__ import annotations
 
+import struct
 import zlib
+from itertools import pairwise
 from typing import Annotated
 
 import msgspec
 import numpy as np
-from numpy.typing import NDArray
 
 from ..._util.array_types import Ints
 from ...core import constants
@@ -26,14 +27,15 @@ _LEVEL = 1  # Higher zlib levels take several times as long and save only a tent
 # Records smaller than this are not compressed, because compression would take longer than
 # simulating their trials.
 _COMPRESSED_MIN = 2048
-_LARGE_BYTES = 18  # Bytes per field of `LargeValues`. Sums of squares are below 2**142.
-# Bytes per field if a value reaches LONG_VALUE. Sums of squares are then below 2**160.
-_LONG_BYTES = 20
 _COLUMNS_MIN = 17  # The number of columns in the first release. Later columns may be missing.
-# Bins per series if no value reaches LONG_VALUE, as in all records written by older versions.
-_BINS = 43009
 
-_THREE_FIELDS = b"\x93"  # The first byte of a `_Stored` in MessagePack.
+# A layout is the number of bins per series, and the number of bytes per field of `LargeValues`. The
+# first layout applies if no value reaches LONG_VALUE, as in all records written by older versions.
+# Sums of squares are then below 2**142.
+_LAYOUT = 43009, 18
+_LONG_LAYOUT = constants.HISTOGRAM_BINS, constants.SUM_BYTES
+
+_THREE_FIELDS = 0x93  # The first byte of a `_Stored` in MessagePack.
 
 _TrialCount = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
 
@@ -55,42 +57,36 @@ class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
 
 def pack(block: HistogramBlock) -> list[bytes]:
     """Serialise the histograms of each point of a block, in the format that `unpack` reads."""
-    is_long = np.zeros(block.size, dtype=bool)
-    is_long[block.large_series[block.large[1] >= constants.LONG_VALUE] // SERIES_COUNT] = True
-    # A gap takes up to 5 bytes, a count up to 9, and the length of each list up to 5.
-    out = memoryview(bytearray(14 * int(np.diff(block.starts[::SERIES_COUNT]).max()) + 10))
+    points, series = np.divmod(block.large_series, SERIES_COUNT)
+    long_points = {*points[block.ranges[:, 1] >= constants.LONG_VALUE].tolist()}
+    entries = points.searchsorted(np.arange(block.size + 1)).tolist()
+    table, names, numbers = block.table, series.data, block.large.ravel().data
+    bins_max = int(np.diff(block.starts[::SERIES_COUNT]).max())
+    out = memoryview(bytearray(_size_max(bins_max, SERIES_COUNT)))
+    out[0] = _THREE_FIELDS
     records = []
-    for point, (long, sums) in enumerate(zip(is_long.tolist(), _sums(block, is_long), strict=True)):
-        first, bins_each = point * SERIES_COUNT, constants.HISTOGRAM_BINS if long else _BINS
-        size = block.table.encode(first, first + SERIES_COUNT, bins_each, out)
-        raw = b"".join((_THREE_FIELDS, out[:size], msgspec.msgpack.encode(sums)))
-        is_small = len(raw) < _COMPRESSED_MIN
-        records.append(_as_stored(raw) if is_small else zlib.compress(raw, _LEVEL))
+    for point, (start, end) in enumerate(pairwise(entries)):
+        bins_each, width = _LONG_LAYOUT if point in long_points else _LAYOUT
+        size = table.encode(point * SERIES_COUNT, (point + 1) * SERIES_COUNT, bins_each, out, 1)
+        size = table.encode_sums(names, numbers, start, end, width, out, size)
+        raw = out[:size]
+        records.append(_as_stored(raw) if size < _COMPRESSED_MIN else zlib.compress(raw, _LEVEL))
     return records
 
 
-def _sums(block: HistogramBlock, is_long: NDArray[np.bool_]) -> list[dict[int, bytes]]:
-    """Return the `_Stored.large` field for each point."""
-    points, series = np.divmod(block.large_series, SERIES_COUNT)
-    sizes = np.where(is_long[points], _LONG_BYTES, _LARGE_BYTES)
-    bits = (8 * sizes).astype(object)
-    minima, maxima, totals, squares = block.large
-    joined = minima | (maxima | (totals | squares << bits) << bits) << bits
-    sums: list[dict[int, bytes]] = [{} for _ in range(block.size)]
-    entries = zip(points.tolist(), series.tolist(), joined, sizes.tolist(), strict=True)
-    for point, name, number, size in entries:
-        sums[point][name] = number.to_bytes(4 * size, "little")
-    return sums
+def _size_max(bins: int, series_count: int) -> int:
+    """Return an upper bound on the size in bytes of a `_Stored` with this many bins and series."""
+    # In MessagePack, a gap takes up to 5 bytes and a count up to 9.
+    return 14 * bins + 100 * series_count
 
 
-def _as_stored(raw: bytes) -> bytes:
+def _as_stored(raw: memoryview) -> bytes:
     """Return the same bytes as `zlib.compress(raw, 0)`, but faster.
 
     Setting up zlib's compressor takes as long as simulating fifty elections.
     """
-    size = len(raw)
-    lengths = size.to_bytes(2, "little") + (size ^ 0xFFFF).to_bytes(2, "little")
-    return b"\x78\x01\x01" + lengths + raw + zlib.adler32(raw).to_bytes(4, "big")
+    header = struct.pack("<3sHH", b"\x78\x01\x01", len(raw), len(raw) ^ 0xFFFF)
+    return b"".join((header, raw, zlib.adler32(raw).to_bytes(4, "big")))
 
 
 def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeValues]]:
@@ -100,15 +96,14 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     trial. Raises ValueError if the bytes are not a valid result of `pack`.
     """
     bins_max = series_count * constants.HISTOGRAM_BINS
-    # In MessagePack, a gap takes up to 5 bytes and a count up to 9.
-    raw = inflate(data, 14 * bins_max + series_count * 100)
+    raw = inflate(data, _size_max(bins_max, series_count))
     try:
         stored = msgspec.msgpack.decode(raw, type=_Stored)
     except msgspec.DecodeError as error:
         raise ValueError(str(error)) from None
     _require(len(stored.gaps) == len(stored.counts) <= bins_max, "bins and counts differ in number")
-    is_long = any(len(numbers) == 4 * _LONG_BYTES for numbers in stored.large.values())
-    bins_each = constants.HISTOGRAM_BINS if is_long else _BINS
+    is_long = any(len(numbers) == 4 * constants.SUM_BYTES for numbers in stored.large.values())
+    bins_each, width = _LONG_LAYOUT if is_long else _LAYOUT
     keys = np.cumsum(stored.gaps, dtype=np.int64) - 1
     counts = np.array(stored.counts, dtype=np.int64)
     _require(not keys.size or 0 <= keys[-1] < series_count * bins_each, "a bin is out of range")
@@ -125,8 +120,8 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
         _require(series in stored.large, "large values without sums")
         first, end, base = firsts[series], bounds[series + 1], series * constants.HISTOGRAM_BINS
         ends = int(keys[first]) - base, int(keys[end - 1]) - base
-        size, count = _LONG_BYTES if is_long else _LARGE_BYTES, int(counts[first:end].sum())
-        large[series] = _large_values(stored.large[series], size, ends, count)
+        count = int(counts[first:end].sum())
+        large[series] = _large_values(stored.large[series], width, ends, count)
     _require(len(large) == len(stored.large), "sums without large values")
     return keys, counts, large
 

@@ -489,8 +489,11 @@ class Store:
     def _finish_block(self, points: Sequence[Finished]) -> None:
         statistics = sql_schema.as_stored([point.statistics for point in points])
         insert, needed = sql_schema.insert_rows(self._head, statistics)
-        cells = zip(points, statistics[:, needed].tolist(), statistics, strict=True)
-        results = [(*head, *bound, row_checksum(head, row)) for (head, _, _), bound, row in cells]
+        cells = zip(points, statistics.take(needed, axis=1), statistics, strict=True)
+        # Convert one row at a time, so that its floats are still in the cache when they are bound.
+        results = (
+            [*head, *bound.tolist(), row_checksum(head, row)] for (head, _, _), bound, row in cells
+        )
         self._db.executemany(insert, results)
         wholes = (
             (p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p))

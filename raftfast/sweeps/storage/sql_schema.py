@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import sqlite3
 from collections.abc import Sequence
 from contextlib import closing
@@ -107,29 +106,6 @@ def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
     numbers += 0.0
     np.copyto(numbers, np.nan, where=np.isnan(numbers))  # The bits of nan may differ.
     return numbers
-
-
-def insert_rows(head_size: int, statistics: NDArray[np.float64]) -> tuple[str, list[int]]:
-    """Return an SQL statement that inserts rows, and the indices of the statistics to bind.
-
-    The parameters of the statement are the cells before the statistics, the statistics at these
-    indices, and the checksum. Most statistics are constant or equal to another column. These are
-    not bound, because binding a value takes longer than storing it.
-    """
-    first = statistics[0]
-    is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
-    is_literal &= np.isnan(first) | (first == first.round()) & (abs(first) < 2**53)
-    bound: dict[bytes, int] = {}
-    cells = []
-    for i, (literal, value) in enumerate(zip(is_literal.tolist(), first.tolist(), strict=True)):
-        if literal:
-            cells.append("NULL" if math.isnan(value) else str(int(value)))
-        else:
-            cells.append(f"s{bound.setdefault(statistics[:, i].tobytes(), i)}")
-    head = [f"h{i}" for i in range(head_size)]
-    parameters = ", ".join(f"? {name}" for name in (*head, *(f"s{i}" for i in bound.values()), "c"))
-    row = f"SELECT {', '.join([*head, *cells])}, c FROM (SELECT {parameters})"
-    return f"INSERT OR REPLACE INTO result {row}", [*bound.values()]
 
 
 def row_checksum(head: Sequence[Any], statistics: NDArray[np.float64]) -> int:

@@ -28,6 +28,7 @@ from ..part import Part
 from ..specs.spec import Spec
 from ..specs.stored import TEXT_MAX, parse
 from . import database, sql_schema
+from .insertion import insert_results
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
 
@@ -487,14 +488,7 @@ class Store:
             self._finish_block(points[start : start + _BLOCK])
 
     def _finish_block(self, points: Sequence[Finished]) -> None:
-        statistics = sql_schema.as_stored([point.statistics for point in points])
-        insert, needed = sql_schema.insert_rows(self._head, statistics)
-        cells = zip(points, statistics.take(needed, axis=1), statistics, strict=True)
-        # Convert one row at a time, so that its floats are still in the cache when they are bound.
-        results = (
-            [*head, *bound.tolist(), row_checksum(head, row)] for (head, _, _), bound, row in cells
-        )
-        self._db.executemany(insert, results)
+        insert_results(self._db, [x.head for x in points], [x.statistics for x in points])
         wholes = (
             (p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p))
             for _, _, p in points

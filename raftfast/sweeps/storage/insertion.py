@@ -1,0 +1,72 @@
+"""Inserts rows into the `result` table, which takes more time than any other part of storing."""
+
+from __future__ import annotations
+
+import math
+import sqlite3
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from ..._util.array_types import Floats
+from .sql_schema import as_stored, row_checksum
+
+# One statement inserts up to this many rows. Larger statements take too long to prepare.
+_ROWS_AT_ONCE = 8
+
+
+def insert_results(
+    db: sqlite3.Connection, heads: Sequence[Sequence[Any]], statistics: Sequence[Floats]
+) -> None:
+    """Insert or replace the rows of one or more points, and add their checksums.
+
+    A row consists of a point's entry in `heads`, followed by its entry in `statistics`.
+    """
+    stored = as_stored(statistics)
+    head_size = len(heads[0])
+    cells, needed = _expressions(stored, head_size)
+    bound = stored.take(needed, axis=1)
+    width = head_size + len(needed) + 1
+    size = min(
+        _ROWS_AT_ONCE, len(heads), db.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER) // width
+    )
+
+    def parameters(start: int) -> list[Any]:
+        values: list[Any] = []
+        for i in range(start, start + size):
+            values += heads[i]
+            values += bound[i].tolist()
+            values.append(row_checksum(heads[i], stored[i]))
+        return values
+
+    rows = ", ".join([f"({', '.join('?' * width)})"] * size)
+    select = f"SELECT {', '.join(cells)}, column{width} FROM (VALUES {rows})"
+    # The last rows may be inserted twice, which is faster than preparing a shorter statement.
+    last = len(heads) - size
+    starts = [*range(0, last, size), last]
+    db.executemany(f"INSERT OR REPLACE INTO result {select}", map(parameters, starts))
+
+
+def _expressions(statistics: Floats, head_size: int) -> tuple[list[str], list[int]]:
+    """Return the SQL for each cell before the checksum, and the indices of the statistics to bind.
+
+    SQLite names the parameters of a row column1, column2, and so on. Most statistics are constant
+    or equal to another column. These are not bound, because binding a value takes longer than
+    storing it.
+    """
+    first = statistics[0]
+    is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
+    is_literal &= np.isnan(first) | (first == first.round()) & (abs(first) < 2**53)
+    cells = [f"column{i + 1}" for i in range(head_size)]
+    needed: list[int] = []
+    names: dict[bytes, str] = {}
+    for i, (literal, value) in enumerate(zip(is_literal.tolist(), first.tolist(), strict=True)):
+        if literal:
+            cells.append("NULL" if math.isnan(value) else str(int(value)))
+            continue
+        if (column := statistics[:, i].tobytes()) not in names:
+            needed.append(i)
+            names[column] = f"column{head_size + len(needed)}"
+        cells.append(names[column])
+    return cells, needed

@@ -351,6 +351,7 @@ HISTOGRAM_BLOCK = 1 << 11  # the number of trials whose squared values can be su
 FOLD_SIZE = 4  # the number of trials that are combined into one number of a digest
 LIMB_BITS = 25  # the width of the lower part of a sum
 TOP_SHIFT = 17  # the bit at which a long value's upper limb is split again
+HASHED_BINS = 8  # the number of a series' first bins from which its hash is computed
 SUM_BYTES = 20  # the size of a finished sum, which is enough for sums of squares below 2**160
 
 # Placeholders for no term and no server, and the groups of servers that a message can be sent to.

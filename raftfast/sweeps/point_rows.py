@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .._util.array_types import Floats
+from .._util.array_types import Floats, Ints
 from ..scenarios.simulated import Simulated
 from ..statistics.columns import digest_of
 from ..statistics.histograms import rows
@@ -15,22 +15,34 @@ from ..statistics.histograms.batch_summary import BatchSummary
 from ..statistics.histograms.block import HistogramBlock
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.summary import availabilities, availability
+from ..statistics.uncensored import ENDS
 
-_NAMES = rows.statistics()
-_RESTRICTED_MEAN = rows.STATISTICS.index("restricted_mean")
-_OUTAGE = [_NAMES.index(f"unavailable_ms.mean{end}") for end in ("", ".low", ".high")]
+_OUTAGE = rows.METRICS.index("unavailable_ms")
+_MEAN = [[*rows.STATISTICS, *ENDS].index(name) for name in ("mean", "mean.low", "mean.high")]
 
 
 class Rows(NamedTuple):
     """The result rows for a set of points, without their swept values.
 
+    Metrics with equal statistics share them, so that workers have less data to return.
+
     Attributes:
         counts: For each point, the values of `rows.COUNTS`.
-        statistics: For each point, the values of `rows.statistics`, with nan for a missing value.
+        metrics: The table that `BatchSummary.statistics` returns.
+        numbers: For each point, the number of each metric's row in that table.
+        rates: For each point, the columns of `rows.RATES`.
     """
 
     counts: list[tuple[int, int, int, str]]
-    statistics: Floats
+    metrics: Floats
+    numbers: Ints
+    rates: Floats
+
+    @property
+    def statistics(self) -> Floats:
+        """For each point, the values of `rows.statistics`, with nan for a missing value."""
+        metrics = self.metrics.take(self.numbers, axis=0).reshape(len(self.counts), -1)
+        return np.hstack([metrics, self.rates])
 
 
 def rows_of(
@@ -39,16 +51,15 @@ def rows_of(
     """Compute a row for each point in a block. `digests` holds each point's `Part.blocks`."""
     outages_ms = [scenario.outage_ms for scenario in scenarios]
     summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
-    table, restricted = summary.statistics()
-    metrics = np.insert(table, _RESTRICTED_MEAN, restricted, axis=2).reshape(block.size, -1)
+    metrics, numbers = summary.statistics()
     durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
-    mean_ms, low_ms, high_ms = metrics[:, _OUTAGE].T
+    mean_ms, low_ms, high_ms = metrics[np.ix_(numbers[:, _OUTAGE], _MEAN)].T
     available = availabilities(mean_ms, low_ms, high_ms, durations_ms)
-    statistics = np.column_stack([metrics, summary.rates().reshape(block.size, -1), *available])
+    rates = np.column_stack([summary.rates().reshape(block.size, -1), *available])
     trials = summary.trials.tolist()
     names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
     censored, violations = summary.censored.tolist(), summary.totals("violations")
-    return Rows([*zip(trials, censored, violations, names, strict=True)], statistics)
+    return Rows([*zip(trials, censored, violations, names, strict=True)], metrics, numbers, rates)
 
 
 def summary_of(

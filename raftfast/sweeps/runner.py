@@ -334,7 +334,7 @@ class _Sweep:
         for piece, error in outcome.failures:
             self._fail(piece.point, error)
         self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
-        rows = (row for block in outcome.rows for row in zip(*block, strict=True))
+        rows = (row for x in outcome.rows for row in zip(x.counts, x.statistics, strict=True))
         finished: list[_Whole] = []
         complete: list[list[Part]] = []
         for part, row in zip(outcome.parts, rows, strict=True):
@@ -365,7 +365,7 @@ class _Sweep:
         wholes, records = zip(*map(join, parts_of_points), strict=True)
         scenarios = [self.spec.simulated(whole.point) for whole in wholes]
         rows = rows_of(block_of(records), [whole.blocks for whole in wholes], scenarios)
-        return [*zip(wholes, *rows, strict=True)]
+        return [*zip(wholes, rows.counts, rows.statistics, strict=True)]
 
     def _finish(self, points: Sequence[_Whole]) -> None:
         """Queue the points that have all their trials for the next commit."""

@@ -47,6 +47,46 @@ class BinTable:
                 entry += 1
             keys[i] = entry
 
+    def find_equal(
+        self, series: array[int], kinds: array[int], count: int, seen: array[int], equal: array[int]
+    ) -> None:
+        """Set equal[i] to the index of a series with the same kind, bins and counts as series i.
+
+        The index is that of an earlier one of the `count` series if one is found, and otherwise i.
+        `seen` must hold `count` zeros. It serves as a hash table with room for one series in each
+        slot, so some equal series are not found.
+        """
+        for i in range(count):
+            first = self.starts[series[i]]
+            end = self.starts[series[i] + 1]
+            code = kinds[i] + end - first
+            for entry in range(first, min(end, first + HASHED_BINS)):
+                number = self.keys[entry] - series[i] * HISTOGRAM_BINS
+                amount = self.before[entry + 1] - self.before[entry]
+                code = ((code * 8191 + number) * 8191 + amount) & 0x7FFFFFFF
+            other = seen[code % count]
+            if kinds[other] != kinds[i] or not self.are_equal(series[other], series[i]):
+                other = i
+                seen[code % count] = i
+            equal[i] = other
+
+    def are_equal(self, one: int, other: int) -> int:
+        """Return whether two series have the same bins and counts."""
+        first = self.starts[one]
+        second = self.starts[other]
+        size = self.starts[one + 1] - first
+        if size != self.starts[other + 1] - second:
+            return 0
+        key_shift = (other - one) * HISTOGRAM_BINS
+        count_shift = self.before[second] - self.before[first]
+        for i in range(size):
+            if (
+                self.keys[second + i] - self.keys[first + i] != key_shift
+                or self.before[second + i + 1] - self.before[first + i + 1] != count_shift
+            ):
+                return 0
+        return 1
+
     def small_sums(self, series: array[int], count: int, sums: array[int]) -> None:
         """Add up the values below EXACT_END in each of the `count` series.
 
@@ -92,8 +132,9 @@ class BinTable:
             first += self.keys[first] == base  # The bin of missing values has no ranks.
             for i in range(row * width, (row + 1) * width):
                 wanted = self.before[first] + ranks[i]
-                low = first
-                left = end - first
+                # Every bin holds a value, which narrows the search if few values share a bin.
+                low = max(first, end - 1 - (self.before[end] - wanted))
+                left = min(end - first, ranks[i]) + first - low
                 while left > 1:
                     half = left >> 1
                     low += half * (self.before[low + half] < wanted)

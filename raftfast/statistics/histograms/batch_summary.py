@@ -22,8 +22,9 @@ from ..columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
 from ..summary import RATES, wilson
 from .bins import bin_centers, exact_moments, merged_bins
 from .block import SERIES_COUNT, HistogramBlock
-from .rows import METRICS, PERCENTILES
+from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN, STATISTICS
 
+_MEAN = STATISTICS.index("mean")
 _METRIC_SERIES = np.array([2 * COLUMNS.index(name) for name in METRICS])
 _UNITS = np.array([NS_PER_MS if name in TIMES else 1 for name in METRICS])
 _RATE_SERIES = np.array([2 * COLUMNS.index(column) for column, _ in RATES.values()])
@@ -106,49 +107,55 @@ class BatchSummary:
         hits = self._count(series, _RATE_LIMITS + 2) + self._count(series + 1, _RATE_LIMITS + 2)
         return np.stack(wilson(hits, self.trials[:, np.newaxis]), axis=-1)
 
-    def statistics(self) -> tuple[Floats, Floats]:
-        """Return the statistics and restricted means of every metric at every point.
+    def statistics(self) -> tuple[Floats, Ints]:
+        """Return a table of statistics, and the row that applies to each point and metric.
 
-        The statistics are an array of shape points x METRICS x `uncensored.names(PERCENTILES)`.
-        Unknown statistics are nan. Only points with a censored trial have restricted means.
+        The table has a column for each of `rows.STATISTICS` and `uncensored.ENDS`, with nan for
+        unknown values. Only points with a censored trial have restricted means. The row numbers are
+        an array of shape points x METRICS. Metrics with equal distributions usually share a row.
         """
         sizes = self._count(self._series, 1)
-        is_cut = self.is_cut
-        is_complete = (sizes > 0) & ~is_cut
-        rows = np.array([uncensored.nothing(PERCENTILES)])
-        row_numbers = np.zeros_like(sizes)
-        if is_complete.any():
-            repeats = self._repeats_first_point(is_complete, sizes)
-            chosen = is_complete & ~repeats
-            rows = np.concatenate([rows, self._complete(chosen, sizes[chosen])])
-            row_numbers[chosen] = np.arange(1, len(rows))
-            row_numbers += repeats * row_numbers[0]
-        table = rows.take(row_numbers, axis=0)
-        restricted = np.where(self.censored[:, np.newaxis] > 0, table[:, :, 1], np.nan)
-        if is_cut.any():
-            table[is_cut], restricted[is_cut] = self._censored(is_cut)
+        has_censored = np.broadcast_to(self.censored[:, np.newaxis] > 0, sizes.shape)
+        tables, restricted = [np.array([uncensored.nothing(PERCENTILES)])], [np.array([np.nan])]
+        numbers = np.zeros_like(sizes)
+        if (is_complete := (sizes > 0) & ~self.is_cut).any():
+            equal = self._equal(is_complete, has_censored)
+            is_first = equal == np.arange(equal.size)
+            numbers[is_complete] = is_first.cumsum()[equal]
+            chosen = is_complete.copy()
+            chosen[is_complete] = is_first
+            tables.append(self._complete(chosen, sizes[chosen]))
+            restricted.append(np.where(has_censored[chosen], tables[-1][:, _MEAN], np.nan))
+        if self.is_cut.any():
+            table, means = self._censored(self.is_cut)
             # If trials ended and none of them has a value, the censored trials give no information
             # about the metric.
-            restricted[(self.trials > self.censored)[:, np.newaxis] & (sizes == 0)] = np.nan
-        return table, restricted
+            is_unknown = (self.trials > self.censored)[:, np.newaxis] & (sizes == 0)
+            numbers[self.is_cut] = sum(map(len, tables)) + np.arange(len(table))
+            tables.append(table)
+            restricted.append(np.where(is_unknown[self.is_cut], np.nan, means))
+        table = np.concatenate(tables)
+        return np.insert(table, RESTRICTED_MEAN, np.concatenate(restricted), axis=1), numbers
 
     # Metrics without censored values.
 
-    def _repeats_first_point(
-        self, is_complete: NDArray[np.bool_], sizes: Ints
-    ) -> NDArray[np.bool_]:
-        """Return a mask of each point's metrics that are constant and match the first point's.
+    def _equal(self, chosen: NDArray[np.bool_], has_censored: NDArray[np.bool_]) -> Ints:
+        """For each chosen metric, return the index of one with the same statistics, or its own.
 
-        This is true of most metrics, whose statistics can then be copied instead of computed.
+        Most metrics are constant or equal to another metric, so few statistics must be computed.
         """
-        last = self._starts[self._series + 1] - 1
-        bins = self._keys[last] - self._series * HISTOGRAM_BINS
-        is_constant = is_complete & (last == self._starts[self._series]) & (bins <= EXACT_END)
-        events = np.nan_to_num(self._events, nan=-1.0)
-        repeats = is_constant & is_constant[0] & (bins == bins[0]) & (sizes == sizes[0])
-        repeats &= events == events[0]
-        repeats[0] = False
-        return repeats  # type: ignore[no-any-return]
+        series = self._series[chosen]
+        events = np.unique(self._events, return_inverse=True)[1].reshape(chosen.shape)
+        kinds = (4 * events + 2 * (_UNITS > 1) + has_censored)[chosen]
+        seen, equal = np.zeros_like(series), np.empty_like(series)
+        self._table.find_equal(series.data, kinds.data, series.size, seen.data, equal.data)
+        # Series whose values share bins can still differ in their exact extremes and sums.
+        (large,) = (self._ranges[series, 1] > 0).nonzero()
+        own, other = series[large], series[equal[large]]
+        differs = (self._ranges[own] != self._ranges[other]).any(axis=1)
+        differs |= (self._large_sums(own) != self._large_sums(other)).any(axis=0)
+        equal[large[differs]] = large[differs]
+        return equal
 
     def _complete(self, chosen: NDArray[np.bool_], sizes: Ints) -> Floats:
         series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]

@@ -27,7 +27,7 @@ from .batch_summary import BatchSummary
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
 from .packing import TRIALS_MAX, pack, unpack
-from .rows import METRICS, PERCENTILES
+from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN
 
 _CENSORED = COLUMNS.index("censored")
 
@@ -218,9 +218,11 @@ class Histograms:
             The "metrics" and the "rates" of `Result.summary`.
         """
         batch = BatchSummary(block_of([self]), [outage_ms], [limit_ms])
-        table, restricted = batch.statistics()
-        entries = [uncensored.entry(row, PERCENTILES) for row in table[0].tolist()]
-        for i, mean in enumerate(restricted[0].tolist() if self.censored else ()):
+        table, (numbers,) = batch.statistics()
+        rows = table[numbers].tolist()
+        restricted = [row.pop(RESTRICTED_MEAN) for row in rows]
+        entries = [uncensored.entry(row, PERCENTILES) for row in rows]
+        for i, mean in enumerate(restricted if self.censored else ()):
             items = [*entries[i].items()]
             # Keep the key order of a run's summary, where the restricted mean comes after the mean
             # and standard deviation that it replaces.

@@ -16,6 +16,9 @@ because a point may have many more trials."""
 STATISTICS = ("count", "mean", "sd", "min", *PERCENTILES, "max", "restricted_mean")
 """The statistics of each metric. Each has one column in a row, such as "election_ms.p99"."""
 
+RESTRICTED_MEAN = STATISTICS.index("restricted_mean")
+"""The position of the restricted mean among a metric's statistics."""
+
 RATES = (*summary.RATES, "availability")
 """The names of the rates. Each rate has three columns in a row: its value, such as
 "rate.multi_term", and both ends of its interval."""

@@ -42,7 +42,8 @@ _STEPS_A_BYTE = 4  # Reading a whole file takes at most two VM steps per byte.
 _NUMBER_MAX = 1e30  # This is far larger than any statistic, but its square is still finite.
 _SESSIONS_MAX = 100_000
 _MANY_POINTS = 1000
-_BLOCK = 256  # The number of rows that are read or written at once.
+_BLOCK = 256  # The number of rows that are read at once.
+_WRITTEN_BLOCK = 1024  # The number of rows that are written at once.
 _OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 _META = ("spec", "fingerprint", "version")
 
@@ -484,8 +485,8 @@ class Store:
 
     def finish(self, points: Sequence[Finished]) -> None:
         """Store finished points, and delete their parts and errors."""
-        for start in range(0, len(points), _BLOCK):
-            self._finish_block(points[start : start + _BLOCK])
+        for start in range(0, len(points), _WRITTEN_BLOCK):
+            self._finish_block(points[start : start + _WRITTEN_BLOCK])
 
     def _finish_block(self, points: Sequence[Finished]) -> None:
         insert_results(self._db, [x.head for x in points], [x.statistics for x in points])

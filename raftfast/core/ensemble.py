@@ -123,24 +123,29 @@ class Ensemble:
         self.timeouts.set_ranges(config.timeout_ranges)
         self.timeouts.heartbeat_ns = config.heartbeat_ns
         self.reconfigure_network(config)
+        self.configure_shortcuts(config)
 
     def reconfigure_network(self, config: EngineConfig) -> None:
         """Switch to a configuration that differs only in the fields of `NETWORK_FIELDS`."""
         self.distributions.load(config.distributions, config.pool)
         self.disks.forget_period()
         self.network.set_latency(config.latency, config.probabilities)
-        self.configure_shortcuts(config)
+        self.enable_undisturbed()
 
     def configure_shortcuts(self, config: EngineConfig) -> None:
         """Determine whether heartbeats can be skipped and campaigns computed without events."""
         self.quiet_time.configure(config)
         self.has_quiet_time = self.quiet_time.enabled
         self.undisturbed.configure(config, self.has_optional_features)
-        self.settles_campaigns = self.undisturbed.enabled
+        self.enable_undisturbed()
+
+    def enable_undisturbed(self) -> None:
+        """Determine whether the network also allows campaigns to be computed without events."""
+        self.settles_campaigns = self.undisturbed.is_supported and self.network.delivers_all()
         # The first campaign's outcome can be computed in advance only if an expired timer always
         # begins a campaign.
-        self.settles_first = int(
-            self.undisturbed.enabled
+        self.settles_first = (
+            self.settles_campaigns
             and self.stop.ends_with_leader
             and not self.timeouts.free_running
             and not self.backoff.enabled

@@ -40,11 +40,11 @@ def config_groups(
     servers, environments = _Halves(server_fields), _Halves(environment_fields)
     numbers = 0
     for label, scenario in scenarios:
-        server, server_kind = servers[server_inputs(scenario)]
-        environment, environment_kind = environments[environment_inputs(scenario)]
+        server, _, server_kind = servers[server_inputs(scenario)]
+        environment, network, environment_kind = environments[environment_inputs(scenario)]
         same = groups.setdefault((server_kind, environment_kind), {}).setdefault(id(server), [])
         if same:
-            config = replace(same[0][2], **{name: environment[name] for name in NETWORK_FIELDS})
+            config = replace(same[0][2], **network)
         else:
             config = EngineConfig(**server, **environment)
         same.append((label, scenario, config))
@@ -60,22 +60,27 @@ def _joined(lists: Mapping[int, list[Grouped]]) -> list[Grouped]:
     return [item for items in lists.values() for item in items]
 
 
-class _Halves(dict[tuple[Any, ...], tuple[dict[str, Any], object]]):
+_Half = tuple[dict[str, Any], dict[str, Any], object]
+
+
+class _Halves(dict[tuple[Any, ...], _Half]):
     """A cache for one half of a configuration, either the server fields or the environment fields.
 
-    It maps the arguments of `convert` to the resulting fields and their kind.
+    It maps the arguments of `convert` to the resulting fields, the NETWORK_FIELDS among them, and
+    their kind.
     """
 
     def __init__(self, convert: Callable[..., dict[str, Any]]) -> None:
         self._convert = convert
 
-    def __missing__(self, inputs: tuple[Any, ...]) -> tuple[dict[str, Any], object]:
+    def __missing__(self, inputs: tuple[Any, ...]) -> _Half:
         fields = self._convert(*inputs)
         # Never group these configurations with others, because an ensemble reads the links only
         # once, and a detector reads the heartbeat interval only once.
         is_unique = fields.get("link_latencies") is not None or fields.get("detector")
         is_unique = is_unique or ("strategy" in fields and fields["strategy"].function)
-        half = self[inputs] = fields, object() if is_unique else encode(_fixed(fields))
+        network = {name: fields[name] for name in NETWORK_FIELDS if name in fields}
+        half = self[inputs] = fields, network, object() if is_unique else encode(_fixed(fields))
         return half
 
 

@@ -53,7 +53,7 @@ def rows_of(
     summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
     metrics, numbers = summary.statistics()
     durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
-    mean_ms, low_ms, high_ms = metrics[np.ix_(numbers[:, _OUTAGE], _MEAN)].T
+    mean_ms, low_ms, high_ms = metrics[:, _MEAN][numbers[:, _OUTAGE]].T
     available = availabilities(mean_ms, low_ms, high_ms, durations_ms)
     rates = np.column_stack([summary.rates().reshape(block.size, -1), *available])
     trials = summary.trials.tolist()

@@ -56,7 +56,7 @@ def elections(draw: st.DrawFn) -> Scenario:
 @settings(max_examples=EXAMPLES)
 @given(elections())
 def test_random_elections(scenario):
-    assume(Worker(engine_config(scenario), "python").ensemble.undisturbed.enabled)
+    assume(Worker(engine_config(scenario), "python").ensemble.settles_campaigns)
     assert_shortcuts_change_nothing(scenario, 100)
 
 

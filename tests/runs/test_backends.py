@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 from hypothesis import example, given, settings, strategies as st
+from msgspec.structs import replace
 
 import raftfast
 import raftfast.runs.engine_config
@@ -120,6 +121,15 @@ def test_a_reconfigured_worker_runs_as_a_new_one(engine, change):
     after = worker.run(2, 5, 20)[0]
     assert not np.array_equal(before, after)
     assert np.array_equal(after, Worker(second, engine).run(2, 5, 20)[0])
+
+
+def test_a_reconfigured_worker_settles_campaigns_only_without_loss():
+    configs = [engine_config(Scenario.from_dict({"network": {"loss": x}})) for x in (0.1, 0, 0.1)]
+    worker = Worker(configs[0], "python")
+    # With the same server fields, only the network is reconfigured.
+    for config, settles in zip(configs, (0, 1, 0), strict=True):
+        worker.reconfigure(replace(configs[0], probabilities=config.probabilities))
+        assert worker.ensemble.settles_campaigns == settles
 
 
 def test_workers_do_not_change_the_result(engine, monkeypatch):

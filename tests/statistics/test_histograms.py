@@ -9,6 +9,7 @@ import zlib
 from contextlib import suppress
 from fractions import Fraction
 
+import msgspec
 import numpy as np
 import pytest
 from hypothesis import assume, given, settings, strategies as st
@@ -20,7 +21,15 @@ from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES
 from raftfast.statistics.histograms import bins
-from raftfast.statistics.histograms.histograms import PERCENTILES, Histograms, merge, new_builder
+from raftfast.statistics.histograms.batch_summary import BatchSummary
+from raftfast.statistics.histograms.histograms import (
+    METRICS,
+    PERCENTILES,
+    Histograms,
+    block_of,
+    merge,
+    new_builder,
+)
 from raftfast.sweeps.point_rows import summary_of
 
 from ..support.columns import CENSORED, TOP, columns, draw, samples
@@ -108,6 +117,18 @@ def test_bytes_are_read_as_they_were_written(values):
     assert again == found
     assert again.to_bytes() == data
     assert again != EMPTY
+
+
+@pytest.mark.parametrize("largest", [2**51 - 1, TOP])
+@pytest.mark.parametrize("large_columns", [1, 15, 16, len(COLUMNS) - 1])
+def test_bytes_are_those_that_the_msgpack_library_writes(large_columns, largest):
+    values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
+    values[np.delete(np.arange(len(COLUMNS)), CENSORED)[:large_columns]] = [5, 2048, largest]
+    found = histograms(values)
+    raw = zlib.decompress(found.to_bytes())
+    assert len(msgspec.msgpack.decode(raw)[2]) == large_columns
+    assert msgspec.msgpack.encode(msgspec.msgpack.decode(raw)) == raw
+    assert Histograms.from_bytes(found.to_bytes()) == found
 
 
 def test_bytes_of_earlier_versions_are_read():
@@ -266,6 +287,49 @@ def test_equal_large_values_are_known_exactly():
     assert {entry[name] for name in ("mean", "min", "max", *PERCENTILES)} == {123.456789}
     assert entry["sd"] == 0.0
     assert entry["ci95"]["mean"] == [123.456789] * 2
+
+
+def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
+    monkeypatch.setattr("raftfast.engine.name", lambda: engine)
+    large, larger = 200_000_000, 300_000_000
+    # Each case is the values of every column, the outage to assume, and whether the last trial is
+    # censored. The large values of a case share a bin.
+    cases = [
+        ([0, 0, 0], None, 0),
+        ([0, 0, 0], 300.0, 0),
+        ([0, 0, 0], 400.0, 0),
+        ([0, 0, 0], 400.0, 1),
+        ([0, 0, -1], None, 0),
+        ([1, 1, 2], None, 0),
+        ([1, 2, 2], None, 0),
+        ([1, 1, 3], None, 0),
+        ([*range(20), 30], None, 0),
+        ([*range(20), 31], None, 0),
+        ([large, large + 1, large + 9], None, 0),
+        ([large, large + 2, large + 9], None, 0),
+        # These two have the same sum and the same sum of squares.
+        ([larger, larger + 4, larger + 5], None, 0),
+        ([larger + 1, larger + 2, larger + 6], None, 0),
+    ]
+    records, expected = [], []
+    for row, outage_ms, censored in cases:
+        values = np.tile(row, (len(COLUMNS), 1))
+        values[CENSORED] = 0
+        values[CENSORED, -1] = censored
+        records.append(histograms(values, engine))
+        table, (numbers,) = BatchSummary(block_of(records[-1:]), [outage_ms], [1e9]).statistics()
+        expected.append(table[numbers])
+        if not censored:
+            mean = np.mean([value for value in row if value >= 0])
+            means = [mean / (1e6 if name in TIMES else 1) for name in METRICS]
+            assert table[numbers, 1] == pytest.approx(means, rel=1e-14)
+    outages_ms = [outage_ms for _, outage_ms, _ in cases]
+    order = [*range(len(cases))] * 2
+    block = block_of([records[i] for i in order])
+    batch = BatchSummary(block, [outages_ms[i] for i in order], [1e9] * len(order))
+    table, numbers = batch.statistics()
+    np.testing.assert_array_equal(table[numbers], [expected[i] for i in order])
+    assert len(table) < numbers.size / 3
 
 
 def test_a_summary_of_no_trials_is_that_of_no_samples():

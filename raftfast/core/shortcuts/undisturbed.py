@@ -34,7 +34,10 @@ from ..world.network import Network
 
 
 class Undisturbed:
-    """Computes undisturbed campaigns directly. `enabled` is 0 if the scenario never allows it."""
+    """Computes undisturbed campaigns directly.
+
+    This requires `is_supported`, which depends on the servers, and `Network.delivers_all`.
+    """
 
     def __init__(
         self, timeouts: Timeouts, network: Network, safety: Safety, counters: Counters, stop: Stop
@@ -47,7 +50,7 @@ class Undisturbed:
         self.counters = counters
         self.stop = stop
         self.nodes = self.network.nodes
-        self.enabled = 0
+        self.is_supported = 0
         self.longest_ns = 0  # the longest campaign during which no timer can both start and expire
         self.voting_restarts = 0  # 1 if granting a vote restarts the voter's timer
         self.events = 0  # the number of events settled in this trial
@@ -70,10 +73,9 @@ class Undisturbed:
 
     def configure(self, config: EngineConfig, has_optional_features: int) -> None:
         """Determine whether campaigns under `config` can be settled, and how long they may last."""
-        self.enabled = int(
+        self.is_supported = int(
             not config.every_event
             and not has_optional_features
-            and self.network.delivers_all()
             and config.writes.interval == NONE
             and self.raft.vote_targets == ALL_PEERS
             and self.raft.quorum > 1

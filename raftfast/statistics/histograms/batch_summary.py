@@ -147,7 +147,7 @@ class BatchSummary:
         series = self._series[chosen]
         events = np.unique(self._events, return_inverse=True)[1].reshape(chosen.shape)
         kinds = (4 * events + 2 * (_UNITS > 1) + has_censored)[chosen]
-        seen, equal = np.zeros_like(series), np.empty_like(series)
+        seen, equal = (np.zeros(series.size, dtype=np.int64) for _ in range(2))
         self._table.find_equal(series.data, kinds.data, series.size, seen.data, equal.data)
         # Series whose values share bins can still differ in their exact extremes and sums.
         (large,) = (self._ranges[series, 1] > 0).nonzero()

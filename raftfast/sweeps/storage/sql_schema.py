@@ -104,7 +104,7 @@ def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
     """
     numbers = np.array(statistics, dtype=np.float64)
     numbers += 0.0
-    np.copyto(numbers, np.nan, where=np.isnan(numbers))  # The bits of nan may differ.
+    np.putmask(numbers, np.isnan(numbers), np.nan)  # The bits of nan may differ.
     return numbers
 
 

@@ -21,6 +21,7 @@ from raftfast.scenarios import builtin, preset
 from raftfast.statistics.histograms.histograms import Histograms, count_block, new_builder
 
 from ..support import lane_scenarios
+from ..support.columns import columns
 from ..support.scenarios import scenarios
 
 EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "400"))
@@ -47,6 +48,16 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
             count_block(builder, values, np.empty(77, dtype=np.uint64))
             Histograms.from_builder(builder)
             builder.clear()
+
+
+@settings(max_examples=EXAMPLES // 10, suppress_health_check=list(HealthCheck))
+@given(columns(most=100))
+def test_histograms_are_summarised_and_packed(values: np.ndarray) -> None:
+    builder = new_builder("compiled")
+    count_block(builder, values, np.empty(values.shape[1], dtype=np.uint64))
+    histograms = Histograms.from_builder(builder)
+    histograms.summary(limit_ms=1e9)
+    histograms.to_bytes()
 
 
 @pytest.mark.parametrize("number", range(len(preset.names())), ids=preset.names())

@@ -199,6 +199,15 @@ def test_damage_with_a_valid_checksum_is_refused_or_makes_sense():
         assert Histograms.from_bytes(found.to_bytes()) == found
 
 
+def test_a_sum_of_squares_that_would_overflow_in_a_merge_is_refused():
+    values = np.zeros((len(COLUMNS), 2), dtype=np.int64)
+    values[0] = [5000, 6000]
+    gaps, counts, large = msgspec.msgpack.decode(zlib.decompress(histograms(values).to_bytes()))
+    large[0] = large[0][:-1] + b"\xff"
+    with pytest.raises(ValueError, match="impossible sums"):
+        Histograms.from_bytes(zlib.compress(msgspec.msgpack.encode([gaps, counts, large])))
+
+
 # What they say, of trials that all ended.
 
 

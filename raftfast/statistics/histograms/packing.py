@@ -159,11 +159,11 @@ def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> 
         and (bin_of(minimum), bin_of(maximum)) == ends,
         "the smallest or the largest value is not in its bin",
     )
-    # Check the sums, since invalid ones could give a negative variance.
+    # Invalid sums could give a negative variance, or overflow their bytes after a merge.
     others = count - 1
     _require(
         minimum * others + maximum <= total <= minimum + maximum * others
-        and total**2 <= count * squares,
+        and total**2 <= count * squares <= count * maximum * total,
         "impossible sums",
     )
     return LargeValues(minimum, maximum, total, squares)

@@ -391,7 +391,7 @@ class Spec:
             return self.scenario(index)
         positions = self._grid.positions(index)
         tables = [built.get(place(positions)) for place, built in self._tables]
-        if not all(tables):
+        if not all(tables):  # This is faster than comparing each table with None.
             return self._with_tables_kept(index)
         is_common = self.common_random_numbers and "seed" not in self.keys
         seed = self.seed if is_common else self._seed(self._grid.values(index))

@@ -28,9 +28,8 @@ def insert_results(
     cells, needed = _expressions(stored, head_size)
     bound = stored.take(needed, axis=1)
     width = head_size + len(needed) + 1
-    size = min(
-        _ROWS_AT_ONCE, len(heads), db.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER) // width
-    )
+    rows_max = db.getlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER) // width
+    size = min(_ROWS_AT_ONCE, rows_max, len(heads))
 
     def parameters(start: int) -> list[Any]:
         values: list[Any] = []

@@ -21,8 +21,7 @@ import numpy as np
 from .._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
 from .intervals import quantile_ranks
-from .summary import SURVIVAL_SLACK, Ordered
-from .uncensored import quantiles
+from .summary import SURVIVAL_SLACK
 
 _POINTS, _STEP = 4181, 2584
 """Two consecutive Fibonacci numbers, which define a lattice that fills the unit square evenly."""
@@ -74,7 +73,7 @@ class Sample:
     @property
     def seen(self) -> int:
         """The number of trials that were not censored."""
-        return int(np.searchsorted(self.ascending, np.inf))
+        return int(self.ascending.searchsorted(np.inf))
 
     def quantile(self, share: float) -> float | None:
         """Estimate a quantile as `summarise` does, or return None if it is beyond the limit.
@@ -82,10 +81,14 @@ class Sample:
         Without censored trials, this is numpy's default quantile. Otherwise it is the Kaplan-Meier
         estimate: the smallest value with at least `share` of the trials at or below it.
         """
-        if self.seen == self.size:
-            return float(quantiles(self.size, [share], Ordered(self.ascending).pick)[0])
+        if (seen := self.seen) == self.size:
+            # This is `uncensored.quantiles` for one number, for which numpy would be much slower.
+            place = (self.size - 1) * share
+            low, high = (float(self.ascending[to(place)]) for to in (math.floor, math.ceil))
+            part, step = place - math.floor(place), high - low
+            return high - step * (1 - part) if part >= 0.5 else low + step * part
         rank = max(1, math.ceil(self.size * (share - SURVIVAL_SLACK)))
-        return float(self.ascending[rank - 1]) if rank <= self.seen else None
+        return float(self.ascending[rank - 1]) if rank <= seen else None
 
     def interval(self, share: float) -> Ends:
         """Return the two order statistics that enclose the quantile with 95 % confidence.
@@ -164,7 +167,7 @@ def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Fl
     The two differ only where the quantile may lie beyond all values of the sample.
     """
     values = sample.ascending[: sample.seen]
-    if sample.seen < sample.size and math.isfinite(sample.limit):
+    if values.size < sample.size and math.isfinite(sample.limit):
         values = np.append(values, sample.limit)  # a censored trial takes at least this long
     first, at = _rank_scores(sample.size, share)
     values = values[min(first, values.size - 1) : first + at.size]

@@ -171,6 +171,8 @@ def test_estimates_are_those_of_a_summary(share, limit):
             == summarise(cut, ~np.isnan(cut), limit=limit)[name]
         )
         assert Sample.of(values).quantile(share) == summarise(values)[name]
+        for size in (1, 2, 10, 101, 352):
+            assert Sample.of(values[:size]).quantile(share) == np.quantile(values[:size], share)
 
 
 def test_estimates_of_cut_trials_are_kaplan_and_meiers():

@@ -47,9 +47,12 @@ def bin_of(value: int) -> int:
     return 1 + shift * constants.OCTAVE_BINS + (value >> shift)
 
 
+@functools.cache
 def series_starts(series_count: int) -> Ints:
     """Return the first key of each series, followed by the key after the last series."""
-    return np.arange(series_count + 1) * constants.HISTOGRAM_BINS
+    starts = np.arange(series_count + 1) * constants.HISTOGRAM_BINS
+    starts.setflags(write=False)
+    return starts
 
 
 @functools.cache

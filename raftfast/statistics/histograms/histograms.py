@@ -180,8 +180,9 @@ class Histograms:
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
         bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
-        values = bin_centers()[bins] / (NS_PER_MS if name in TIMES else 1)
-        if not bins.all():  # Move each series' missing values from the front to the end.
+        values = bin_centers()[bins] / NS_PER_MS if name in TIMES else bin_centers()[bins]
+        # Move each series' missing values from the front to the end.
+        if np.count_nonzero(bins) < bins.size:
             values[bins == 0] = np.nan
             order = np.lexsort((bins == 0, self.keys[start:end] // constants.HISTOGRAM_BINS))
             values, counts = values[order], counts[order]

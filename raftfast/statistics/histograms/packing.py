@@ -15,6 +15,7 @@ import numpy as np
 
 from ..._util.array_types import Ints
 from ...core import constants
+from ..censored import running_sum
 from ..columns import BLOCK, COLUMNS
 from .bins import LargeValues, bin_of, series_starts
 from .block import SERIES_COUNT, HistogramBlock
@@ -104,19 +105,20 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     _require(len(stored.gaps) == len(stored.counts) <= bins_max, "bins and counts differ in number")
     is_long = any(len(numbers) == 4 * constants.SUM_BYTES for numbers in stored.large.values())
     bins_each, width = _LONG_LAYOUT if is_long else _LAYOUT
-    keys = np.cumsum(stored.gaps, dtype=np.int64) - 1
+    keys = np.array(stored.gaps, dtype=np.int64).cumsum() - 1
     counts = np.array(stored.counts, dtype=np.int64)
     _require(not keys.size or 0 <= keys[-1] < series_count * bins_each, "a bin is out of range")
     keys += keys // bins_each * (constants.HISTOGRAM_BINS - bins_each)
     keys, counts = _with_new_columns(keys, counts, series_count)
     bounds = keys.searchsorted(series_starts(series_count))
     # For each column, count the trials that ended and the censored trials.
-    trials = np.diff(np.append(0, counts.cumsum())[bounds]).reshape(-1, 2)
+    before = running_sum(counts)[bounds]
+    trials = (before[1:] - before[:-1]).reshape(-1, 2)
     _require(bool((trials == trials[0]).all()), "the columns differ in their number of trials")
     _require(int(trials[0].sum()) <= TRIALS_MAX, "too many trials")
     large = {}
     firsts = keys.searchsorted(series_starts(series_count)[:-1] + constants.EXACT_END + 1)
-    for series in np.flatnonzero(firsts < bounds[1:]).tolist():
+    for series in (firsts < bounds[1:]).nonzero()[0].tolist():
         _require(series in stored.large, "large values without sums")
         first, end, base = firsts[series], bounds[series + 1], series * constants.HISTOGRAM_BINS
         ends = int(keys[first]) - base, int(keys[end - 1]) - base

@@ -85,9 +85,9 @@ class BatchSummary:
 
     def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
         """Return, for each series, the index of its first key whose bin is at least `first_bin`."""
-        found = series * HISTOGRAM_BINS + first_bin
-        self._table.find(found.ravel().data, found.size)
-        return found
+        found = (series * HISTOGRAM_BINS + first_bin).ravel()
+        self._table.find(found.data, found.size)
+        return found.reshape(series.shape)
 
     def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
         """Return the number of values in each series, in all bins or from `first_bin` onwards."""
@@ -169,9 +169,8 @@ class BatchSummary:
             """
             values = np.empty(ranks.shape)
             size = series.size * ranks.shape[-1]
-            for matrix, found in zip(
-                ranks.reshape(-1, size), values.reshape(-1, size), strict=True
-            ):
+            matrices = ranks.reshape(-1, size), values.reshape(-1, size)
+            for matrix, found in zip(*matrices, strict=True):
                 wanted = series.data, series.size, matrix.data, size
                 self._table.values_of_ranks(*wanted, *known, found.data)
             values /= units[:, np.newaxis]

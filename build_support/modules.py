@@ -46,7 +46,7 @@ MODULES = {
         "timeouts trace_buffer"
     ),
     "measurement/bin_table": (
-        "before encode encode_sums find find_equal index small_sums starts values_of_ranks"
+        "before encode encode_sums find find_equal small_sums starts values_of_ranks"
     ),
 }
 VECTOR_MODULES = {

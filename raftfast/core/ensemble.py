@@ -133,7 +133,11 @@ class Ensemble:
         self.enable_undisturbed()
 
     def configure_shortcuts(self, config: EngineConfig) -> None:
-        """Determine whether heartbeats can be skipped and campaigns computed without events."""
+        """Determine whether heartbeats can be skipped and campaigns computed without events.
+
+        `reconfigure_network` does not call this method. A condition that depends on NETWORK_FIELDS
+        therefore belongs in `enable_undisturbed`.
+        """
         self.quiet_time.configure(config)
         self.has_quiet_time = self.quiet_time.enabled
         self.undisturbed.configure(config, self.has_optional_features)

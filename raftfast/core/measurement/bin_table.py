@@ -15,11 +15,14 @@ class BinTable:
     counts of all entries before entry i.
     """
 
-    def __init__(self, keys: array[int], before: array[int], starts: array[int]) -> None:
-        """Wrap the arrays. `before` and `starts` are undefined until `index` has been called."""
+    def __init__(
+        self, keys: array[int], counts: array[int], before: array[int], starts: array[int]
+    ) -> None:
+        """Fill `before` and `starts`. Each has one more element than there are keys or series."""
         self.keys = keys
         self.before = before
         self.starts = starts
+        self.index(counts, len(keys), len(starts) - 1)
 
     def index(self, counts: array[int], size: int, series_count: int) -> None:
         """Compute `before` and `starts` from the keys and counts of all `size` entries."""

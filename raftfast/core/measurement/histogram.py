@@ -54,9 +54,8 @@ class HistogramBuilder:
 
     def clear(self) -> None:
         """Reset the histograms to zero trials."""
-        counts = (
-            self.counts
-        )  # The C compiler can only turn the loop into `memset` for a local name.
+        # With a local name, the C compiler knows that the loop does not move the array.
+        counts = self.counts
         for series in range(2 * self.columns):
             for shared in range(2):
                 self.find_keys(series, shared)
@@ -259,7 +258,7 @@ class HistogramBuilder:
         A key is `offset` + series * HISTOGRAM_BINS + bin, and the keys are in ascending order. Both
         arrays must have room for one more entry than there are bins in use.
         """
-        own = self.counts
+        own = self.counts  # A local name is faster, as in `clear`.
         first = at
         for series in range(2 * self.columns):
             for shared in range(2):

@@ -48,9 +48,7 @@ class HistogramBlock:
         """The bins as the engine's `BinTable`."""
         series_count = self.size * SERIES_COUNT
         before, starts = (np.empty(n + 1, dtype=np.int64) for n in (self.keys.size, series_count))
-        table = engine.load().BinTable(self.keys.data, before.data, starts.data)
-        table.index(self.counts.data, self.keys.size, series_count)
-        return table
+        return engine.load().BinTable(self.keys.data, self.counts.data, before.data, starts.data)
 
     @property
     def starts(self) -> Ints:

@@ -180,7 +180,7 @@ class Histograms:
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
         bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
-        values = bin_centers()[bins] / NS_PER_MS if name in TIMES else bin_centers()[bins]
+        values = bin_centers()[bins] / (NS_PER_MS if name in TIMES else 1)
         # Move each series' missing values from the front to the end.
         if np.count_nonzero(bins) < bins.size:
             values[bins == 0] = np.nan
@@ -330,6 +330,5 @@ def block_of(records: Sequence[Histograms]) -> HistogramBlock:
     keys = np.concatenate([x.keys + point * POINT_KEYS for point, x in enumerate(records)])
     counts = np.concatenate([record.counts for record in records])
     series = np.array([*large], dtype=np.int64)
-    return HistogramBlock(
-        len(records), keys, counts, series, large_entries(bytearray().join(fields))
-    )
+    entries = large_entries(bytearray().join(fields))
+    return HistogramBlock(len(records), keys, counts, series, entries)

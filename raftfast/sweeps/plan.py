@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
 
 from .._util.array_types import Floats
-from ..errors import Notice
 from ..statistics.columns import BLOCK
 from ..statistics.histograms import rows
 from ..statistics.histograms.histograms import Histograms, merge
-from ..version import VERSION
 from .part import DIGEST_BYTES, Part
-from .points import Piece, Runner
+from .points import Piece
+from .reproducer import Reproducer
 from .specs.spec import Spec, has_enough, needed_columns
 from .storage.store import Store
 
@@ -140,11 +137,14 @@ class Plan:
                 self.done.add(point)
             else:
                 self._trials[point] = trials
+        self._reproducer = Reproducer(spec, store)
+        # A sweep that needs no more trials mixes nothing, so its results stay as they are.
+        if self.done and any(point not in self.done for point in points):
+            self.done -= {*self._reproducer.outdated([x for x in self.done if x in points])}
         self._begun = store.trials_begun()
         begun = [point for point in {*self.done, *self._trials, *self._begun} if point in points]
         self._unopened_trials = (len(points) - len(begun)) * spec.trials
         self._unopened_trials += sum(map(self._lacking, begun))
-        self._reproducer = Reproducer(spec, store)
         self._waiting: deque[PointProgress] = deque()
 
     def take(self, seconds: float, workers: int) -> list[Piece]:
@@ -248,54 +248,3 @@ class Plan:
     def _doubled(self, trials: int) -> int:
         assert self.spec.adaptive is not None
         return min(2 * trials, self.spec.adaptive.max_trials)
-
-
-class Reproducer:
-    """Checks that this version of raftfast reproduces stored trials before more are added to them.
-
-    A new version may correct a result, and one point must not mix trials from before and after the
-    correction. If another version has written to the file, the first block of the point's trials is
-    therefore run again. Points that need no more trials are left unchanged.
-    """
-
-    def __init__(self, spec: Spec, store: Store) -> None:
-        self._spec = spec
-        self._store = store
-        self._is_needed = any(session["version"] != VERSION for session in store.sessions())
-        self._has_warned = False
-
-    def usable(self, index: int, whole: Part | None, parts: Sequence[Part]) -> list[Part]:
-        """Return, in order, the stored parts from which a point can continue.
-
-        Args:
-            index: The number of the point.
-            whole: The trials that are stored as a finished point, or None if there are none.
-            parts: The trials stored since then. They are deleted if they cannot be used.
-        """
-        if whole is not None and self._is_same(whole):
-            return [whole, *(part for part in parts if part.first >= whole.trials)]
-        if parts and self._is_same(parts[0]):
-            return [*parts]
-        if whole is None and not parts:
-            return []
-        with self._store.writing():
-            self._store.drop_parts(index)
-        if not self._has_warned:
-            self._has_warned = True
-            problem = f"raftfast {VERSION} corrects results of point {index}, which starts again"
-            problem += " from its first trial"
-            warnings.warn(f"{self._store.path}: {problem}", Notice, stacklevel=2)
-        return []
-
-    @cached_property
-    def _runner(self) -> Runner:
-        return Runner(self._spec)
-
-    def _is_same(self, part: Part) -> bool:
-        """Return whether this version reproduces the digest of a point's first block."""
-        if not self._is_needed:
-            return True
-        if part.first:
-            return False
-        outcome = self._runner.run([Piece(part.point, 0, min(part.trials, BLOCK))])
-        return any(again.blocks == part.blocks[:DIGEST_BYTES] for again in outcome.parts)

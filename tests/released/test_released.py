@@ -29,6 +29,8 @@ from . import record
 
 RELEASED = Path(record.__file__).parent
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir() if (folder / "values.json").exists())
+VERSIONS = {"615c498": "0.1.0", "ac3743c": "0.1.0", "9de3b53": "0.2.0", "318d135": "0.3.0"}
+"""The number of each release in CHANGELOG.md."""
 RESULTS = ("complete.db", "samples.db", "adaptive.db", "shard.db", "faults.db", "interrupted.db")
 INTERVALS = {
     "ci95", "ratio_ci95", "difference_ci95", "p", "p_corrected", "more_trials", "words",
@@ -38,7 +40,11 @@ CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
 SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
-CORRECTED_PRESETS = {"ac3743c": {"rabbitmq-ra", "redpanda", *SINCE_0_2}, "9de3b53": SINCE_0_2}
+CORRECTED_PRESETS = {
+    "ac3743c": {"rabbitmq-ra", "redpanda", *SINCE_0_2},
+    "9de3b53": SINCE_0_2,
+    "318d135": set(),
+}
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 
 ENDED = (
@@ -67,6 +73,12 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def unpack(release: str, *names: str) -> None:
     for name in names:
         Path(name).write_bytes(gzip.decompress((RELEASED / release / f"{name}.gz").read_bytes()))
+
+
+def test_the_version_is_later_than_every_recorded_release() -> None:
+    assert sorted(VERSIONS) == RELEASES
+    now, *earlier = ([*map(int, x.split("."))] for x in (raftfast.__version__, *VERSIONS.values()))
+    assert now > max(earlier)
 
 
 @each_release
@@ -166,6 +178,24 @@ def test_trials_that_this_version_would_not_repeat_are_run_again(here: Path, rel
         resumed = raftfast.sweep(spec, "faults.db", **options)
     with resumed:
         assert known_rows(resumed) == expected
+
+
+@pytest.mark.parametrize(("stored", "trials"), [("faults.db", 200), ("half of faults.db", 100)])
+def test_corrected_trials_are_found_whatever_version_wrote_them(
+    here: Path, stored: str, trials: int
+) -> None:
+    unpack("615c498", "faults.db")
+    with sqlite3.connect("faults.db") as db:
+        db.execute("UPDATE session SET version = ?", (raftfast.__version__,))
+        if stored != "faults.db":
+            for table in ("result", "distribution"):
+                db.execute(f"DELETE FROM {table} WHERE point = 0")
+    options: Any = {"executor": "threads", "jobs": 1}
+    spec = raftfast.Spec.load("faults.toml").replace(trials=trials)
+    with pytest.warns(Notice, match="point 1, which starts again"):
+        resumed = raftfast.sweep(spec, "faults.db", **options)
+    with resumed, raftfast.sweep(spec, **options) as fresh:
+        assert known_rows(resumed) == known_rows(fresh)
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")

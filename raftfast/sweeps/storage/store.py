@@ -509,9 +509,10 @@ class Store:
             row = (*part, part_checksum(part))
             self._db.execute("INSERT OR REPLACE INTO part VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
-    def drop_parts(self, point: int) -> None:
-        """Delete the parts of an unfinished point."""
-        self._db.execute("DELETE FROM part WHERE point = ?", (point,))
+    def drop_trials(self, point: int) -> None:
+        """Delete a point's parts and samples. Its row stays until the point is finished again."""
+        for table in ("part", "sample"):
+            self._db.execute(f"DELETE FROM {table} WHERE point = ?", (point,))
 
     def keep_samples(self, samples: Iterable[tuple[int, int, int, bytes]]) -> None:
         """Store samples, given as tuples of (point, first, count, compressed columns)."""

@@ -1,0 +1,90 @@
+"""Checks that stored trials can be reproduced before a resumed sweep adds more trials."""
+
+from __future__ import annotations
+
+import random
+import time
+import warnings
+from collections.abc import Collection, Sequence
+from functools import cached_property
+
+from ..errors import Notice
+from ..statistics.columns import BLOCK
+from ..version import VERSION
+from .part import DIGEST_BYTES, Part
+from .points import Piece, Runner
+from .specs.spec import Spec
+from .storage.store import Store
+
+_SAMPLE_POINTS = 64
+_SAMPLE_S = 1.0
+
+
+class Reproducer:
+    """Runs the first block of stored trials again, and compares its digest.
+
+    A later version may correct a result, and a sweep must not mix trials from before and after the
+    correction. The stored version number proves nothing, because every clone between two releases
+    has the same number.
+    """
+
+    def __init__(self, spec: Spec, store: Store) -> None:
+        self._spec = spec
+        self._store = store
+        self._has_warned = False
+
+    def usable(self, index: int, whole: Part | None, parts: Sequence[Part]) -> list[Part]:
+        """Return, in order, the stored parts from which a point can continue.
+
+        `whole` holds the trials that are stored as a finished point, and `parts` holds the trials
+        that were stored since then. The parts are deleted if they cannot be used.
+        """
+        if whole is not None and self._is_same(whole):
+            return [whole, *(part for part in parts if part.first >= whole.trials)]
+        if parts and self._is_same(parts[0]):
+            return [*parts]
+        if whole is not None or parts:
+            self._start_again([index])
+        return []
+
+    def outdated(self, finished: Collection[int]) -> list[int]:
+        """Return the finished points whose results have been corrected since they were stored.
+
+        Checking all points could take as long as the sweep, so the other points are checked only if
+        a point in a sample differs.
+        """
+        points = sorted(finished)
+        until = time.monotonic() + _SAMPLE_S
+        for index in random.Random(0).sample(points, min(len(points), _SAMPLE_POINTS)):
+            if self._is_outdated(index):
+                outdated = [point for point in points if self._is_outdated(point)]
+                self._start_again(outdated)
+                return outdated
+            if time.monotonic() > until:
+                break
+        return []
+
+    def _start_again(self, points: Sequence[int]) -> None:
+        with self._store.writing():
+            for index in points:
+                self._store.drop_trials(index)
+        if not self._has_warned:
+            self._has_warned = True
+            problem = f"raftfast {VERSION} corrects results of point {points[0]}, which starts "
+            problem += "again from its first trial, as does any other corrected point"
+            warnings.warn(f"{self._store.path}: {problem}", Notice, stacklevel=2)
+
+    @cached_property
+    def _runner(self) -> Runner:
+        return Runner(self._spec)
+
+    def _is_outdated(self, index: int) -> bool:
+        whole = self._store.whole(index)
+        return whole is not None and not self._is_same(whole)
+
+    def _is_same(self, part: Part) -> bool:
+        # A digest covers its block from the beginning, even if the part starts within the block.
+        first = part.first - part.first % BLOCK
+        trials = min(part.first + part.trials - first, BLOCK)
+        outcome = self._runner.run([Piece(part.point, first, trials)])
+        return any(again.blocks == part.blocks[:DIGEST_BYTES] for again in outcome.parts)

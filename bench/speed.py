@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.commits import build_commit
-from bench.workloads import REALISTIC, YEAR
+from bench.workloads import HOURS, LATER_TERMS, REALISTIC, YEAR
 from raftfast import engine
 from raftfast._util import toml
 from raftfast._util.wording import amount
@@ -41,10 +41,18 @@ FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*(?=<!-- end -->)", re.
 MEAN_MS = 180.8
 """The mean time to a first leader, which every program must reproduce: all have the same model."""
 
+STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
+"""The strategies that are measured in the first row's election."""
+
 _TRIALS = """
 import json, os, sys, time, raftfast
 tables, trials, engine, path = json.loads(sys.argv[1])
 os.environ["RAFTFAST_VECTORS"] = path or os.environ.get("RAFTFAST_VECTORS", "")
+class Slots:
+    def timeout_ms(self, draw):
+        return draw.low_ms + (draw.high_ms - draw.low_ms) * (draw.server + draw.u / 4) / draw.nodes
+if tables.get("strategy") == "class":
+    tables = raftfast.Scenario.from_dict({}).with_strategy(Slots)
 raftfast.run(tables, 1, engine=engine)
 began = time.process_time()
 result = raftfast.run(tables, trials, jobs=1, engine=engine)
@@ -144,6 +152,16 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
         Row("the same with SimPy", 1000, (sys.executable, BENCH / "election.py", "1000"), "other"),
         Row("the same, interpreted", 5000, run(5000, {}, "python"), "other"),
         *(
+            Row(f"strategy {name}", 1_000_000, run(1_000_000, {"strategy": name}))
+            for name in STRATEGIES
+        ),
+        Row("strategy slots as a class", 20_000, run(20_000, {"strategy": "class"})),
+        *(
+            Row(name, 200_000, run(200_000, scenario))
+            for name, scenario in LATER_TERMS.items()
+            if name not in presets
+        ),
+        *(
             Row(f"leader crash, {name}", 1_000_000, run(1_000_000, {"preset": name, **crash}))
             for name in presets
         ),
@@ -151,6 +169,7 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
             Row(f"leader crash, {name}", 1_000_000, run(1_000_000, scenario))
             for name, scenario in REALISTIC.items()
         ),
+        *(Row(name, 200, run(200, scenario)) for name, scenario in HOURS.items()),
         *(
             Row(f"year with a stall a day, {name}", 50, run(50, {"preset": name, **YEAR}))
             for name in ("etcd-3.5", "tikv", "consul")

@@ -75,6 +75,31 @@ REALISTIC: Mapping[str, Mapping[str, Any]] = {
 }
 """Leader crashes as users describe them. Together with Consul, they reach every part of lanes."""
 
+LATER_TERMS: Mapping[str, Mapping[str, Any]] = {
+    "split votes": {"preset": "paper", "timeouts": {"election_ms": [150, 160]}},
+    "split votes with a backoff": {
+        "preset": "paper",
+        "strategy": "linear-backoff",
+        "timeouts": {"election_ms": [150, 160]},
+    },
+    "kafka": {"preset": "kafka"},
+}
+"""Elections that need several terms, which rounds compute."""
+
+_HOUR = {"scenario.kind": "steady", "stop.duration_ms": 3_600_000}
+_STALL = {"every_ms": 600_000, "do": "pause", "who": "leader", "for_ms": {"uniform": [200, 2000]}}
+HOURS: Mapping[str, Mapping[str, Any]] = {
+    "hour with 1 % loss, etcd-3.5": {**_HOUR, "preset": "etcd-3.5", "network.loss": 0.01},
+    "hour with 1 % loss, paper": {**_HOUR, "preset": "paper", "network.loss": 0.01},
+    "hour with six stalls, slots": {
+        **_HOUR,
+        "preset": "etcd-3.5",
+        "strategy": "slots",
+        "scenario.event": [_STALL],
+    },
+}
+"""Quiet time with TCP, with datagrams and with a formula."""
+
 _DAY_MS = 86_400_000
 YEAR: Mapping[str, Any] = {
     "network": {"latency_ms": {"lognormal": [0.5, 0.5]}},
@@ -178,6 +203,20 @@ WORKLOADS: Mapping[str, Workload] = {
     ),
     "many strategies": Workload("trial", 1_000, ENGINE, _trials(_RICH, "compiled")),
     "a formula": Workload("trial", 5_000, ENGINE, _trials({"strategy": "slots"}, "compiled")),
+    "a formula in the event loop": Workload(
+        "trial", 2_000, ENGINE, _trials({"strategy": "slots", "stop.on": "followed"}, "compiled")
+    ),
+    **{
+        name: Workload("trial", 5_000, ENGINE, _trials(tables, "compiled"))
+        for name, tables in LATER_TERMS.items()
+    },
+    "dynatune": Workload(
+        "trial", 200, ENGINE, _trials({"preset": "etcd-3.5", "strategy": "dynatune"}, "compiled")
+    ),
+    **{
+        name: Workload("trial", 20, ENGINE, _trials(tables, "compiled"))
+        for name, tables in HOURS.items()
+    },
     "steady, with events": Workload("trial", 100, ENGINE, _trials(_STEADY, "compiled")),
     "a year of etcd": Workload(
         "trial", 10, ENGINE, _trials({"preset": "etcd-3.5", **YEAR}, "compiled")

@@ -113,7 +113,7 @@ def _has_path(backend: str, path: str) -> bool:
 
 
 def load_vectorised(backend: str) -> Any:
-    """Return the module that defines `Lanes` and `HistogramBuilder` for a backend's vector path."""
+    """Return the module that defines lanes and `HistogramBuilder` for a backend's vector path."""
     path = vector_path(backend)
     if path == PORTABLE:
         return load(backend)

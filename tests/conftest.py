@@ -12,6 +12,8 @@ import pytest
 
 from raftfast import RaftfastError, engine as engines
 
+from .support.examples import SEED, examples
+
 # Otherwise each process that the tests start compiles all its modules again.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
@@ -19,13 +21,13 @@ sys.dont_write_bytecode = False
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # No test may depend on the speed of the machine, so Hypothesis has no deadline and no check of
-# its own speed. It draws the same examples each time, or a change would be blamed for a rare one.
+# its own speed.
 hypothesis.settings.register_profile(
     "raftfast",
     deadline=None,
-    max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "40")),
+    max_examples=examples(40),
     suppress_health_check=[hypothesis.HealthCheck.too_slow],
-    derandomize="RAFTFAST_EXAMPLES" not in os.environ,
+    derandomize=SEED == 0,
 )
 hypothesis.settings.load_profile("raftfast")
 

@@ -119,7 +119,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
         """
         return self.digest == before.digest and all(
             self.metrics[name].get(key) == before.metrics[name].get(key)
-            for name in before.metrics.keys() & OF_LEASES
+            for name in before.metrics.keys() & OF_LEASES & self.metrics.keys()
             for key in ("mean", "restricted_mean", "max")
         )
 

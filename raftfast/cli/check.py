@@ -147,7 +147,7 @@ def command(
             _suggest_baseline(wanted, bool(elections))
         baseline = None if against is None else Baseline.load(against)
         total = sum(entry.scenario.trials for entry in wanted.entries)
-        with reporting(total) as progress:
+        with reporting(total, scenarios=[entry.scenario for entry in wanted.entries]) as progress:
             report = runner.check(
                 wanted, baseline, elections=elections, allow_changed=allow_changed,
                 jobs=settings.jobs, progress=progress,

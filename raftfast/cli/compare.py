@@ -266,7 +266,7 @@ def _compare_scenarios(
         problem = f"{most}: must be at least the initial number of trials, {begin:,}"
         raise InputError(problem, key="--max-trials")
     interrupted = False
-    with reporting(len(sides) * begin) as progress:
+    with reporting(len(sides) * begin, scenarios=scenarios) as progress:
         try:
             compared = compare(
                 *scenarios, names=names, trials=begin, seed=settings.seed, jobs=settings.jobs,

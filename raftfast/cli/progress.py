@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -13,13 +13,18 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util.wording import amount, duration
-from .options import advise_readings, asked
+from .options import advise_readings, asked, tell
 
 if TYPE_CHECKING:
     from rich.progress import Progress
 
+    from ..scenarios.scenario import Scenario
+
 LINE_EVERY_S = 5.0
 BAR_AFTER_S = 0.5
+SLOW_S = 60.0
+_ESTIMATE_AFTER_S = 2.0  # An earlier estimate would be dominated by the start of the workers.
+_REASONS_MAX = 3
 
 
 @dataclass
@@ -31,6 +36,7 @@ class Reporter:
         is_bar: Whether to show a bar instead of lines.
         short: Whether even a short run shows progress, as an immediate bar or a final line.
         context: Text to show before the counts.
+        scenarios: The scenarios that are being simulated. They are read only if the run is slow.
     """
 
     total: int
@@ -39,6 +45,7 @@ class Reporter:
     short: bool = False
     clock: Callable[[], float] = time.monotonic
     context: str = ""
+    scenarios: Iterable[Scenario] | None = None
 
     def __post_init__(self) -> None:
         self.started_at = self.line_at = self.clock()
@@ -52,6 +59,8 @@ class Reporter:
         now = self.clock()
         exact = getattr(done, "exact", done)  # see `runs.batch.TrialsDone`
         self.first = self.first or (exact, now)
+        if self.scenarios is not None and now - self.first[1] >= _ESTIMATE_AFTER_S:
+            self._explain_if_slow(exact, now)
         if self.is_bar:
             if self.short or now - self.started_at >= BAR_AFTER_S:
                 self.bar = self.bar or _rich_bar()
@@ -64,16 +73,38 @@ class Reporter:
             self.short = True
             click.echo(f"raftfast: {self.describe(done)}", err=True)
 
+    def rate(self, done: float) -> float:
+        """Return the work per second since the first call, or 0 if none has been done."""
+        # In a resumed sweep, some points are already done at the start.
+        before, since = self.first or (0, self.started_at)
+        return max(0.0, done - before) / max(self.clock() - since, 1e-9)
+
     def describe(self, done: int) -> str:
         """Return a line with the work done, the rate since the first call, and the time left."""
         exact = getattr(done, "exact", done)
         text = f"{done:,} of {self.total:,} {self.unit} ({100 * exact / max(self.total, 1):.0f} %)"
-        # In a resumed sweep, some points are already done at the start.
-        before, since = self.first or (0, self.started_at)
-        if exact > before:
-            rate = (exact - before) / max(self.clock() - since, 1e-9)
+        if rate := self.rate(exact):
             text += f", {amount(rate)}/s, {duration((self.total - exact) / rate)} left"
         return f"{self.context}, {text}" if self.context else text
+
+    def _explain_if_slow(self, done: float, now: float) -> None:
+        """Name the settings that turn shortcuts off, once the run is expected to take long."""
+        if not (rate := self.rate(done)):
+            return
+        seconds = now - self.started_at + (self.total - done) / rate
+        if seconds <= SLOW_S:
+            return
+        from ..output.reports.words import obstacle_text
+        from ..runs.obstacles import obstacle_of
+
+        obstacles = dict.fromkeys(filter(None, map(obstacle_of, self.scenarios or ())))
+        self.scenarios = None
+        if obstacles:
+            if self.bar is not None:  # The next call draws the bar again, below the message.
+                self.bar.stop()
+                self.bar = None
+            reasons = "; ".join(map(obstacle_text, [*obstacles][:_REASONS_MAX]))
+            tell(f"this will take about {duration(seconds)}: {reasons}")
 
     def close(self, finished: bool) -> None:
         """Remove the bar, or write the last line if the run finished."""
@@ -103,7 +134,10 @@ def _rich_bar() -> Progress:
 
 @contextmanager
 def reporting(
-    total: int, unit: str = "trials", mode: str | None = None
+    total: int,
+    unit: str = "trials",
+    mode: str | None = None,
+    scenarios: Iterable[Scenario] | None = None,
 ) -> Iterator[Reporter | None]:
     """Yield the progress callback for a run, or None if no progress should be shown.
 
@@ -115,7 +149,8 @@ def reporting(
         yield None
         return
     terminal = sys.stderr is not None and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
-    reporter = Reporter(total, unit, is_bar=terminal and mode != "plain", short=mode != "auto")
+    is_bar = terminal and mode != "plain"
+    reporter = Reporter(total, unit, is_bar, short=mode != "auto", scenarios=scenarios)
     finished = False
     try:
         yield reporter

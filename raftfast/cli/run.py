@@ -103,7 +103,7 @@ def simulate(scenario: Scenario, settings: RunOptions) -> Result:
     from ..runs.result import run  # Imports numpy, which must not count towards the run time.
     from .progress import reporting
 
-    with reporting(settings.trials or scenario.trials) as progress:
+    with reporting(settings.trials or scenario.trials, scenarios=[scenario]) as progress:
         return run(scenario, settings.trials, settings.seed, settings.jobs, progress)
 
 

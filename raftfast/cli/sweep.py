@@ -39,6 +39,7 @@ from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
     from ..output.reports.ranking import SweepReport
+    from ..scenarios.scenario import Scenario
     from ..sweeps.results import SweepResult
     from ..sweeps.runner import SweepProgress
     from ..sweeps.specs.spec import Axis, Spec
@@ -172,7 +173,8 @@ def command(
         return
     places = layout(resolved)
     _check_out(out)
-    with _warned(path), reporting(len(points) * resolved.trials) as progress:
+    trials = len(points) * resolved.trials
+    with _warned(path), reporting(trials, scenarios=_varied(resolved)) as progress:
         counting = None if progress is None else partial(_report_progress, progress)
         how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
         result = sweep(resolved, path, progress=counting, **how)
@@ -254,6 +256,13 @@ def _telling(spec: Spec) -> list[int]:
     clusters or events."""
     others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
     return sorted({0, spec.size - 1}.union(*others))
+
+
+def _varied(spec: Spec) -> Iterator[Scenario]:
+    """Yield the scenarios of a few points that differ in the tables on which shortcuts depend."""
+    tables = ("timeouts", "protocol", "network", "node")
+    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in tables)
+    yield from map(spec.scenario, sorted({*_telling(spec)}.union(*others)))
 
 
 def _warn_late_events(spec: Spec) -> None:

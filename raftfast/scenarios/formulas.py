@@ -38,17 +38,6 @@ _ARITHMETIC = {
     ast.Mod: constants.OPERATION_MODULO,
     ast.Pow: constants.OPERATION_POWER,
 }
-_MONOTONIC = {
-    constants.OPERATION_MULTIPLY_ADD: ("v--", "-v-", "--v"),
-    constants.OPERATION_DIVIDE: ("v--",),
-    constants.OPERATION_MINIMUM: ("v--", "-v-"),
-    constants.OPERATION_MAXIMUM: ("v--", "-v-"),
-    constants.OPERATION_SELECT: ("-v-", "--v", "-vv"),
-}
-"""For each operation, the operand patterns for which the result is monotonic.
-
-In a pattern, "v" marks an operand that varies between draws, and "-" marks a fixed operand.
-"""
 _FORBIDDEN = re.compile(r"[^\w .,+\-*/%()<>=!]", re.ASCII)
 _ADVICE = {"^": "write ** for a power", "?": "write a if condition else b"}
 _ALLOWED = f"a formula has arithmetic, comparisons, a if c else b, {joined(FUNCTIONS)}"
@@ -101,8 +90,8 @@ def program(text: str, parameters: Mapping[str, float]) -> FormulaConfig:
         # The engine takes each timeout from the last instruction, so multiply the result by 1.
         translator.varying.add(result)
         translator.product(result, translator.constant(1))
-    registers, is_monotonic = tuple(translator.registers), int(result not in translator.irregular)
-    return FormulaConfig((*steady, *varying), registers, len(steady), is_monotonic)
+    inputs = sum(1 << i for i, name in enumerate(INPUTS) if name in translator.inputs)
+    return FormulaConfig((*steady, *varying), tuple(translator.registers), len(steady), inputs)
 
 
 def _error(column: int, problem: str) -> InputError:
@@ -119,14 +108,14 @@ class _Translator:
         instructions: Two lists. The first holds the instructions that the engine need not repeat
             for every timeout, and the second holds the rest.
         varying: The registers whose values differ from draw to draw.
-        irregular: The varying registers that are not known to be monotonic in the random number.
+        inputs: The names of the inputs that the formula uses.
     """
 
     def __init__(self, parameters: Mapping[str, float]) -> None:
         self.parameters = parameters
         self.registers = [0.0] * len(INPUTS)
         self.varying = {INPUTS.index(name) for name in _VARYING}
-        self.irregular = {INPUTS.index(name) for name in HISTORY}
+        self.inputs: set[str] = set()
         self.instructions: tuple[list[int], list[int]] = ([], [])
 
     def register_of(self, node: ast.expr) -> int:  # noqa: PLR0911, PLR0912
@@ -170,6 +159,7 @@ class _Translator:
 
     def name(self, node: ast.Name) -> int:
         if node.id in INPUTS:
+            self.inputs.add(node.id)
             return INPUTS.index(node.id)
         if node.id in self.parameters:
             return self.constant(self.parameters[node.id])
@@ -241,12 +231,7 @@ class _Translator:
     def emit(self, operation: int, x: int, y: int, otherwise: int = 0) -> int:
         """Add an instruction, and return the register of its result."""
         result = self.constant(math.nan)
-        operands = (x, y, otherwise)
-        pattern = "".join("v" if operand in self.varying else "-" for operand in operands)
-        if varies := "v" in pattern:
+        if varies := not self.varying.isdisjoint((x, y, otherwise)):
             self.varying.add(result)
-            keeps_order = pattern in _MONOTONIC.get(operation, ())
-            if not (keeps_order and self.irregular.isdisjoint(operands)):
-                self.irregular.add(result)
         self.instructions[varies].extend((operation, result, x, y, otherwise))
         return result

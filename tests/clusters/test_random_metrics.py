@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import random
 from collections import defaultdict
 
@@ -14,7 +13,8 @@ from raftfast.clusters.cluster_files import read_cluster
 from raftfast.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
 from raftfast.tuning.inputs import of_data
 
-HISTORIES = int(os.environ.get("RAFTFAST_EXAMPLES", "60")) // 10
+from ..support.examples import seeds
+
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000
 STALLS_A_DAY, ELECTIONS_A_DAY = 24, 8
 PINGS = "etcd_network_peer_round_trip_time_seconds_bucket"
@@ -75,7 +75,7 @@ def answer(rng, size, without=()):
     return json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
 
 
-@pytest.mark.parametrize("seed", range(HISTORIES))
+@pytest.mark.parametrize("seed", seeds(6))
 def test_the_rates_are_the_known_ones(tmp_path, seed):
     rng = random.Random(seed)
     size = rng.choice([3, 3, 5])

@@ -20,11 +20,12 @@ from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset
 from raftfast.statistics.histograms.histograms import Histograms, count_block, new_builder
 
-from ..support import lane_scenarios
+from ..support import shortcut_scenarios, shortcuts
 from ..support.columns import columns
+from ..support.examples import examples
 from ..support.scenarios import scenarios
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "400"))
+EXAMPLES = examples(400)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
 
 
@@ -40,14 +41,25 @@ def test_random_scenarios(scenario: Scenario, seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    for scenario, first in islice(lane_scenarios.scenarios(seed), EXAMPLES // 20):
+    cases = shortcuts.scenarios(shortcut_scenarios.election, seed)
+    for scenario, first in islice(cases, EXAMPLES // 10):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 2000), 0)
         for path in engines.vector_paths("compiled"):
             monkeypatch.setenv("RAFTFAST_VECTORS", path)
-            values, _ = Worker(engine_config(scenario), "compiled").run(seed, first, 77)
+            values, _ = Worker(engine_config(Scenario.preset("paper")), "compiled").run(
+                0, first, 77
+            )
             builder = new_builder("compiled")
             count_block(builder, values, np.empty(77, dtype=np.uint64))
             Histograms.from_builder(builder)
             builder.clear()
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_clusters_that_run_for_long(seed: int) -> None:
+    cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, seed)
+    for scenario, first in islice(cases, EXAMPLES // 10):
+        shortcuts.compare(scenario, first, 2, 0)
 
 
 @settings(max_examples=EXAMPLES // 10, suppress_health_check=list(HealthCheck))

@@ -20,6 +20,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
 
+from ..support.examples import examples
 from ..support.scenarios import tables
 
 MS = 1_000_000
@@ -334,7 +335,7 @@ def test_a_restarted_server_uses_the_configured_timeout(engine: str) -> None:
 # Both backends, and invalid combinations.
 
 
-@settings(max_examples=10, suppress_health_check=list(HealthCheck))
+@settings(max_examples=examples(10), suppress_health_check=list(HealthCheck))
 @given(tables(large=False), st.integers(0, 2**64 - 1))
 def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed: int) -> None:
     timeouts = {

@@ -15,6 +15,7 @@ from raftfast.statistics.histograms import bins
 from raftfast.statistics.histograms.histograms import Histograms, new_builder
 
 from ..support.columns import CENSORED, TOP, UNAVAILABLE, columns, draw
+from ..support.examples import examples
 
 
 def counted(builder, values):
@@ -34,7 +35,7 @@ def expected_bin(value: int) -> int:
     return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
 
 
-@settings(max_examples=15)
+@settings(max_examples=examples(15))
 @given(columns(most=100))
 def test_bins_and_sums_equal_plain_counting(both, values):
     keys = Counter()
@@ -71,7 +72,7 @@ def test_every_value_has_a_bin_and_every_bin_a_value():
     assert [expected_bin(int(center)) for center in centers] == list(range(HISTOGRAM_BINS))
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns(most=60), st.lists(st.integers(0, 60), max_size=4), st.integers(0, 5))
 def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     count = values.shape[1]
@@ -104,7 +105,7 @@ def test_the_histogram_does_not_depend_on_blocks(both, share, again):
             )
 
 
-@settings(max_examples=8)
+@settings(max_examples=examples(8))
 @given(columns(most=60), columns(most=60))
 def test_a_cleared_builder_is_as_new(engine, values, others):
     builder = counted(new_builder(engine), values)

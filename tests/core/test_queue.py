@@ -9,6 +9,8 @@ from hypothesis import given, settings, strategies as st
 from raftfast import engine as engines
 from raftfast.core import constants
 
+from ..support.examples import examples
+
 # A small range of times makes ties common; bursts fill the window and the heap.
 steps = st.lists(
     st.one_of(
@@ -39,7 +41,7 @@ def check_order(engine: str, steps, capacity: int = 4096) -> None:
     assert not queue.overflowed
 
 
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 @given(steps)
 def test_deliveries_are_ordered_by_time_then_by_sequence(engine, steps):
     check_order(engine, steps)

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import os
-import random
 from contextlib import suppress
-from itertools import cycle
-from typing import Any
+from itertools import cycle, islice
 
 import pytest
 
@@ -14,16 +11,17 @@ from raftfast import InputError, Scenario, run
 from raftfast.runs.batch import Worker
 from raftfast.runs.engine_config import EngineConfig, engine_config
 from raftfast.scenarios import builtin, preset
+from raftfast.scenarios.named_strategies import named
 
-from ..support.shortcuts import assert_shortcuts_change_nothing, outcome
-
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "40"))
+from ..support import shortcut_scenarios, shortcuts
+from ..support.examples import SEED, examples, seeds
+from ..support.shortcuts import assert_shortcuts_change_nothing
 
 
 def built_in(name: str, nodes: int) -> list[Scenario]:
     """The built-in scenarios that suit a preset."""
     scenarios = []
-    # A day of all heartbeats takes seconds; `long_running` has the faults of member-down, too.
+    # A day of all heartbeats takes seconds; the random clusters have such crashes, too.
     for other in sorted({*builtin.names()} - {"member-down"}):
         # Some presets list their servers, and some have no disks.
         with suppress(InputError):
@@ -33,74 +31,42 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
 
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
 def test_built_in_scenarios(name, nodes):
-    for scenario in built_in(name, nodes):
-        assert_shortcuts_change_nothing(scenario, 1)
+    scenarios = built_in(name, nodes) or built_in(name, Scenario.preset(name).cluster.nodes)
+    assert scenarios
+    for scenario in scenarios:
+        assert_shortcuts_change_nothing(scenario, 2)  # Only a second trial shows leaked state.
 
 
-def long_running(chance: random.Random) -> dict[str, Any]:
-    """Keys of a cluster that runs for long, with a few events of every kind."""
-    name = chance.choice(["etcd-3.5", "tikv", "consul", "redpanda", "mongodb", "kafka", "default"])
-    timeouts = Scenario.preset(name).timeouts
-    longest_ms, heartbeat_ms = timeouts.election_ms[1], timeouts.heartbeat_ms
-    duration_ms = 100 * longest_ms
-    latencies = [
-        {"uniform": [heartbeat_ms / 500, heartbeat_ms / 100]},
-        {"lognormal": [heartbeat_ms / 200, 0.5]},
-        {"lognormal": [heartbeat_ms / 10, 0.7]},
-        {"exponential": heartbeat_ms / 20},
-    ]
-    nodes = chance.choice([3, 5, 6])
-    keys: dict[str, Any] = {
-        "preset": name,
-        "cluster": {"nodes": nodes},
-        "network": {"latency_ms": chance.choice(latencies)},
-        "scenario": {"kind": "steady"},
-        "stop": {"on": "duration", "duration_ms": duration_ms, "limit_ms": duration_ms},
-    }
-    if chance.random() < 0.3:
-        keys["network"]["loss"] = chance.choice([0.001, 0.05])
-    if chance.random() < 0.3:
-        keys["network"]["link"] = [{"from": 0, "to": 1, "latency_ms": chance.choice(latencies)}]
-    if chance.random() < 0.5:
-        keys["node"] = {"persist_ms": {"lognormal": [heartbeat_ms / 25, 1]}}
-        keys["scenario"]["writes_per_s"] = chance.choice([2, 50]) * 100 / heartbeat_ms
-    faults = ["crash", "pause", "isolate", "partition", "slow"]
-    faults += ["disk-stall"] * ("node" in keys)
-    if chance.random() < 0.2:
-        keys.setdefault("node", {})["drift_ppm"] = 500
-    events = []
-    for _ in range(chance.randint(1, 3)):
-        do = chance.choice(faults)
-        event: dict[str, Any] = {"do": do, "every_ms": duration_ms / chance.randint(1, 4)}
-        event["for_ms"] = {"exponential": longest_ms * chance.choice([0.2, 1, 3])}
-        if do == "partition":
-            event["groups"] = [[0, "leader"]]
-        elif do == "slow":
-            event |= {"from": "leader", "to": "random", "add_ms": heartbeat_ms / 2}
-        else:
-            event["who"] = chance.choice(["leader", "random"])
-        events.append(event)
-    keys["scenario"]["event"] = events
-    return keys
-
-
-@pytest.mark.parametrize("seed", range(EXAMPLES))
-def test_clusters_that_run_for_long(seed):
-    scenario = Scenario.from_dict(long_running(random.Random(seed)))
-    assert_shortcuts_change_nothing(scenario, 2)
+@pytest.mark.parametrize("seed", seeds(8))
+def test_random_clusters_that_run_for_long(seed):
+    cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, seed)
+    for scenario, first in islice(cases, 25):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
 def test_both_backends_skip_the_same(both):
-    for seed in range(6):
-        keys = long_running(random.Random(seed))
-        keys["stop"] = {"on": "duration", "duration_ms": keys["stop"]["duration_ms"] / 8}
-        keys["stop"]["limit_ms"] = keys["stop"]["duration_ms"]
-        # Slow writes have distributions of their own.
-        keys["node"] = {"persist_ms": {"exponential": 8}}
-        keys["scenario"]["writes_per_s"] = 1
-        scenario = Scenario.from_dict(keys)
-        python, compiled = (outcome(scenario, 1, engine=engine) for engine in both)
-        assert python == compiled
+    cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, SEED)
+    short = (case for case in cases if shortcuts.trials_for(case[0], 20_000) > 10)
+    for scenario, first in islice(short, examples(20)):
+        shortcuts.compare(scenario, first, 1, 1)
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        *({"strategy": name} for name in named() if name not in ("phi-accrual", "dynatune")),
+        {"strategy": "low_ms - 50 * log(1 - u) + term % 3 + now_ms / 1e6"},
+        {"preset": "consul", "strategy": "low_ms + 900 * u**2"},
+        {"preset": "etcd-3.5", "strategy": "slots", "network.loss": 0.01},
+        {"preset": "paper", "network.loss": 0.01},
+    ],
+    ids=str,
+)
+def test_nearly_all_heartbeats_of_a_healthy_cluster_are_skipped(keys):
+    scenario = Scenario.from_dict({**keys, "scenario.kind": "steady", "stop.duration_ms": 120_000})
+    worker = Worker(engine_config(scenario), "python")
+    events = worker.run(1, 0, 1)[1]
+    assert worker.ensemble.quiet_time.events > 0.98 * events
 
 
 def test_a_reconfigured_worker_counts_entries_by_the_new_rate():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
 
 import pytest
@@ -13,14 +12,17 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import preset
 
+from ..support.examples import examples
 from ..support.scenarios import tables
 from ..support.shortcuts import assert_shortcuts_change_nothing, outcome
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "40"))
+EXAMPLES = examples(40)
 
 
 @pytest.mark.parametrize("name", preset.names())
-def test_presets(name):
+def test_presets(name, monkeypatch):
+    # Lanes would take most trials before this shortcut sees them.
+    monkeypatch.setattr("raftfast.runs.worker.obstacle", lambda *_: "turned off")
     scenarios = [Scenario.preset(name)]
     for kind in ("cold-start", "leader-crash"):
         for nodes in (3, 6):

@@ -15,6 +15,8 @@ from raftfast.readers.latencies import read_latencies
 from raftfast.readers.pings import is_ping
 from raftfast.scenarios.distributions import Distribution, parse
 
+from ..support.examples import examples
+
 KEY = "network.latency_ms"
 
 LINUX = """\
@@ -276,7 +278,7 @@ def test_ping_sequence_numbers_wrap(tmp_path: Path) -> None:
     assert read.answered == len(read.values_ms) / last
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(st.lists(st.booleans(), min_size=2, max_size=60).filter(any), st.integers(0, 2**32))
 def test_ping_with_and_without_a_summary_agree(
     tmp_path_factory: pytest.TempPathFactory, fate: list[bool], seed: int
@@ -394,7 +396,7 @@ def test_matrix_of_one_server(tmp_path: Path) -> None:
     assert matrix(tmp_path, "1e-6\n") == matrix(tmp_path, ",a\na,-\n") == ((0.0,),)
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(st.data(), st.integers(1, 6), st.sampled_from([",", ";", "\t", " "]), st.booleans())
 def test_a_matrix_is_read_exactly(
     tmp_path_factory: pytest.TempPathFactory,

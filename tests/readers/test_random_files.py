@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import io
 import json
-import os
 import random
 import statistics
 from itertools import permutations
@@ -17,7 +16,9 @@ from raftfast._util.error_messages import Origin
 from raftfast.comparisons.measured import read_measured
 from raftfast.readers.latencies import read_latencies
 
-FILES = int(os.environ.get("RAFTFAST_EXAMPLES", "200"))
+from ..support.examples import examples, seeds
+
+FILES = examples(200)
 UNITS = {
     1e-6: ["ns", "nanoseconds"],
     1e-3: ["us", "µs", "microseconds"],
@@ -160,7 +161,7 @@ def latencies_in(path, known):
 )
 def test_a_file_gives_its_values_or_is_refused_for_a_true_cause(tmp_path, write, read):
     path, refused = tmp_path / "data.csv", 0
-    for seed in range(FILES):
+    for seed in seeds(200):
         content, known = write(random.Random(seed))
         path.write_bytes(content)
         try:
@@ -176,7 +177,7 @@ def test_a_file_gives_its_values_or_is_refused_for_a_true_cause(tmp_path, write,
 @pytest.mark.parametrize("write", [file_of_times, file_of_latencies])
 def test_damaged_files_raise_only_input_errors(tmp_path, write):
     path, refused = tmp_path / "data.csv", 0
-    for seed in range(FILES):
+    for seed in seeds(200):
         rng = random.Random(seed)
         content = bytearray(write(rng)[0])
         for _ in range(rng.randint(1, 6)):

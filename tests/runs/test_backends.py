@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import numpy as np
@@ -20,9 +19,10 @@ from raftfast.runs.traces.trace import trace
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
 
+from ..support.examples import examples
 from ..support.scenarios import scenarios
 
-EXAMPLES = int(os.environ.get("RAFTFAST_EXAMPLES", "20"))
+EXAMPLES = examples(20)
 SATURATED = Scenario.from_dict(
     {
         "cluster": {"nodes": 101},

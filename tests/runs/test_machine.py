@@ -22,6 +22,7 @@ from raftfast.runs.live.machine import (
 )
 from raftfast.scenarios.timer_policies import SIMPLE_POLICIES
 
+from ..support.examples import examples
 from ..support.machines import MS, NOW, expire, server
 
 
@@ -188,7 +189,7 @@ STEPS = st.lists(
 )
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(
     steps=STEPS,
     nodes=st.integers(1, 5),

@@ -14,6 +14,8 @@ from raftfast.errors import InputError
 from raftfast.runs.distribution_table import share_above
 from raftfast.scenarios.distributions import Distribution, parse
 
+from ..support.examples import examples
+
 KEY = "network.latency_ms"
 
 
@@ -97,7 +99,7 @@ def test_nested_mixture(tmp_path: Path) -> None:
     assert mixed.answered is None
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(st.lists(st.integers(1, 1000), min_size=1, max_size=50))
 def test_weights_normalised_in_floating_point_are_accepted(shares: list[int]) -> None:
     total = sum(shares)
@@ -203,7 +205,7 @@ JUNK = st.recursive(
 )
 
 
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 @given(JUNK)
 @example(7)
 @example({"mixture": [[1, {"uniform": [1, 2]}]], "plus": 3})
@@ -301,7 +303,7 @@ def test_samples_keep_the_order_of_the_file(tmp_path: Path, text: str) -> None:
     assert read == Distribution("samples", (), plus_ms=1.0, values_ms=(3.0, 1.5, 0.0))
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(st.lists(st.floats(0, 1e9), min_size=1))
 def test_samples_are_read_exactly(
     tmp_path_factory: pytest.TempPathFactory, values: list[float]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-import os
+import random
 import re
 
 import pytest
@@ -11,9 +11,12 @@ from hypothesis import assume, given, settings, strategies as st
 
 import raftfast
 from raftfast import InputError, Scenario, Spec
+from raftfast.core.protocol.formula import Formula
+from raftfast.core.protocol.formula_bounds import FormulaBounds
 from raftfast.scenarios import formulas, preset
 
 from ..support.command import raftfast as command
+from ..support.examples import examples
 
 ROUGH = {"network.loss": 0.3, "stop.limit_ms": 4000}
 STALLS = {
@@ -60,10 +63,10 @@ ATOMS = st.sampled_from([*formulas.INPUTS, "u", "u", "lost", "0", "2", "0.1", "2
 EXPRESSIONS = st.recursive(ATOMS, _combined, max_leaves=8)
 
 
-@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "20")))
+@settings(max_examples=examples(20))
 @given(EXPRESSIONS, st.sampled_from(SCENARIOS), st.booleans())
-def test_random_formulas_agree_with_python_on_both_backends(both, expression, keys, is_monotonic):
-    clamped = f"max(-20, min({expression}, 200))" if is_monotonic else f"({expression}) % 97"
+def test_random_formulas_agree_with_python_on_both_backends(both, expression, keys, is_clamped):
+    clamped = f"max(-20, min({expression}, 200))" if is_clamped else f"({expression}) % 97"
     formula = f"low_ms + {clamped}"
     try:
         expected = raftfast.run(keys, 4, strategy=as_class(formula)).digest
@@ -72,6 +75,24 @@ def test_random_formulas_agree_with_python_on_both_backends(both, expression, ke
         raise
     for engine in both:
         assert raftfast.run(keys, 4, strategy=formula, engine=engine).digest == expected
+
+
+@settings(max_examples=examples(150))
+@given(EXPRESSIONS, st.integers(0, 1000).map(random.Random))
+def test_no_timeout_lies_below_the_bound_of_its_formula(expression, rng):
+    program = formulas.program(f"500 + {expression}", {})
+    bounds, formula = FormulaBounds(program, 5), Formula(program, 1)
+    ends = {"server": (0, 4), "lost": sorted(rng.choices(range(4), k=2)), "now_ms": (-50, 90)}
+    for name, (low, high) in ends.items():
+        bounds.set_range(formulas.INPUTS.index(name), low, high)
+    shortest_ns = bounds.shortest_ns(0, 150_000_000, 300_000_000)
+    for _ in range(30):
+        for i in range(len(formulas.INPUTS)):
+            low, high = bounds.low[i], bounds.high[i]
+            inner = rng.uniform(low, high)
+            formula.registers[i] = rng.choice([low, high, inner, max(low, math.floor(inner))])
+        # An invalid timeout counts as 0.
+        assert formula.whole_ns(formula.run(0, 0)) >= shortest_ns
 
 
 @pytest.mark.parametrize("keys", SCENARIOS)

@@ -16,6 +16,8 @@ from raftfast.errors import InputError
 from raftfast.scenarios.distributions import Distribution
 from raftfast.scenarios.scenario import Scenario
 
+from ..support.examples import examples
+
 # Four requests, one answered: a quarter of the round trips, half of the one-way messages.
 PING = """PING 10.0.0.2 (10.0.0.2) 56(84) bytes of data.
 64 bytes from 10.0.0.2: icmp_seq=2 ttl=64 time=8.00 ms
@@ -386,7 +388,7 @@ tables = st.fixed_dictionaries(
 
 
 @settings(
-    max_examples=30,
+    max_examples=examples(30),
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(written=tables)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import io
 import json
-import os
 import re
 
 import pytest
@@ -21,6 +20,7 @@ from raftfast.scenarios.named_strategies import named
 
 from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
+from ..support.examples import examples
 
 
 def json_of(*arguments, **how):
@@ -207,7 +207,7 @@ def of_run(result, summary, metric):
     return entry["mean" if is_mean else statistic]
 
 
-@settings(max_examples=int(os.environ.get("RAFTFAST_EXAMPLES", "10")))
+@settings(max_examples=examples(10))
 @given(
     st.lists(st.sampled_from(VARIANTS), min_size=2, max_size=4),
     st.sampled_from(

@@ -18,6 +18,8 @@ from raftfast.statistics.summary import (
     summarise,
 )
 
+from ..support.examples import examples
+
 REPETITIONS = 2000
 GATE = 0.02
 """Coverage must lie in 95 % +- 2 %: at 2,000 repetitions this is 4.1 standard errors (0.49 %)."""
@@ -122,7 +124,7 @@ def test_a_cut_at_the_limit_keeps_the_coverage(name, limit):
     assert (open_ends > 0) == (name == "p99")
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(times, min_size=1, max_size=300), st.integers(1, 60))
 def test_trials_cut_at_the_limit_count_as_beyond_all_others(sample, cut):
     limit = max(sample) + 1

@@ -9,6 +9,8 @@ from hypothesis import given, settings, strategies as st
 
 from raftfast.statistics.corrections import CORRECTIONS, benjamini_hochberg, holm
 
+from ..support.examples import examples
+
 # Benjamini and Hochberg, J. R. Statist. Soc. B 57 (1995) 289-300, section 4.1: fifteen tests of
 # the thrombolysis trial of Neuhaus et al.
 NEUHAUS = [
@@ -50,13 +52,13 @@ def test_holms_procedure_on_the_same_example():
     assert corrected[5:] == pytest.approx(expected, abs=1e-12)
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(ps_of_any)
 def test_benjamini_and_hochberg_is_scipys(ps):
     assert benjamini_hochberg(ps) == pytest.approx(scipy.stats.false_discovery_control(ps))
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(ps_of_any, st.floats(0.001, 0.999))
 def test_holm_rejects_what_the_step_down_procedure_rejects(ps, alpha):
     corrected = holm(ps)

@@ -13,6 +13,7 @@ from hypothesis.extra import numpy as hnp
 from raftfast.statistics.differences import UNKNOWN, balance, rate_difference
 from raftfast.statistics.means import mean_difference, superiority
 
+from ..support.examples import examples
 from ..support.known_pairs import agree
 
 # Student (1908), hours of sleep gained by ten patients on two drugs; R: sleep.
@@ -51,7 +52,7 @@ def test_welchs_t_on_students_own_data():
     assert found.p == pytest.approx(0.07939, abs=5e-6)
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(samples, samples)
 def test_unpaired_means_are_scipys(reference, other):
     assume(np.ptp(reference) > 0 and np.ptp(other) > 0)
@@ -168,7 +169,7 @@ def test_rates_without_hits_have_an_interval(paired, trials):
     assert (found.p, found.testable) == (1.0, False)
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.integers(1, 60), st.integers(0, 60), st.integers(0, 60), st.booleans())
 def test_rates_mirror_and_p_agrees_with_the_interval(trials, first, second, paired):
     rng = np.random.default_rng(first * 61 + second)

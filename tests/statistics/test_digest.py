@@ -25,6 +25,7 @@ from raftfast.statistics.columns import (
 )
 
 from ..support.columns import columns, draw
+from ..support.examples import examples
 
 _KINDS = ["times", "tail", "missing", "counts", "zero", "flags", "many", "some", "top"]
 KINDS = [_KINDS[i % len(_KINDS)] for i in range(len(COLUMNS))]
@@ -74,7 +75,7 @@ def in_chunks(values, ends):
     return result
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(columns(shares=(0.0, 0.3)))
 def test_the_digest_follows_its_definition(values):
     assert in_chunks(values, [0, values.shape[1]]).digest() == by_definition(values)
@@ -92,7 +93,7 @@ def test_blocks_are_hashed_separately(trials):
     assert in_chunks(values, [*range(0, trials, BLOCK), trials]).digest() == expected
 
 
-@settings(max_examples=20)
+@settings(max_examples=examples(20))
 @given(st.lists(st.integers(1, 2 * BLOCK), max_size=6), st.integers(0, 2**32 - 1))
 def test_the_digest_does_not_depend_on_chunks(cuts, seed):
     values = draw(KINDS, seed, 2 * BLOCK + 100, 0.01)
@@ -100,7 +101,7 @@ def test_the_digest_does_not_depend_on_chunks(cuts, seed):
     assert in_chunks(values, sorted({0, *cuts, values.shape[1]})).digest() == whole
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(columns(most=30, shares=(0.3,)), st.data())
 def test_every_value_changes_the_digest(values, data):
     other = values.copy()

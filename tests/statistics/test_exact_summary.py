@@ -16,6 +16,7 @@ from raftfast.statistics.histograms import exact
 from raftfast.statistics.histograms.exact import ExactSummary
 
 from ..support.columns import columns as blocks
+from ..support.examples import examples
 from ..support.plain_summary import plain_summary
 
 ROUNDED = ("mean", "sd", "restricted_mean")
@@ -70,7 +71,7 @@ def test_runs(name, monkeypatch, both):
         assert_same(result.samples, 3, **limits, outage_ms=result.scenario.outage_ms)
 
 
-@settings(max_examples=20)
+@settings(max_examples=examples(20))
 @given(blocks(), st.sampled_from([1e-3, 300.0, 1e12]), st.sampled_from([None, 100.0]))
 def test_any_columns(values, limit_ms, outage_ms):
     values[COLUMNS.index("split_first_term")] &= 1  # A flag is never missing.

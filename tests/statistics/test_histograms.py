@@ -33,6 +33,7 @@ from raftfast.statistics.histograms.histograms import (
 from raftfast.sweeps.point_rows import summary_of
 
 from ..support.columns import CENSORED, TOP, columns, draw, samples
+from ..support.examples import examples
 from ..support.plain_summary import plain_summary
 
 SHARE = 1 / 2048
@@ -52,7 +53,7 @@ def histograms(values, engine=raftfast.backend):
 # Parts and the whole.
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns(most=200), st.lists(st.integers(0, 3), min_size=200, max_size=200))
 def test_any_parts_merge_to_the_whole_to_the_last_bit(both, values, whose):
     whole = histograms(values, both[0])
@@ -108,7 +109,7 @@ def test_histograms_are_immutable():
 # Bytes.
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns())
 def test_bytes_are_read_as_they_were_written(values):
     found = histograms(values)
@@ -240,7 +241,7 @@ def check_quantiles(found, expected, share, ended=()):
             assert near(end, other, share) or at_last, name
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns(shares=(0.0,)))
 def test_a_summary_says_what_the_samples_say(values):
     limit_ms = 1e9
@@ -406,7 +407,7 @@ def check_censored(values, limit_ms, outage_ms=None):
     return shared
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(
     columns(shares=(0.05, 0.3, 1.0)),
     st.integers(1, 10**9).map(float),
@@ -417,7 +418,7 @@ def test_a_summary_of_censored_trials_says_what_the_samples_say(values, limit_ms
     check_censored(values, limit_ms, outage_ms)
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns(shares=(0.05, 0.3)), st.data())
 def test_trials_cut_at_the_limit_are_after_all_others(values, data):
     """As of an election: what is censored has no time, or lasted until the limit."""
@@ -501,7 +502,7 @@ def test_a_run_and_its_histograms_say_the_same(name):
 # As samples.
 
 
-@settings(max_examples=10)
+@settings(max_examples=examples(10))
 @given(columns(most=200))
 def test_samples_are_the_columns_by_whether_trials_ended(values):
     found = histograms(values).samples()

@@ -12,6 +12,7 @@ from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.quantiles import Sample, quantile_difference
 from raftfast.statistics.summary import PERCENTILES, quantile_ranks, summarise
 
+from ..support.examples import examples
 from ..support.known_pairs import agree
 
 rough = hnp.arrays(np.float64, st.integers(1, 60), elements=st.integers(0, 12).map(float))
@@ -116,7 +117,7 @@ def test_enough_trials_close_it():
 
 
 @pytest.mark.parametrize("paired", [True, False])
-@settings(max_examples=20)
+@settings(max_examples=examples(20))
 @given(reference=rough, other=rough, share=st.sampled_from([0.1, 0.5, 0.9, 0.99]))
 @example(
     reference=np.repeat([0.0, 1.0, 2.0], [25, 3, 27]),

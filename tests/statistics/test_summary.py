@@ -23,6 +23,7 @@ from raftfast.statistics.summary import (
     summarise,
 )
 
+from ..support.examples import examples
 from ..support.plain_summary import plain_summary
 
 REPETITIONS = 2000
@@ -49,7 +50,7 @@ def lies_in(interval, truth):
 # Samples in which every trial ended.
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(times, min_size=1, max_size=60) | st.lists(whole, min_size=1, max_size=60))
 def test_percentiles_are_numpys_to_the_last_bit(sample):
     values = np.array(sample)
@@ -60,7 +61,7 @@ def test_percentiles_are_numpys_to_the_last_bit(sample):
     assert (entry["count"], entry["min"], entry["max"]) == (len(sample), min(sample), max(sample))
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(times, min_size=2, max_size=60) | st.lists(whole, min_size=2, max_size=60))
 def test_mean_deviation_and_their_interval_agree_with_numpy_and_scipy(sample):
     values = np.array(sample)
@@ -108,7 +109,7 @@ def test_an_end_without_an_order_statistic_is_none():
     assert summarise(values[:5])["ci95"]["p50"] is None
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(times, min_size=1, max_size=400))
 def test_a_percentile_lies_in_its_interval(sample):
     entry = summarise(np.array(sample))
@@ -124,7 +125,7 @@ def test_the_mean_of_a_lognormal_is_covered():
     assert abs(hits / REPETITIONS - 0.95) <= GATE
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(st.integers(0, 40).map(float), min_size=2, max_size=60))
 def test_the_interval_of_a_count_is_the_score_interval(sample):
     """Each end is as many of its own standard errors away from the mean as Student's t allows."""
@@ -185,7 +186,7 @@ def approx_entry(entry):
     return exact, [math.inf if value is None else value for value in sums]
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(
     st.lists(st.tuples(st.integers(-5, 30), st.booleans()), min_size=40, max_size=120),
     st.sampled_from([0, 7, -(2**40)]),
@@ -252,7 +253,7 @@ def test_equal_values_have_a_spread_of_exactly_zero():
     st.lists(st.tuples(times | st.just(math.nan), st.booleans()), max_size=30),
     st.none() | times,
 )
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 def test_an_entry_is_always_strict_json_with_the_same_keys(rows, limit):
     values = np.array([value for value, _ in rows], dtype=np.float64)
     ended = np.array([flag for _, flag in rows], dtype=bool)
@@ -275,7 +276,7 @@ def test_invalid_samples_are_refused():
 # Rates.
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.integers(1, 10**7).flatmap(lambda n: st.tuples(st.integers(0, n), st.just(n))))
 def test_a_rate_has_wilsons_interval(counts):
     hits, trials = counts
@@ -384,7 +385,7 @@ def test_a_summary_of_no_trials():
 # Histograms.
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(times | st.just(math.nan) | whole, max_size=80), st.integers(1, 30))
 @example([*range(50), 1e6], 10)
 def test_a_histogram_holds_every_value_once_and_in_its_bin(sample, bins):

@@ -1,8 +1,31 @@
-"""Compares a run that skips events with one that simulates all of them."""
+"""Compares the results of the shortcuts with the results of simulating every event.
 
+    python -m tests.support.shortcuts election|running_cluster SCENARIOS [SEED]
+
+compares as many random scenarios as you like; the tests compare a few dozen.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+import sys
+import warnings
+
+import msgspec
+import numpy as np
 import pytest
 
-from raftfast import run
+from raftfast import InputError, RunError, Scenario, engine as engines, run
+from raftfast.core.shortcuts import lane_config
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.statistics.columns import COLUMNS
+
+from . import shortcut_scenarios
+
+KINDS = {"first term": lane_config.FIRST_TERM, "rounds": lane_config.ROUNDS}
+INTERPRETED_TRIALS = 4
 
 
 def outcome(scenario, trials, **options):
@@ -17,3 +40,90 @@ def assert_shortcuts_change_nothing(scenario, trials):
         patch.setenv("RAFTFAST_EVERY_EVENT", "1")
         wrong = [name for name, x in outcome(scenario, trials).items() if x != short[name]]
     assert not wrong, f"the shortcuts in core/shortcuts miss {wrong} in {scenario}"
+
+
+def worker_with(shortcut, config, engine):
+    """A worker with one of KINDS, or with the shortcuts of the "event loop", or with "none".
+
+    Left to itself, a worker would use only the shortcuts that save time.
+    """
+    if shortcut == "none":
+        config = msgspec.structs.replace(config, every_event=1)
+    worker = Worker(config, engine)
+    worker.lanes, worker._may_build_rounds = None, False
+    if shortcut in KINDS and lane_config.obstacle(config, KINDS[shortcut]) is None:
+        module, settings = engines.load_vectorised(engine), lane_config.lane_config(config)
+        if shortcut == "rounds":
+            worker.rounds = module.LaneRounds(settings)
+            worker.rounds.never_give_up()
+        else:
+            worker.lanes = module.Lanes(settings)
+    return worker
+
+
+def results(worker, seed, first, trials):
+    """Every column and the number of events, or else the error."""
+    try:
+        values, events = worker.run(seed, first, trials)
+    except (InputError, RunError) as error:
+        # Which invalid timeout a formula reports can depend on deferred draws.
+        return {"error": type(error).__name__}
+    return {**dict(zip(COLUMNS, map(np.ndarray.tobytes, values), strict=True)), "events": events}
+
+
+def compare(scenario, first=0, trials=203, interpreted=INTERPRETED_TRIALS):
+    """Assert that each shortcut gives the results of the event loop, on every vector path.
+
+    Returns how many trials each of KINDS settled.
+    """
+    config, settled = engine_config(scenario), dict.fromkeys(KINDS, 0)
+    kinds = [kind for kind in KINDS if lane_config.obstacle(config, KINDS[kind]) is None]
+    reference = worker_with("none", config, engines.name())
+    counts = {engines.name(): trials, engines.PYTHON: min(trials, interpreted)}
+    for backend, count in counts.items():
+        expected = results(reference, scenario.seed, first, count)
+        ways = [
+            ("event loop", "portable"),
+            *itertools.product(kinds, engines.vector_paths(backend)),
+        ]
+        for shortcut, path in ways if count else ():
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setenv("RAFTFAST_VECTORS", path)
+                worker = worker_with(shortcut, config, backend)
+            found = results(worker, scenario.seed, first, count)
+            wrong = [name for name in expected | found if expected.get(name) != found.get(name)]
+            where = f"{shortcut}, {backend}, {path}"
+            assert not wrong, f"{where}: {wrong} from trial {first} of\n{scenario.to_toml()}"
+            if shortcut in KINDS:
+                settled[shortcut] = max(settled[shortcut], int((worker._settled > 0).sum()))
+        if "error" in expected:
+            break
+    return settled
+
+
+def scenarios(generator, seed):
+    """Endless valid scenarios from a function of shortcut_scenarios.py, each with a first trial."""
+    rng = random.Random(seed)
+    while True:
+        try:
+            with warnings.catch_warnings(action="ignore"):
+                scenario = Scenario.from_dict({**generator(rng), "seed": rng.getrandbits(63)})
+        except InputError:
+            continue
+        yield scenario, rng.choice([0, rng.getrandbits(40), 2**62 + rng.getrandbits(40)])
+
+
+def trials_for(scenario, events):
+    """As many trials as have about this number of events, up to 203."""
+    found = results(worker_with("none", engine_config(scenario), engines.name()), 1, 0, 1)
+    return max(2, min(203, events // max(found.get("events", 0), 1)))
+
+
+if __name__ == "__main__":
+    generate, wanted = getattr(shortcut_scenarios, sys.argv[1]), int(sys.argv[2])
+    totals = dict.fromkeys(("all", *KINDS), 0)
+    for one, begin in itertools.islice(scenarios(generate, int([*sys.argv, 1][3])), wanted):
+        size = trials_for(one, 20_000)
+        for name, number in {"all": size, **compare(one, begin, size, 0)}.items():
+            totals[name] += number
+    sys.stdout.write(f"{wanted:,} scenarios agree; trials: {totals}\n")

@@ -19,6 +19,8 @@ from raftfast.sweeps.specs.axes import (
     read_axes,
 )
 
+from ..support.examples import examples
+
 
 def values(key: str, written: Any) -> list[Any]:
     """Return the values of a list or a range."""
@@ -64,7 +66,7 @@ def test_whole_numbers_stay_whole() -> None:
     assert seeds == [2**60 + 1, 2**60 + 2, 2**60 + 3]
 
 
-@settings(max_examples=40)
+@settings(max_examples=examples(40))
 @given(
     start=st.integers(-1000, 1000),
     count=st.integers(1, 60),

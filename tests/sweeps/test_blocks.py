@@ -29,6 +29,7 @@ from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.storage import database
 
 from ..support.command import raftfast as command
+from ..support.examples import examples
 from ..support.sweeps import SPEC
 from ..support.time_limits import PATIENCE_S
 
@@ -127,7 +128,7 @@ def test_a_frame_has_the_values_and_types_of_the_rows(mixed):
     assert frame["followed_ms.mean"][0] is None
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.lists(st.none() | st.integers(0, 2**60) | st.floats(-1e30, 1e30), min_size=2))
 def test_numbers_are_written_as_the_csv_module_does(cells):
     text = io.StringIO()

@@ -16,6 +16,8 @@ from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
 
+from ..support.examples import examples
+
 COMPLETE = """
 name = "timeouts for a WAN"
 seed = 1
@@ -325,7 +327,7 @@ def test_adaptive_metrics_are_in_the_summary() -> None:
     assert sorted(metrics()) == sorted([*named, *(f"rate.{name}" for name in summary["rates"])])
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(st.data())
 def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -> None:
     pool = {

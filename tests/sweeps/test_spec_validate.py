@@ -15,6 +15,8 @@ from raftfast.scenarios.simulated import Simulated
 from raftfast.sweeps.specs.axes import scenario_key
 from raftfast.sweeps.specs.spec import Spec
 
+from ..support.examples import examples
+
 PING = """PING 10.0.0.2 (10.0.0.2) 56(84) bytes of data.
 64 bytes from 10.0.0.2: icmp_seq=2 ttl=64 time=8.00 ms
 
@@ -113,7 +115,7 @@ def specs(draw: st.DrawFn) -> dict[str, Any]:
     return {**spec, "point": points}
 
 
-@settings(max_examples=25)
+@settings(max_examples=examples(25))
 @given(tables=specs())
 def test_effective_values_give_the_same_scenario(folder: Path, tables: dict[str, Any]) -> None:
     try:
@@ -145,7 +147,7 @@ def outcome(spec: Spec, index: int) -> object:
     return scenario, scenario.to_dict(), scenario.to_short_toml(), scenario.settings
 
 
-@settings(max_examples=30)
+@settings(max_examples=examples(30))
 @given(tables=specs())
 def test_a_point_is_the_same_whichever_was_built_before(
     folder: Path, tables: dict[str, Any]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 import random
 import re
 
@@ -18,8 +17,9 @@ from raftfast.tuning.places import PLACES, PROFILES
 from validation import advice as trials
 from validation.cluster_files import History, write_ping
 
+from ..support.examples import seeds
+
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
-CLUSTERS = int(os.environ.get("RAFTFAST_EXAMPLES", "70")) // 10
 FIRST_SEED = 5
 """The seeds 0 and 4 each need more simulation than the seeds 5 to 11 together."""
 KINDS = ("logs", "metrics", "ping", "preset", "scenario", "other preset")
@@ -106,7 +106,7 @@ def check_table(advice):
         assert needless(best) <= limit
 
 
-@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + CLUSTERS))
+@pytest.mark.parametrize("seed", [FIRST_SEED + seed for seed in seeds(7)])
 def test_the_advice_for_a_random_cluster_is_consistent(tmp_path, seed):
     files, arguments, round_trip_ms = random_arguments(seed, tmp_path)
     advice = raftfast.tune(files, **arguments)

@@ -47,6 +47,11 @@ class Formula:
             at += INSTRUCTION_SIZE
         return x
 
+    def whole_ns(self, wait_ms: float) -> int:
+        """Convert a timeout to whole ns, rounding like `round`. Return 0 if it is invalid."""
+        rounded_ns = (wait_ms * MILLISECOND_NS + ROUNDER) - ROUNDER
+        return to_int(rounded_ns) if 1.0 <= rounded_ns <= DURATION_MAX_NS else 0
+
     def apply(self, operation: int, x: float, y: float, z: float) -> float:  # noqa: PLR0912
         """Return the result of a less common operation."""
         if operation == OPERATION_SELECT and not isnan(x):

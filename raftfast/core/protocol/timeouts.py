@@ -138,7 +138,7 @@ class Timeouts:
         has_other_rule = self.each_tick or self.rank_delay or self.detector.kind or self.has_backoff
         has_other_timer = self.jitter_window or self.single_draw or self.free_running
         is_simple = self.clock.exact and not (has_other_rule or has_other_timer)
-        self.bounds_formula = 1 if is_simple and self.strategy.is_monotonic else 0
+        self.bounds_formula = 1 if is_simple and self.strategy.can_defer else 0
         varies = self.each_tick or self.rank_delay or self.has_strategy or self.detector.kind
         self.fast_restart = 1 if self.clock.exact and not (varies or self.jitter_window) else 0
         watches = self.free_running or self.detector.kind > 0 or self.strategy.has_history

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ..config import LaneConfig
 from ..constants import *
 from ..primitives.functions import *
 from ..primitives.vectors import *
+from .lane_rules import LaneRules
 from .lane_servers import LaneServers
 
 
@@ -17,20 +17,17 @@ class LaneBallot:
     later.
     """
 
-    def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
+    def __init__(self, servers: LaneServers, rules: LaneRules) -> None:
+        self.rules = rules
         self.servers = servers
         self.links = self.servers.links
         self.batch = self.links.batch
         self.slots = self.servers.slots
-        self.needed = config.quorum - 1  # the votes that a rival needs besides its own
-        self.silent_refusals = config.silent_refusals
         self.sent_at: list[Ints] = [0] * LANE_RIVALS  # when a rival sends its requests
         # The time until which a server protects the old leader.
         self.refuses_until: list[Ints] = [0] * LANE_SERVERS
         self.asked_at: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # when a request arrives
         self.way_back: list[Ints] = [0] * (LANE_RIVALS * LANE_SERVERS)  # the response's latency
-        # The arrival times of one rival's earliest votes, in ascending order.
-        self.earliest: list[Ints] = [0] * LANE_SERVERS
         self.has_tie = every(0) != 0  # whether the order of two events at a server is unknown
 
     @inline
@@ -48,7 +45,9 @@ class LaneBallot:
         """Begin a ballot with requests of the given kind."""
         self.has_tie = every(0) != 0
         for slot in range(self.slots):
-            self.refuses_until[slot] = self.servers.refuses_until(slot, kind)
+            self.refuses_until[slot] = self.rules.refuses_until(
+                kind, self.servers.heard[slot], self.servers.forgets_at(slot)
+            )
 
     @inline
     def send_requests(self, kind: int, rival: int, at: Ints, ordinal: Ints) -> None:
@@ -91,9 +90,7 @@ class LaneBallot:
     @inline
     def responds(self, slot: int, asked_at: Ints) -> Mask:
         """Return whether a server responds to a request that arrives at `asked_at`."""
-        if self.silent_refusals:
-            return (asked_at < LATE) & (asked_at >= self.refuses_until[slot])
-        return asked_at < LATE
+        return self.rules.responds(asked_at, self.refuses_until[slot])
 
     @inline
     def send_responses(self, kind: int, rivals: int, rival: int) -> None:
@@ -120,22 +117,3 @@ class LaneBallot:
                 responses += ones((other_at < asked_at) & self.responds(slot, other_at))
                 self.has_tie |= (other_at == asked_at) & (asked_at < LATE)
         return responses
-
-    @inline
-    def clear_votes(self) -> None:
-        """Begin to collect the votes for one rival."""
-        for place in range(self.needed):
-            self.earliest[place] = every(LATE)
-
-    @inline
-    def add_vote(self, at: Ints) -> None:
-        """Add a vote that reaches the rival at `at`."""
-        for place in range(self.needed):
-            other = self.earliest[place]
-            self.earliest[place] = earlier(at, other)
-            at = later(at, other)
-
-    @inline
-    def quorum_at(self) -> Ints:
-        """Return the time at which the rival has a quorum of votes, or LATE."""
-        return self.earliest[self.needed - 1]

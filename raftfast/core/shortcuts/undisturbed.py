@@ -76,15 +76,8 @@ class Undisturbed:
         self.is_supported = int(
             not config.every_event
             and not has_optional_features
-            and config.writes.interval == NONE
-            and self.raft.vote_targets == ALL_PEERS
             and self.raft.quorum > 1
             and not config.voting.wait_for
-            and not config.terms
-            and not config.polled_by_loop
-            # With these options, a voter with a longer log does not behave as in the Raft paper.
-            and not (config.logs_can_differ and config.voting.ignores_shorter_logs)
-            and not (config.logs_can_differ and config.voting.reports_outdated_log)
             # Custom strategies and detectors can produce timeouts of any length.
             and not config.strategy.kind
             and not config.detector
@@ -95,7 +88,7 @@ class Undisturbed:
         shortest_ns = shortest // 2 * max(config.tick_ns, 1)
         self.longest_ns = int(shortest_ns * (1.0 - 1e-6 * config.drift_ppm))
         restarts = (self.timeouts.redraw_on | self.timeouts.restart_on) & ON_VOTE_GRANTED
-        self.voting_restarts = int(restarts > 0 and not self.timeouts.free_running)
+        self.voting_restarts = int(restarts > 0)
 
     def settle_first(self) -> int:
         """Settle a trial's first campaign in advance, if that campaign decides the trial.
@@ -109,7 +102,7 @@ class Undisturbed:
         now = self.timeouts.first_at
         self.term = self.raft.term[server] + self.raft.term_step[server]
         self.has_pre_vote = self.raft.pre_vote > 0
-        return now < self.stop.until and self.is_alone(server, now) and self.decide(server, now, 1)
+        return self.is_alone(server, now) and self.decide(server, now, 1)
 
     def settle(self, server: int, now: int) -> int:
         """Settle the campaign that `server` began at `now` (ns). Its request is in the outbox.
@@ -147,11 +140,7 @@ class Undisturbed:
                 self.pre_answered_at[i] = self.answered_at[i]
             if votes_at == NEVER:
                 return not is_first and self.lose_pre_vote(server)
-        return (
-            votes_at >= 0
-            and self.stop.ends_with_leader
-            and self.win(server, now, votes_at, is_first)
-        )
+        return self.stop.ends_with_leader and self.win(server, now, votes_at, is_first)
 
     def ask(self, kind: int, server: int, at: int) -> int:
         """Request votes or pre-votes at `at`; return the time at which `server` has a quorum, or

@@ -10,6 +10,7 @@ from ..._util.wording import duration, joined, plural
 from ...scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
+    from ...runs.obstacles import Obstacle
     from ...scenarios.scenario import Scenario
 
 WIDTH = 80
@@ -66,3 +67,11 @@ def describe(scenario: Scenario) -> list[str]:
         values = [f"{name} = {value:g}" for name, value in scenario.parameters.items()]
         facts.append(f"strategy {scenario.strategy}{f' with {joined(values)}' if values else ''}")
     return facts
+
+
+def obstacle_text(obstacle: Obstacle) -> str:
+    """Return a clause that says which setting makes the simulator do without which shortcut."""
+    if obstacle.shortcut == "lanes":
+        return f"{obstacle.setting} turns off the lanes, which compute several elections at once"
+    verb = "interrupts" if obstacle.is_partial else "turns off"
+    return f"{obstacle.setting} {verb} the skipping of uneventful heartbeats"

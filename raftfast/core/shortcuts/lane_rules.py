@@ -1,0 +1,66 @@
+"""The voting rules of protocol/raft.py that both kinds of lanes apply, for equal logs."""
+
+from __future__ import annotations
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.functions import *
+from ..primitives.vectors import *
+
+
+class LaneRules:
+    """Decides which requests a server refuses, and when a candidate has enough responses.
+
+    Attributes:
+        needed: The number of votes that a candidate needs besides its own.
+        rejections: The number of refusals that make a candidate step down, or more than the number
+            of voters if candidates never step down for that reason.
+    """
+
+    def __init__(self, config: LaneConfig) -> None:
+        self.needed = config.quorum - 1
+        self.rejections = config.nodes + 1
+        if config.steps_down_on_rejection:
+            self.rejections = config.nodes - config.quorum + 1
+        self.silent_refusals = config.silent_refusals
+        self.lease_ns = config.lease_ns
+        self.sticky_ns = config.sticky_ns
+        self.pre_vote_sticky_ns = config.pre_vote_sticky_ns
+        self.earliest: list[Ints] = [0] * LANE_SERVERS
+
+    @inline
+    def refuses_until(self, kind: int, heard: Ints, forgets_at: Ints) -> Ints:
+        """Return the time until which a server refuses requests to protect the old leader.
+
+        The server's leases began at `heard`. Only the lease for pre-votes still holds once the
+        server has forgotten the old leader.
+        """
+        if kind == PACKET_VOTE_REQUEST:
+            return earlier(heard + self.sticky_ns, forgets_at)
+        return later(heard + self.lease_ns, earlier(heard + self.pre_vote_sticky_ns, forgets_at))
+
+    @inline
+    def responds(self, asked_at: Ints, refuses_until: Ints) -> Mask:
+        """Return whether a server responds to a request that arrives at `asked_at`."""
+        if self.silent_refusals:
+            return (asked_at < LATE) & (asked_at >= refuses_until)
+        return asked_at < LATE
+
+    @inline
+    def clear_responses(self, count: int) -> None:
+        """Begin to collect responses, of which a candidate needs `count`."""
+        for place in range(count):
+            self.earliest[place] = every(LATE)
+
+    @inline
+    def add_response(self, count: int, at: Ints) -> None:
+        """Add a response that reaches the candidate at `at`."""
+        for place in range(count):
+            other = self.earliest[place]
+            self.earliest[place] = earlier(at, other)
+            at = later(at, other)
+
+    @inline
+    def enough_at(self, count: int) -> Ints:
+        """Return the time at which the candidate has `count` responses, or LATE."""
+        return self.earliest[count - 1]

@@ -1,0 +1,196 @@
+"""The requests of one kind and their responses, between all servers in a round."""
+
+from __future__ import annotations
+
+from ..constants import *
+from ..primitives.functions import *
+from ..primitives.vectors import *
+from .round_servers import LaneRoundServers
+
+
+class LaneRoundMessages:
+    """Draws the latencies of messages, and counts the messages. The arrays are indexed by `cell`.
+
+    The caller sets `sent_at` and `replied_at`. A message that is lost or never sent has a time of
+    LATE. A round computes its times repeatedly, so latencies are kept as long as they are valid.
+    """
+
+    def __init__(self, servers: LaneRoundServers, kind: int) -> None:
+        self.servers = servers
+        self.links = self.servers.links
+        self.batch = self.links.batch
+        self.slots = self.servers.slots
+        self.kind = kind
+        self.is_random = int(self.links.is_lossy or not self.links.are_constant)
+        self.is_constant = int(not (self.is_random or self.links.per_link))
+        self.is_drawn = 0  # 1 if the latencies are the same in every round, and already known
+        self.requests: list[Ints] = [0] * ROUND_SERVERS  # the ordinals at the start of the round
+        self.responses: list[Ints] = [0] * ROUND_SERVERS
+        self.sent_at: list[Ints] = [0] * ROUND_SERVERS
+        self.way_out: list[Ints] = [0] * ROUND_CELLS
+        self.asked_at: list[Ints] = [0] * ROUND_CELLS
+        self.replied_at: list[Ints] = [0] * ROUND_CELLS  # `asked_at`, if the voter responds
+        self.ordinal: list[Ints] = [0] * ROUND_CELLS  # for which `way_back` was drawn
+        self.way_back: list[Ints] = [0] * ROUND_CELLS
+        self.answered_at: list[Ints] = [0] * ROUND_CELLS
+        self.longest = every(0)  # the longest latency of a request
+        self.is_instant = every(0) != 0  # whether a request takes no time
+        self.has_tie: Mask = every(0) != 0  # whether the order of two events is unknown
+        # The results of `count`.
+        self.sent = every(0)
+        self.lost = every(0)  # messages that a link lost; TCP would send them again
+        self.dropped = every(0)  # messages to servers that are down
+        self.events = every(0)
+        self.last_at = every(0)  # when the last message arrives, even if the trial ends earlier
+
+    @inline
+    def cell(self, rival: int, slot: int) -> int:
+        """Return the index of the request from `rival` to `slot`, and of its response."""
+        return rival * ROUND_SERVERS + slot
+
+    @inline
+    def other(self, slot: int, i: int) -> int:
+        """Return the slot of the i-th server that is not in `slot`."""
+        return i + (i >= slot)
+
+    def start_trials(self, starts: Mask) -> None:
+        """Start new trials in the lanes in which `starts` is true."""
+        for slot in range(self.slots if self.is_random else 0):
+            self.requests[slot] = pick(starts, 0, self.requests[slot])
+            self.responses[slot] = pick(starts, 0, self.responses[slot])
+
+    def draw_requests(self) -> None:
+        """Draw the latencies that the next requests of every server would have."""
+        if self.is_drawn:
+            return
+        self.is_drawn = self.is_constant
+        longest = every(0)
+        shortest = every(LATE)
+        for rival in range(self.slots):
+            sender = self.servers.id[rival]
+            ordinal = self.requests[rival]
+            for i in range(self.slots - 1):
+                receiver = self.servers.id[self.other(rival, i)]
+                self.links.address(i, DRAW_LATENCY, self.kind, sender, receiver, ordinal)
+            self.links.draw_delays(self.slots - 1)
+            self.replied_at[self.cell(rival, rival)] = every(LATE)
+            for i in range(self.slots - 1):
+                cell = self.cell(rival, self.other(rival, i))
+                latency = self.batch.times[i]
+                self.way_out[cell] = latency
+                self.way_back[cell] = latency
+                self.ordinal[cell] = every(NONE)
+                longest = later(longest, pick(latency < LATE, latency, 0))
+                shortest = earlier(shortest, latency)
+        self.longest = longest
+        self.is_instant = shortest == 0
+
+    @inline
+    def deliver(self, rival: int, slot: int) -> Ints:
+        """Set and return the time at which the request from `rival` arrives at `slot`."""
+        cell = self.cell(rival, slot)
+        asked_at = earlier(self.sent_at[rival] + self.way_out[cell], LATE)
+        self.asked_at[cell] = asked_at
+        return asked_at
+
+    def send_responses(self) -> None:
+        """Set `answered_at` from `replied_at`."""
+        self.has_tie = every(0) != 0
+        for rival in range(self.slots):
+            if not self.is_constant:
+                self.draw_responses(rival)
+            for i in range(self.slots - 1):
+                cell = self.cell(rival, self.other(rival, i))
+                self.answered_at[cell] = earlier(self.replied_at[cell] + self.way_back[cell], LATE)
+
+    @inline
+    def draw_responses(self, rival: int) -> None:
+        """Draw the latencies of the responses to `rival`, unless their ordinals are unchanged."""
+        has_changed = every(0) != 0
+        has_tie = every(0) != 0
+        receiver = self.servers.id[rival]
+        for i in range(self.slots - 1):
+            slot = self.other(rival, i)
+            cell = self.cell(rival, slot)
+            replied_at = self.replied_at[cell]
+            ordinal = self.responses[slot]
+            ties = every(0)
+            for other in range(self.slots if self.is_random else 0):
+                other_at = self.replied_at[self.cell(other, slot)]
+                ordinal += ones(other_at < replied_at)
+                ties += ones(other_at == replied_at)
+            has_tie |= (ties > 1) & (replied_at < LATE)
+            has_changed |= (ordinal != self.ordinal[cell]) & (replied_at < LATE)
+            sender = self.servers.id[slot]
+            self.links.address(i, DRAW_LATENCY, self.kind + 1, sender, receiver, ordinal)
+        self.has_tie |= has_tie
+        if any_lane(has_changed):
+            self.links.draw_delays(self.slots - 1)
+            for i in range(self.slots - 1):
+                cell = self.cell(rival, self.other(rival, i))
+                self.ordinal[cell] = self.batch.ordinals[i]
+                self.way_back[cell] = self.batch.times[i]
+
+    @inline
+    def place_of(self, at: Ints, slot: int, began_at: Ints) -> Ints:
+        """Return a number that orders responses by their arrival, and then by their senders."""
+        return (earlier(at - began_at, LATE >> RIVAL_BITS) << RIVAL_BITS) + slot
+
+    @inline
+    def time_of(self, place: Ints, began_at: Ints) -> Ints:
+        """Return the time of arrival in a result of `place_of`."""
+        return pick(place < LATE, began_at + (place >> RIVAL_BITS), LATE)
+
+    def has_unknown_order(self, rival: int, at: Ints) -> Mask:
+        """Return whether responses that reach `rival` at `at` may not come in the order of ids."""
+        first = every(LATE)
+        last = every(0)
+        for i in range(0 if self.is_constant else self.slots - 1):
+            cell = self.cell(rival, self.other(rival, i))
+            is_tied = self.answered_at[cell] == at
+            first = earlier(first, pick(is_tied, self.asked_at[cell], LATE))
+            last = later(last, pick(is_tied, self.asked_at[cell], 0))
+        return (first < last) & (at < LATE)
+
+    def count(self, until: Ints, won_at: Ints, leader: Ints, last_voter: Ints) -> None:
+        """Count the messages that are sent before `until`, and the events at which they arrive.
+
+        The trial ends at `won_at`, when `leader` gets its vote from the slot `last_voter`. `leader`
+        is NONE if these messages do not decide the election.
+        """
+        last_at = every(0)
+        broadcasts = every(0)
+        responses = every(0)
+        lost = every(0)
+        events = every(0)
+        has_tie: Mask = every(0) != 0
+        for rival in range(self.slots):
+            is_sent = self.sent_at[rival] < until
+            is_leader = self.servers.id[rival] == leader
+            broadcasts += ones(is_sent)
+            self.requests[rival] += ones(is_sent)
+            if self.kind == PACKET_VOTE_REQUEST:
+                has_tie |= is_leader & self.has_unknown_order(rival, won_at)
+            for i in range(self.slots - 1):
+                slot = self.other(rival, i)
+                cell = self.cell(rival, slot)
+                asked_at = self.asked_at[cell]
+                answered_at = self.answered_at[cell]
+                responds = self.replied_at[cell] < until
+                is_last = answered_at == won_at
+                has_tie |= (asked_at == won_at) | (is_last & negated(is_leader))
+                self.responses[slot] += ones(responds)
+                responses += ones(responds)
+                is_handled = (answered_at < until) | (is_last & (last_voter >= slot))
+                events += ones(asked_at < until) + ones(is_handled)
+                if self.links.is_lossy:
+                    lost += ones(is_sent & (asked_at == LATE))
+                    lost += ones(responds & (answered_at == LATE))
+                arrival = pick(answered_at < LATE, answered_at, asked_at)
+                last_at = later(last_at, pick(arrival < LATE, arrival, 0))
+        self.sent = to_signed(short_product(broadcasts, self.links.nodes - 1)) + responses
+        self.lost = lost
+        self.dropped = to_signed(short_product(broadcasts, self.links.nodes - self.slots))
+        self.events = events
+        self.last_at = last_at
+        self.has_tie |= has_tie

@@ -1,0 +1,148 @@
+"""Finds the key of a scenario that keeps the simulator from using its shortcuts."""
+
+from __future__ import annotations
+
+from operator import attrgetter
+from typing import Literal, NamedTuple
+
+from .. import engine as engines
+from ..core import constants
+from ..core.config import EngineConfig
+from ..core.shortcuts import lane_config
+from ..scenarios.named_strategies import named
+from ..scenarios.scenario import Scenario
+from .engine_config import engine_config
+from .worker import Worker
+
+KEYS = {
+    "nodes": "cluster.nodes",
+    "logs": "cluster.log",
+    "distinct_logs": "cluster.log",
+    "terms": "cluster.terms",
+    "voting.quorum": "cluster.quorum cluster.down cluster.learners cluster.nodes",
+    "backoff.passive": "cluster.witnesses cluster.learners",
+    "heartbeat_ns": "timeouts.heartbeat_ms",
+    "timeout_ranges": "timeouts.server protocol.priority",
+    "voting.lease_ns": "timeouts.server",
+    "voting.sticky_ns": "timeouts.server",
+    "detector": "timeouts.detector",
+    "poll_range": "timeouts.poll_ms",
+    "backoff.kind": "timeouts.backoff",
+    "timers.first_ranges": "timeouts.first_ms",
+    "timers.fast_forward": "timeouts.fast_forward_ms",
+    "timers.start_factor": "timeouts.start_factor",
+    "timers.each_tick": "timeouts.timer",
+    "timers.single_draw": "timeouts.timer",
+    "timers.jitter_window": "timeouts.timer",
+    "timers.free_running": "timeouts.timer",
+    "timers.redraw_on": "timeouts.timer",
+    "timers.restart_on": "timeouts.timer",
+    "strategy.kind": "timeouts.strategy",
+    "strategy.formula": "timeouts.strategy timeouts.formula",
+    "strategy.has_history": "timeouts.strategy timeouts.formula",
+    "backoff.decay": "protocol.priority",
+    "voting.tie_break": "protocol.priority",
+    "voting.term_steps": "protocol.priority",
+    "voting.pre_vote": "protocol.pre_vote",
+    "voting.sticky": "protocol.sticky",
+    "voting.wait_for": "protocol.wait_for",
+    "voting.refuses_new_term": "protocol.quirks",
+    "voting.persists_pre_votes": "protocol.quirks",
+    "repoll_ns": "protocol.repoll_ms",
+    "probabilities": "network.duplicate",
+    "link_duplicates": "network.link",
+    "ordered": "network.ordered",
+    "idle_timeout_ns": "network.idle_timeout_ms",
+    "drift_ppm": "node.drift_ppm",
+    "node_distributions": "node.process_ms node.persist",
+    "can_be_busy": "node.process_ms node.persist node.persist_ms",
+    "writes.blocks": "node.writes_block",
+    "overlapped_writes": "node.candidacy",
+    "faults": "scenario.event",
+    "writes.interval": "scenario.writes_per_s",
+    "stop_on": "stop.on",
+    "limit_ns": "stop.limit_ms",
+    "lease.deadline_ns": "clients.lease",
+}
+"""For each field of `EngineConfig` that can turn a shortcut off, the keys that determine it."""
+
+_CUTS = ("partition", "block", "isolate", "pause")
+_PROBE_TRIALS = 64
+
+
+class Obstacle(NamedTuple):
+    """A setting that turns a shortcut off, or that interrupts it if `is_partial` is true.
+
+    `setting` is a key, an environment variable, or words such as "the strategy adaptive".
+    """
+
+    shortcut: Literal["lanes", "quiet time"]
+    setting: str
+    is_partial: bool = False
+
+
+def obstacle_of(scenario: Scenario) -> Obstacle | None:
+    """Return what slows down the simulation of a scenario, or None if its shortcuts apply."""
+    config = engine_config(scenario)
+    worker = Worker(config, engines.name())
+    if config.stop_on in (constants.STOP_ON_LEADER, constants.STOP_ON_FOLLOWED):
+        field = _for_lanes(worker)
+        return None if field is None else Obstacle("lanes", _setting(field, scenario))
+    if (field := worker.ensemble.quiet_time.obstacle) is not None:
+        return Obstacle("quiet time", _setting(field, scenario))
+    if (setting := _against_heartbeats(scenario, config)) is not None:
+        return Obstacle("quiet time", setting)
+    if any(config.link_losses or config.probabilities):
+        return Obstacle(
+            "quiet time", "network.loss" if scenario.network.loss else "network.link", True
+        )
+    if any(event.do in _CUTS for event in scenario.scenario.event):
+        return Obstacle("quiet time", "scenario.event, which pauses or cuts off a server,", True)
+    return None
+
+
+def _for_lanes(worker: Worker) -> str | None:
+    later_terms = lane_config.obstacle(worker.config, lane_config.ROUNDS)
+    if later_terms is None or worker.first_term_share(_PROBE_TRIALS) > 0.5:
+        return None
+    return lane_config.obstacle(worker.config) or later_terms
+
+
+def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
+    """Return the setting for which `QuietTime` would refuse every skip during a trial, or None."""
+    engine, network = engines.load(), scenario.network
+    if network.duplicate or any(config.link_duplicates or ()):
+        return "network.duplicate" if network.duplicate else "network.link"
+    longest = engine.Distributions(engine.Rng(), config.distributions, config.pool).longest
+    latency_ns = max(longest[row] for row in config.link_latencies or [config.latency])
+    latency = f"the longest latency of network.{'link' if network.link else 'latency_ms'}"
+    unit_ns = max(config.tick_ns, 1)
+    shortest_ns = (min(config.timeout_ranges[::4]) - 1) * unit_ns
+    if config.strategy.kind and config.timers.free_running != 1:
+        bounds = engine.FormulaBounds(config.strategy.formula, config.nodes)
+        bounds.set_range(constants.INPUT_SERVER, 0, config.nodes - 1)
+        bounds.set_range(constants.INPUT_TERM, 1, 1)
+        shortest_ns = bounds.shortest_ns(0, *(end * unit_ns for end in config.timeout_ranges[:2]))
+        if shortest_ns <= config.heartbeat_ns:
+            return _setting("strategy.formula", scenario)
+    if config.heartbeat_ns + latency_ns > shortest_ns:
+        return latency
+    if any(config.link_losses or config.probabilities) and 2 * latency_ns >= config.heartbeat_ns:
+        return f"network.loss together with {latency}"
+    return None
+
+
+def _setting(field: str, scenario: Scenario) -> str:
+    """Return the first of a field's keys that differs from its default."""
+    if field == "every_event":
+        return "RAFTFAST_EVERY_EVENT"
+    keys = KEYS.get(field, field).split()
+    default = Scenario.from_dict({})
+    key = next(
+        (x for x in keys[:-1] if attrgetter(x)(scenario) != attrgetter(x)(default)), keys[-1]
+    )
+    strategy = named().get(scenario.strategy or "")
+    of_strategy = {"timeouts.strategy", "timeouts.formula", *(strategy.keys if strategy else ())}
+    if key in of_strategy:
+        return f"the strategy {scenario.strategy}"
+    return key

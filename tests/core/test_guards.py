@@ -1,0 +1,105 @@
+"""Every guard of the shortcuts is needed: results are right with it, and wrong without it."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from raftfast import Scenario, run
+from raftfast.core.shortcuts import lane_config
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+
+from ..support.guards import differs, guards, removed
+
+WITNESSES = tomllib.loads((Path(__file__).parents[1] / "data/witnesses.toml").read_text("utf-8"))
+
+
+class Halving:
+    def timeout_ms(self, draw):
+        return draw.uniform_ms / 2
+
+
+def scenario_of(keys):
+    if keys.get("timeouts.strategy") == "class":
+        return Scenario.from_dict({**keys, "timeouts.strategy": "uniform"}).with_strategy(Halving)
+    return Scenario.from_dict(keys)
+
+
+def witnessed(guard, entry):
+    """Whether the results differ from those of every event: with the guard, and without it."""
+    trial = scenario_of(entry["scenario"]), entry["trial"], entry["shortcut"]
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in entry.get("patch", {}).items():
+            patch.setattr(name, value)
+        with_guard = differs(*trial)
+        with removed(guard):
+            return with_guard, differs(*trial)
+
+
+def test_every_guard_has_an_entry():
+    assert sorted(WITNESSES) == sorted(guards())
+
+
+@pytest.mark.parametrize("name", [name for name in WITNESSES if "scenario" in WITNESSES[name]])
+def test_a_witness_changes_only_without_its_guard(name):
+    assert witnessed(guards()[name], WITNESSES[name]) == (False, True)
+
+
+@pytest.mark.parametrize("name", [name for name in WITNESSES if "test" in WITNESSES[name]])
+def test_a_test_fails_without_its_guard(name):
+    with removed(guards()[name]), pytest.raises(AssertionError):
+        globals()[WITNESSES[name]["test"]]()
+
+
+def test_a_new_choice_switches_lanes_off():
+    config = engine_config(Scenario.from_dict({}))
+    for field in (
+        "voting.pre_vote", "voting.sticky", "timers.free_running", "timers.redraw_on",
+        "timers.restart_on", "writes.blocks", "backoff.kind",
+    ):  # fmt: skip
+        table, name = field.split(".")
+        value = getattr(getattr(config, table), name) + (1 << 20)
+        changed = msgspec.structs.replace(getattr(config, table), **{name: value})
+        assert lane_config.obstacle(msgspec.structs.replace(config, **{table: changed})) == field
+
+
+def test_a_trace_has_every_event():
+    def trace(keys, every_event):
+        config = engine_config(Scenario.from_dict(keys))
+        worker = Worker(msgspec.structs.replace(config, every_event=every_event), "python", 4096)
+        worker.run(1, 0, 1)
+        return worker.ensemble.trace_buffer.size
+
+    for keys in ({}, {"scenario.kind": "steady", "stop.duration_ms": 500}):
+        assert trace(keys, 0) == trace(keys, 1)
+
+
+def test_a_class_sees_every_heartbeat():
+    calls = []
+
+    class Counting:
+        def timeout_ms(self, draw):
+            calls.append(draw.now_ms)
+            return draw.uniform_ms
+
+    keys = {"scenario.kind": "steady", "stop.duration_ms": 1000}
+    # Quiet time asks for the bound of a formula, which a class does not have.
+    with pytest.MonkeyPatch.context() as patch:
+        bound = "raftfast.core.protocol.custom_timeouts.CustomTimeouts.shortest_as_follower"
+        patch.setattr(bound, lambda self, server, low, *others: low)
+        run(keys, 1, strategy=Counting, engine="python")
+    assert len({round(now_ms / 50) for now_ms in calls}) >= 19
+
+
+def test_a_trial_does_not_inherit_the_counts_of_messages():
+    """With a heartbeat every nanosecond, the counts of four days would reach the next trial."""
+    keys = {"scenario.kind": "steady", "timeouts.heartbeat_ms": 1e-6, "stop.duration_ms": "4 days"}
+    worker = Worker(engine_config(Scenario.from_dict({**keys, "network.latency_ms": 0})), "python")
+    if worker.ensemble.has_quiet_time:  # Otherwise, the trial would never end.
+        worker.run(1, 0, 1)
+    worker.ensemble.start_trial(1, 1)
+    assert max(worker.ensemble.network.send_counts) <= worker.ensemble.network.send_counts_base

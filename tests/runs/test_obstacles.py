@@ -1,0 +1,83 @@
+"""A slow run names the setting that turns a shortcut off."""
+
+from __future__ import annotations
+
+from operator import attrgetter
+
+import pytest
+
+from raftfast import Scenario
+from raftfast.cli import progress
+from raftfast.core.shortcuts import lane_config
+from raftfast.runs import obstacles
+from raftfast.runs.obstacles import Obstacle, obstacle_of
+
+STEADY = {"scenario.kind": "steady"}
+LONG_TAIL = {"network.latency_ms": {"lognormal": [2, 0.4]}}
+
+
+def test_every_condition_of_lanes_has_keys():
+    scenario = Scenario.from_dict({})
+    fields = {*lane_config.BOTH, *lane_config.FIRST_TERM, *lane_config.ROUNDS} - {"every_event"}
+    for field in fields:
+        for key in obstacles.KEYS[field].split():
+            attrgetter(key)(scenario)
+
+
+@pytest.mark.parametrize(
+    ("keys", "setting"),
+    [
+        ({}, None),
+        ({"node.persist_ms": 4}, None),
+        ({"timeouts.election_ms": [150, 151]}, None),
+        ({"timeouts.election_ms": [150, 151], "node.persist_ms": 4}, "node.persist_ms"),
+        ({"node.process_ms": 1}, "node.process_ms"),
+        ({"cluster.nodes": 17}, "cluster.nodes"),
+        ({"cluster.learners": [1]}, "cluster.learners"),
+        ({"stop.on": "followed"}, "stop.on"),
+        ({"strategy": "priority"}, "the strategy priority"),
+        ({"strategy": "slots", "protocol.priority": "decay"}, "protocol.priority"),
+        (STEADY, None),
+        ({**STEADY, "strategy": "adaptive"}, None),
+        ({**STEADY, "strategy": "phi-accrual"}, "the strategy phi-accrual"),
+        ({**STEADY, "strategy": "dynatune"}, "the strategy dynatune"),
+        ({**STEADY, "strategy": "1 + 900 * u"}, "the strategy 1 + 900 * u"),
+        ({**STEADY, "node.process_ms": 1}, "node.process_ms"),
+        ({**STEADY, "timeouts.poll_ms": [1, 9]}, "timeouts.poll_ms"),
+        ({**STEADY, "network.idle_timeout_ms": 900}, "network.idle_timeout_ms"),
+        ({**STEADY, "network.duplicate": 0.1}, "network.duplicate"),
+        ({**STEADY, "network.latency_ms": {"exponential": 9}}, "latency of network.latency_ms"),
+        ({**STEADY, **LONG_TAIL}, None),
+        ({**STEADY, **LONG_TAIL, "network.loss": 0.01}, "network.loss together with"),
+    ],
+    ids=str,
+)
+def test_the_obstacle_is_named(keys, setting):
+    obstacle = obstacle_of(Scenario.from_dict(keys))
+    if setting is None:
+        assert obstacle is None
+    else:
+        assert setting in obstacle.setting
+        assert not obstacle.is_partial
+
+
+def test_loss_only_interrupts_quiet_time():
+    scenario = Scenario.from_dict({**STEADY, "network.loss": 0.2})
+    assert obstacle_of(scenario) == Obstacle("quiet time", "network.loss", is_partial=True)
+
+
+@pytest.mark.parametrize(
+    ("strategy", "done", "is_told"),
+    [("dynatune", 10, True), ("dynatune", 60, False), ("slots", 10, False)],
+)
+def test_a_slow_run_says_why_once(capsys, strategy, done, is_told):
+    now = [0.0]
+    scenarios = [Scenario.from_dict({**STEADY, "strategy": strategy})] * 2
+    reporter = progress.Reporter(1000, clock=lambda: now[0], scenarios=scenarios)
+    for now[0], trials in ((0.0, 0), (3.0, done), (4.0, 2 * done)):
+        reporter(trials, 1000)
+    told = (
+        "raftfast: this will take about 5 min: the strategy dynatune turns off the skipping of "
+        "uneventful heartbeats\n"
+    )
+    assert capsys.readouterr().err == (told if is_told else "")

@@ -1,0 +1,18 @@
+"""How many random examples the tests try, and from which seeds.
+
+RAFTFAST_TEST_FACTOR multiplies every count, and RAFTFAST_TEST_SEED selects other examples. By
+default, every run tries the same examples, or a change would be blamed for a rare failure.
+"""
+
+import os
+
+FACTOR = float(os.environ.get("RAFTFAST_TEST_FACTOR", "1"))
+SEED = int(os.environ.get("RAFTFAST_TEST_SEED", "0"))
+
+
+def examples(count):
+    return max(1, round(count * FACTOR))
+
+
+def seeds(count):
+    return range(SEED << 32, (SEED << 32) + examples(count))

@@ -1,0 +1,216 @@
+"""Finds the guards of the shortcuts in their source, and removes them one at a time.
+
+A *guard* is a condition that turns a shortcut off or ends it. Its *witness* is a trial whose
+results change without it. To search for the witness of a new guard, and to print its entry for
+tests/data/witnesses.toml, run
+
+    python -m tests.support.guards "PART OF THE GUARD'S NAME"
+"""
+
+from __future__ import annotations
+
+import ast
+import copy
+import importlib
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from raftfast import engine as engines
+from raftfast._util import toml
+from raftfast.core.shortcuts import lane_config
+from raftfast.runs.engine_config import engine_config
+
+from . import shortcut_scenarios, shortcuts
+
+CORE = Path(lane_config.__file__).parents[1]
+TABLES = ("BOTH", "FIRST_TERM", "ROUNDS")
+_DOUBTS = re.compile(r"(is_unsure|has_tie|is_instant|is_unknown)$")
+_NO_LANE, _ALL_LANES = "every(0) != 0", "every(0) == 0"
+
+# The guards that have none of the forms in `_guards_in`, and what stands in their place.
+_OTHERS = {
+    "quiet_time.skip": {
+        "self.settling_time(period)": "0",
+        "self.lost.running > 0": "0",
+    },
+    "quiet_time.settling_time": {"round_trip < period": "1"},
+    "quiet_time.is_in_time": {"self.fastest_ns + 1": "2 * self.fastest_ns + 1"},
+    "quiet_time.find_misses_max": {"self.timeouts.jitter_window and overlaps": "0"},
+    "quiet_time.shortest_timeout": {
+        "self.timeouts.has_strategy": "0",
+        "self.timeouts.timeout[server] < timeout": "0",
+    },
+    "quiet_time.run_timers": {"heartbeats * period == at - now": "0"},
+    "quiet_time.run_timers_on": {"span >= period": "1"},
+    "lost_heartbeats.rounds_without": {"rounds - misses_max": "rounds"},
+    "lost_heartbeats.rounds_without_retransmission": {
+        "self.is_clean(rounds)": "1",
+        "self.is_clean(rounds - 1)": "1",
+    },
+    "undisturbed.configure": {"restarts > 0": "1"},
+    "network.is_reliable": {
+        "duplicate == 0.0": "1",
+        "self.blocked[pair] > 0": "0",
+        "self.connections.failing_since[pair] != NEVER": "0",
+    },
+    "network.delivers_all": {
+        "self.lossy": "0",
+        "self.link_loss[pair] > 0.0": "0",
+        "self.link_duplicate[pair] > 0.0": "0",
+        "self.ordered": "0",
+        "self.idle_timeout_ns": "0",
+    },
+    "ensemble.enable_undisturbed": {"self.timeouts.free_running": "0", "self.backoff.enabled": "0"},
+    "ensemble.run_trial": {"self.trace_buffer.enabled": "0"},
+    "ensemble.apply_effects": {"self.trace_buffer.enabled": "0"},
+    "lane_election.pass_lost_pre_votes": {
+        "rounds >= LANE_PRE_CAMPAIGNS": "0",
+    },
+    "lane_election.__init__": {
+        "config.repoll_ns > 0": "0",
+        "config.repoll_ns == 0": "1",
+        "config.single_draw": "0",
+        "config.jitter_window": "0",
+        "config.has_history": "0",
+    },
+    "lane_timeouts.longest_election_ns": {"config.free_running": "0", "self.has_formula": "0"},
+}
+
+
+class Guard(NamedTuple):
+    """An expression in a method of `module`, and the text that replaces it to remove the guard."""
+
+    name: str
+    module: str
+    method: ast.FunctionDef | None = None
+    node: ast.expr | None = None
+    without: str = ""
+
+    @property
+    def shortcuts(self) -> list[str]:
+        """The arguments of `shortcuts.worker_with` for which the guard matters."""
+        if self.name.startswith(("lane_timeouts", "BOTH")):
+            return ["first term", "rounds"]
+        if self.name.startswith(("round", "ROUNDS")):
+            return ["rounds"]
+        return ["first term" if self.name.startswith(("lane", "FIRST_TERM")) else "event loop"]
+
+
+def _operands(node: ast.expr, operator: type) -> list[ast.expr]:
+    match node:
+        case ast.BoolOp(op=op, values=values) if isinstance(op, operator):
+            return values
+        case ast.BinOp(left=left, op=op, right=right) if isinstance(op, operator):
+            return [*_operands(left, operator), *_operands(right, operator)]
+    return [node]
+
+
+def _guards_of_lanes(node: ast.AST) -> Iterator[tuple[ast.expr, str]]:
+    """Whatever makes a lane unsure, or keeps it from passing a lost pre-vote."""
+    match node:
+        case ast.AugAssign(target, ast.BitOr(), value) | ast.Assign([target], value) if (
+            _DOUBTS.search(ast.unparse(target))
+        ):
+            for operand in _operands(value, ast.BitOr):
+                if not (_DOUBTS.search(text := ast.unparse(operand)) or text == _NO_LANE):
+                    yield operand, _NO_LANE
+        case ast.AugAssign(ast.Name("passes"), _, value) | ast.Assign(
+            [ast.Name("passes")], ast.BinOp(right=value)
+        ):
+            yield value, _ALL_LANES
+
+
+def _guards_of_events(node: ast.AST) -> Iterator[tuple[ast.expr, str]]:
+    """Whatever makes a method give up, or is needed for a yes, or lowers a limit."""
+    match node:
+        case ast.If(test, [ast.Return(value)]) if value and ast.unparse(value) in ("0", "-1"):
+            yield from ((operand, "0") for operand in _operands(test, ast.Or))
+        case (
+            ast.Return(ast.BoolOp(ast.And(), operands))
+            | ast.Assign(value=ast.Call(ast.Name("int"), [ast.BoolOp(ast.And(), operands)]))
+        ):
+            # A method with one of these names is the work that the other operands guard.
+            work = ("self.decide(", "self.win(", "self.lose_pre_vote(")
+            yield from ((x, "1") for x in operands if not ast.unparse(x).startswith(work))
+        case ast.Assign([ast.Name("misses")], ast.Call(ast.Name("min"), [_, limit])):
+            yield limit, "MISSES_MAX"
+        case ast.Assign([ast.Name("obstacles")], ast.Dict(values=values)):
+            yield from ((operand, "0") for x in values for operand in _operands(x, ast.Or))
+
+
+@cache
+def guards() -> dict[str, Guard]:
+    """All guards, by name."""
+    found = [Guard(f"{x}: {field}", x) for x in TABLES for field in getattr(lane_config, x)]
+    searched = [*sorted(CORE.glob("shortcuts/*.py")), CORE / "world/past_heartbeats.py"]
+    for path in (*searched, CORE / "world/network.py", CORE / "ensemble.py"):
+        module = ".".join(path.relative_to(CORE.parents[1]).with_suffix("").parts)
+        search = _guards_of_lanes if path.stem.startswith(("lane", "round")) else _guards_of_events
+        classes = [x for x in ast.parse(path.read_text("utf-8")).body if type(x) is ast.ClassDef]
+        for method in (x for one in classes for x in one.body if isinstance(x, ast.FunctionDef)):
+            place = f"{path.stem}.{method.name}"
+            nodes = [*ast.walk(method)]
+            pairs = [pair for node in nodes for pair in search(node) if path in searched]
+            pairs = [pair for pair in pairs if "every_event" not in ast.unparse(pair[0])]
+            for text, without in _OTHERS.get(place, {}).items():
+                pairs.append((next(x for x in nodes if ast.unparse(x) == text), without))
+            for node, without in sorted(pairs, key=lambda pair: pair[0].lineno):
+                found.append(Guard(f"{place}: {ast.unparse(node)}", module, method, node, without))
+    found.remove(Guard("BOTH: every_event", "BOTH"))  # It is a switch for tests.
+    by_name = {}
+    for guard in found:
+        name = f"{guard.name} (again)" if guard.name in by_name else guard.name
+        by_name[name] = guard._replace(name=name)
+    assert len(by_name) == len(found)
+    return by_name
+
+
+@contextmanager
+def removed(guard: Guard) -> Iterator[None]:
+    """Remove a guard from the interpreted backend."""
+    with pytest.MonkeyPatch.context() as patch:
+        if guard.method is None:
+            field = guard.name.partition(": ")[2]
+            patch.setitem(getattr(lane_config, guard.module), field, lambda *_: True)
+        else:
+            # With this memo, the copy has the replacement wherever the method has the guard.
+            replacement = ast.parse(guard.without, mode="eval").body
+            method = copy.deepcopy(guard.method, {id(guard.node): replacement})
+            names = vars(importlib.import_module(guard.module))
+            exec(ast.unparse(method), names, defined := {})
+            (owner,) = (
+                x for x in names.values() if isinstance(x, type) and x.__module__ == guard.module
+            )
+            patch.setattr(owner, method.name, defined[method.name])
+        yield
+
+
+def differs(scenario, trial, shortcut):
+    """Whether a shortcut of the interpreted backend changes the results of a trial."""
+    config, trials = engine_config(scenario), (scenario.seed, trial, 1)
+    expected = shortcuts.results(shortcuts.worker_with("none", config, engines.name()), *trials)
+    try:
+        found = shortcuts.results(shortcuts.worker_with(shortcut, config, "python"), *trials)
+    except IndexError:  # Compiled code would overwrite other memory.
+        return True
+    return found != expected
+
+
+if __name__ == "__main__":
+    (wanted,) = (guard for name, guard in guards().items() if sys.argv[1] in name)
+    runs_long = wanted.name.startswith(("quiet", "lost"))
+    generate = shortcut_scenarios.running_cluster if runs_long else shortcut_scenarios.election
+    with removed(wanted):
+        for one, _ in shortcuts.scenarios(generate, 1):
+            # These trials are not replayed, so a difference is not merely reported as an error.
+            for number in range(1001, 1001 + shortcuts.trials_for(one, 500)):
+                if differs(one, number, kind := wanted.shortcuts[-1]):
+                    entry = {"shortcut": kind, "trial": number, "scenario": one.to_dict()}
+                    sys.exit("\n".join([f"[{toml.inline(wanted.name)}]", *toml.pairs(entry)]))

@@ -1,0 +1,236 @@
+"""Random scenarios that reach the edges of the shortcuts. Some of the scenarios are invalid."""
+
+from __future__ import annotations
+
+import itertools
+import random
+
+from raftfast import Scenario
+from raftfast.scenarios import preset
+
+STRATEGIES = [
+    "fixed", "exponential-backoff", "linear-backoff", "quick-retry", "adaptive", "slots", "by-log",
+    "escape", "escape", "phi-accrual",
+    "low_ms + 20*server + 25*lost + 5*u", "low_ms + (high_ms - low_ms) * u**2", "low_ms",
+    "high_ms - (high_ms - low_ms) * u", "uniform_ms / 2", "uniform_ms * 2", "low_ms * (0.2 + u)",
+    "uniform_ms / min(1 + 5 * lost, 8)", "low_ms + 10 * (u * 5 // 1)",
+    "low_ms * (1 + 4 * u * (u - 0.9))", "uniform_ms + term % 3 * 7 + abs(now_ms) / 50",
+    "max(uniform_ms - now_ms / 9, low_ms / 4)", "uniform_ms / min(term, 3) if term else 200",
+    "low_ms / 2 + previous_ms / 3 + campaign_ms / 4 + 9 * u",
+    "max(low_ms, uniform_ms - 30) if lost < 2 or server == 1 else low_ms + sqrt(u) * 40",
+    "low_ms - log(1 - u) * 20 + exp(lost / 4) + gap_ms / nodes",
+    "low_ms + (1 / lost if lost else 5 * u)", "low_ms / 9 if u < 0.01 else uniform_ms",
+    # These return an invalid timeout now and then.
+    "uniform_ms / (9 - lost)", "uniform_ms * (u > 0.00002)", "low_ms + sqrt(u - 0.00002)",
+]  # fmt: skip
+
+
+def distribution(rng: random.Random, scale_ms: float) -> object:
+    """A distribution of times. Those with few values make events coincide."""
+    return rng.choice([
+        0.0, scale_ms, scale_ms, {"uniform": [0, scale_ms]}, {"uniform": [scale_ms / 5, scale_ms]},
+        {"uniform": [0, 3e-6]}, {"uniform": [scale_ms, scale_ms + 3e-6]},
+        {"lognormal": [scale_ms, rng.choice([0.1, 0.5, 1.5, 4])]}, {"lognormal": [scale_ms, 0.5]},
+        {"exponential": scale_ms}, {"normal": [scale_ms, scale_ms / 2]},
+        {"mixture": [[0.5, scale_ms], [0.3, 2 * scale_ms], [0.2, 0]]},
+        {"mixture": [[0.4, scale_ms], [0.3, 2 * scale_ms], [0.3, 3 * scale_ms]]},
+    ])  # fmt: skip
+
+
+def _drawn(rng: random.Random, name: str, keys: dict) -> dict:
+    """The tables of a scenario. `keys` holds the chance that each key is set, and its value."""
+    drawn = {"preset": name}
+    for key, (chance, value) in keys.items():
+        if rng.random() < chance:
+            table, _, name = key.partition(".")
+            drawn.setdefault(table, {})[name] = value
+    return drawn
+
+
+def _unsupported(rng: random.Random, nodes: int) -> dict:
+    """One key that some shortcut does not support, in the form that `_drawn` takes."""
+    choice, server = rng.choice, rng.randrange(nodes)
+    keys = {
+        "cluster.log": choice(["distinct", [rng.randrange(2) for _ in range(nodes)]]),
+        "cluster.terms": [rng.randrange(1, 4) for _ in range(nodes)],
+        "cluster.witnesses": [server],
+        "cluster.learners": [server],
+        "cluster.quorum": choice([1, max(1, nodes // 2)]),
+        "clients.lease": "kubernetes",
+        "network.duplicate": 0.2,
+        "network.link": [{"from": 0, "to": 1, "duplicate": 0.3}],
+        "network.ordered": True,
+        "network.idle_timeout_ms": choice([30, 200]),
+        "node.drift_ppm": choice([500, 30_000]),
+        "node.process_ms": choice([1, {"exponential": 2}]),
+        "node.candidacy": choice(["timer-first", "overlapped"]),
+        "protocol.wait_for": choice(["all", "higher"]),
+        "protocol.priority": choice(["tie-break", "decay", "escape"]),
+        "protocol.quirks": ["persist-pre-vote"],
+        "scenario.writes_per_s": 50,
+        "timeouts.timer": "redraw-each-tick",
+        "timeouts.detector": choice(["ewma", "phi", "dynatune", "dynatune"]),
+        "timeouts.poll_ms": choice([9, [5, 40]]),
+        "timeouts.fast_forward_ms": 100,
+        "timeouts.start_factor": 2.5,
+        "timeouts.backoff": "kafka-2024",
+    }
+    key = choice([*keys])
+    if rng.random() > 0.25:
+        return {}
+    return {key: (1, keys[key]), "timeouts.polled_by": (0.5 * (key == "timeouts.poll_ms"), "loop")}
+
+
+def election(rng: random.Random) -> dict:
+    """The tables of a scenario whose trials end with the first leader."""
+    choice = rng.choice
+    nodes = choice([2, 3, 3, 4, 5, 5, 5, 6, 7, 9, choice([10, 16, 17])])
+    scale_ms = choice([1, 1, 5, 10, 20, 60, 300])
+    links = [
+        {"from": 0, "to": [*range(1, min(nodes, 3))], "latency_ms": distribution(rng, scale_ms),
+         "one_way": choice([True, False])},
+        {"from": 1, "to": nodes - 1, "latency_ms": distribution(rng, 2 * scale_ms),
+         "loss": choice([0.0, 0.0, 0.2, 1.0])},
+    ]  # fmt: skip
+    matrix = [
+        {"from": i, "to": j, "latency_ms": scale_ms * choice([0.5, 1, 2, 3])}
+        for i, j in itertools.combinations(range(nodes), 2)
+    ]
+    quirks = ["restart-on-response", "deaf-to-responses", "pre-vote-own-term", "vote-for-leader"]
+    quirks += ["pre-vote-any-log", "ignore-shorter-log", "refuse-new-term"]
+    ranges = [[150, 155], [150, 300], [500, 1000], [200, 3000], [3000, 9000], [200, 200.00001]]
+    ranges += [[150, 165], [1000, 1100], [1000, 1300]]
+    own = {"id": rng.randrange(nodes), choice(["election_ms", "candidate_ms"]): choice(ranges)}
+    keys = {
+        "cluster.nodes": (1, nodes),
+        "cluster.quorum": (0.1, choice([nodes, nodes - 1, nodes // 2 + 1])),
+        "cluster.down": (0.15, [rng.randrange(nodes)]),
+        "cluster.leader": (0.08, rng.randrange(nodes)),
+        "scenario.kind": (1, choice(["cold-start", "leader-crash"])),
+        "scenario.crash_phase": (0.2, "synchronised"),
+        "network.latency_ms": (0.9, distribution(rng, scale_ms)),
+        "network.loss": (0.35, choice([0.01, 0.1, 0.3])),
+        "network.transport": (0.5, choice(["tcp", "datagram"])),
+        "network.link": (0.25, choice([links, matrix])),
+        "node.persist_ms": (0.25, distribution(rng, choice([1, 4, scale_ms]))),
+        "node.writes_block": (0.3, choice(["everything", "sending", "nothing"])),
+        "protocol.pre_vote": (0.5, choice(["off", "on", "log", "heartbeat-dead", "dry-run"])),
+        "protocol.sticky": (0.3, choice(["off", "min", "max", "until-own-timer", 100])),
+        "protocol.refusals": (0.3, choice(["explicit", "silent"])),
+        "protocol.on_rejection": (0.3, choice(["wait", "follower"])),
+        "protocol.step_down_timer": (0.3, choice(["keep", "redraw"])),
+        "protocol.redraw_on_precandidate": (0.2, choice([True, False])),
+        "protocol.quirks": (0.2, rng.sample(quirks, choice([1, 2]))),
+        "protocol.repoll_ms": (0.1, choice([10, 40, 500])),
+        "protocol.outdated_wait_ms": (0.05, 300),
+        "protocol.catch_up_ms": (0.05, 2000),
+        "timeouts.timer": (
+            0.4,
+            choice(["redraw", "keep", "poll", "poll-own-draw", "fixed", "boot", "jitter"]),
+        ),
+        "timeouts.tick_ms": (0.25, choice([0, 1, 10, 50])),
+        "timeouts.tick_phase": (0.15, "aligned"),
+        "timeouts.election_ms": (0.5, choice(ranges)),
+        "timeouts.server": (0.1, [own]),
+        "timeouts.strategy": (0.5, choice(STRATEGIES)),
+        "timeouts.candidate_ms": (0.15, choice([[20, 40], [150, 300], [100, 2000]])),
+        "timeouts.backoff": (0.1, choice(["rejections", "failures", "lost-elections"])),
+        "timeouts.first_ms": (0.05, [10, 20]),
+        "stop.limit_ms": (1, choice([170, 300, 1200, *[5000, 20_000] * 6])),
+        "stop.on": (1, "leader"),
+    }
+    if rng.random() < 0.25:
+        # All times are multiples of the tick, so that every kind of event coincides with others.
+        steps = [[0.25, 10 * step] for step in rng.sample(range(6), 4)]
+        keys |= {
+            "timeouts.tick_ms": (1, 10),
+            "timeouts.tick_phase": (1, "aligned"),
+            "timeouts.election_ms": (1, choice([[300, 600], [500, 650], [300, 340]])),
+            "network.latency_ms": (1, {"mixture": steps}),
+            "node.persist_ms": (0.3, {"mixture": [[0.5, 10], [0.3, 20], [0.2, 0]]}),
+        }
+    name = choice([choice(preset.names()), "default", "etcd-3.5", "consul", "paper", "kafka"])
+    return _drawn(rng, name, keys | _unsupported(rng, nodes))
+
+
+def running_cluster(rng: random.Random) -> dict:
+    """The tables of a cluster that runs for long, with loss and a few events of every kind."""
+    choice = rng.choice
+    usual = ["etcd-3.5", "consul", "hashicorp-raft", "paper", "default", "mongodb", "ratis"]
+    name = choice([choice(preset.names()), choice(usual), choice(usual)])
+    timeouts = Scenario.preset(name).timeouts
+    beat_ms, (low_ms, high_ms), keys = timeouts.heartbeat_ms, timeouts.election_ms, {}
+    if name in usual[1:] and rng.random() < 0.7:
+        # Round numbers make timers, heartbeats and retransmissions coincide.
+        beat_ms = choice([10, 30, 50, 70, 71, 100, 104, 106, 107, 200, 210, 213])
+        low_ms = beat_ms * choice([1.5, 2, 2, 3, 4, 6]) + choice([0, 0, 0, 1, -1, 4])
+        high_ms = low_ms + choice([0, 0.001, 3, beat_ms, low_ms])
+        keys["timeouts.heartbeat_ms"] = 1, beat_ms
+        keys["timeouts.election_ms"] = 1, [low_ms, high_ms]
+    latencies = [
+        0, 1, 5, beat_ms / 10, beat_ms / 2.01, beat_ms * choice([0.5, 0.8, 1, 2]),
+        {"uniform": [1, 5]}, {"uniform": [0, round(beat_ms * rng.random(), 1)]},
+        {"uniform": [beat_ms / 5, beat_ms / 4]}, {"lognormal": [beat_ms / 200, 0.4]},
+        {"lognormal": [beat_ms / 10, choice([0.2, 0.7])]}, {"exponential": beat_ms / 100},
+        {"mixture": [[0.7, 1], [0.3, beat_ms * choice([0.4, 1.5, 2.5])]]},
+    ]  # fmt: skip
+    losses = [0.001, 0.01, 0.01, 0.03, 0.1, 0.25]
+    nodes = choice([2, 3, 3, 3, 4, 5, 7])
+    duration_ms = round(beat_ms * choice([20, 40, 100, 300, 1000]) * rng.uniform(0.5, 1))
+    link = {"from": 0, "to": 1, "latency_ms": choice(latencies), "one_way": choice([True, False])}
+    has_disk = rng.random() < 0.25
+    faults = ["crash", "pause", "isolate", "partition", "slow", "block", "transfer"]
+    faults += ["disk-stall"] * has_disk
+    events = [
+        _event(rng, choice(faults), duration_ms, beat_ms, high_ms)
+        for _ in range(choice([0, 1, 1, 2, 3]))
+    ]
+    if rng.random() < 0.6:  # A last crash turns the followers' hidden timers into measured times.
+        at_ms = round(duration_ms * rng.uniform(0.5, 0.9))
+        events.append({"do": "crash", "who": "leader", "at_ms": at_ms})
+    keys |= {
+        "cluster.nodes": (1, nodes),
+        "cluster.down": (0.05, [rng.randrange(nodes)]),
+        "network.latency_ms": (1, choice(latencies)),
+        "network.loss": (0.6, choice(losses)),
+        "network.transport": (0.5, choice(["tcp", "datagram"])),
+        "network.ordered": (0.15, True),
+        "network.link": (0.2, [{**link, "loss": choice([0, choice(losses), 1])}]),
+        "node.drift_ppm": (0.15, choice([500, 30_000])),
+        "node.persist_ms": (has_disk, {"lognormal": [beat_ms / choice([25, 5]), 1]}),
+        "node.writes_block": (0.2, choice(["everything", "sending", "nothing"])),
+        "protocol.check_quorum": (0.25, choice([True, "periodic"])),
+        "protocol.check_quorum_ms": (0.25, beat_ms * choice([1, 2, 2.5, 3, 4])),
+        "protocol.pre_vote": (0.15, choice(["off", "on", "log"])),
+        "timeouts.timer": (0.2, choice(["redraw", "keep", "poll", "poll-own-draw", "jitter"])),
+        "timeouts.tick_ms": (0.1, beat_ms / choice([1, 2])),
+        "timeouts.first_ms": (0.05, [low_ms / 4, low_ms / 2]),
+        "timeouts.candidate_ms": (0.1, [low_ms / 4, low_ms]),
+        "timeouts.strategy": (0.4, choice(STRATEGIES)),
+        "scenario.kind": (1, choice(["steady", "steady", "steady", "leader-crash", "cold-start"])),
+        "scenario.writes_per_s": (has_disk, choice([2, 50]) * 100 / beat_ms),
+        "scenario.event": (1, events),
+        "stop.on": (1, "duration"),
+        "stop.duration_ms": (1, duration_ms),
+        "stop.limit_ms": (1, duration_ms),
+    }
+    return _drawn(rng, name, keys | _unsupported(rng, nodes))
+
+
+def _event(rng: random.Random, do: str, duration_ms: float, beat_ms: float, high_ms: float) -> dict:
+    event = {"do": do, "every_ms": round(duration_ms / rng.choice([1, 3, 10]))}
+    if do == "transfer":
+        return event
+    event["for_ms"] = rng.choice([2 * beat_ms, {"exponential": high_ms * rng.choice([0.2, 1, 3])}])
+    if do == "partition":
+        return event | {"groups": [[0, "leader"]]}
+    if do == "block":
+        ends = rng.sample(["leader", "random"], 2)
+        return event | {"from": ends[0], "to": ends[1], "one_way": True}
+    if do == "slow":
+        return event | {
+            "from": "leader",
+            "to": "random",
+            "add_ms": beat_ms / rng.choice([1, 2, 20]),
+        }
+    return event | {"who": rng.choice(["leader", "random"])}

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from .checks.evaluate import CheckResult as CheckResult
     from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
+    from .comparisons.leaderboard.api import RankingInterrupted as RankingInterrupted, rank as rank
+    from .comparisons.leaderboard.result import Leaderboard as Leaderboard, Standing as Standing
     from .comparisons.metric_rows import Comparison as Comparison
     from .comparisons.prices import Price as Price
     from .comparisons.result import (
@@ -43,6 +45,7 @@ if TYPE_CHECKING:
         VoteRequest as VoteRequest,
         VoteResponse as VoteResponse,
     )
+    from .runs.long_run.expectation import Expectation as Expectation
     from .runs.result import Result as Result, RunInterrupted as RunInterrupted, run as run
     from .scenarios.given import Layer as Layer
     from .scenarios.scenario import Scenario as Scenario
@@ -59,7 +62,6 @@ if TYPE_CHECKING:
     from .sweeps.specs.spec import Point as Point, Spec as Spec
     from .sweeps.storage.store import RowBlock as RowBlock
     from .tuning.api import tune as tune
-    from .tuning.expectation import Expectation as Expectation
     from .tuning.findings import Finding as Finding
     from .tuning.recommendation import (
         Objective as Objective,
@@ -74,6 +76,8 @@ _NAMES = {
     "checks.api": "Verdict check",
     "checks.evaluate": "CheckResult",
     "comparisons.api": "ComparisonInterrupted compare",
+    "comparisons.leaderboard.api": "RankingInterrupted rank",
+    "comparisons.leaderboard.result": "Leaderboard Standing",
     "comparisons.metric_rows": "Comparison",
     "comparisons.prices": "Price",
     "comparisons.result": "Compared PairwiseResult Side",
@@ -101,7 +105,7 @@ _NAMES = {
     "sweeps.storage.store": "RowBlock",
     "tuning.api": "tune",
     "clusters.cluster_data": "ClusterData",
-    "tuning.expectation": "Expectation",
+    "runs.long_run.expectation": "Expectation",
     "tuning.findings": "Finding",
     "tuning.recommendation": "Objective Option Recommendation",
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 import math
 import traceback
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, Self, runtime_checkable
 
 from .errors import InputError
@@ -46,7 +46,8 @@ class Draw(_FirstFields):
     Attributes:
         server: The index of the server that needs a timeout, starting at 0.
         campaigning: Whether the server is a candidate or a pre-candidate.
-        lost: The number of consecutive campaigns that the server started before the current one.
+        lost: The number of campaigns that the server has lost in a row. If a majority refuses the
+            server, the count lasts until it follows a leader or becomes one.
         now_ms: The simulated time.
         low_ms: The lower end of the timeout range that the scenario gives this server.
         high_ms: The upper end of the server's timeout range.
@@ -60,6 +61,9 @@ class Draw(_FirstFields):
         gap_ms: The moving average of the time between the heartbeats that the server has received.
             The average starts at the heartbeat interval, and the latest gap has a weight of 0.2.
         uniform_ms: The timeout that the server would draw from its range without a strategy.
+        priority: The server's entry in protocol.priorities. By default, server 0 has the highest
+            priority, which is the number of servers, and the last server has 1.
+        rtt_ms: The median time that the server needs for a round trip to a majority of the voters.
 
     Example:
         >>> Draw(0, False, 0, now_ms=0, low_ms=150, high_ms=300, u=0.5).uniform_ms
@@ -74,15 +78,18 @@ class Draw(_FirstFields):
     campaign_ms = _later_field(3)
     gap_ms = _later_field(4)
     uniform_ms = _later_field(5)
+    priority = _later_field(6)
+    rtt_ms = _later_field(7)
 
     def __new__(
         cls, server: int, campaigning: bool, lost: int, now_ms: float, low_ms: float,
         high_ms: float, u: float, nodes: int = 0, term: int = 0, previous_ms: float = 0.0,
         campaign_ms: float = 0.0, gap_ms: float = 0.0, uniform_ms: float | None = None,
+        priority: int = 0, rtt_ms: float = 0.0,
     ) -> Self:  # fmt: skip
         draw = super().__new__(cls, server, campaigning, lost, now_ms, low_ms, high_ms, u)
         uniform_ms = low_ms + (high_ms - low_ms) * u if uniform_ms is None else uniform_ms
-        draw._later = (nodes, term, previous_ms, campaign_ms, gap_ms, uniform_ms)
+        draw._later = (nodes, term, previous_ms, campaign_ms, gap_ms, uniform_ms, priority, rtt_ms)
         return draw
 
     @classmethod
@@ -129,26 +136,32 @@ class Callback:
     in `error`.
     """
 
-    def __init__(self, strategy: Any, name: str, parameters: Mapping[str, float]) -> None:
+    def __init__(
+        self,
+        strategy: Any,
+        name: str,
+        parameters: Mapping[str, Any],
+        of_servers: Sequence[tuple[Any, ...]],
+    ) -> None:
         self.error: BaseException | None = None
         self._strategy = strategy
         self._name = name
         self._parameters = parameters
+        self._of_servers = of_servers
         self._trial = 0
         self._methods: dict[int, Callable[[Draw], float]] = {}
-        self._is_checked = not isinstance(strategy, type)
 
     def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
-        """Return the timeout in ms. `first` and `later` together hold the fields of a `Draw`."""
+        """Return the timeout in ms. `first` and `later` hold the changing fields of a `Draw`."""
         # Bypass `Draw.__new__` for speed. A trial spends most of its time in about ten such calls.
         draw = _new_tuple(Draw, first)
-        draw._later = later
         server = first[0]
+        draw._later = later + self._of_servers[server]
         if trial != self._trial:
             self._trial = trial
             self._methods.clear()
         try:
-            wait_ms = (self._methods.get(server) or self._start(draw))(draw)
+            wait_ms = (self._methods.get(server) or self._start(server))(draw)
         except BaseException as error:
             self.error = self._explained(error, draw)
             return math.nan
@@ -158,22 +171,12 @@ class Callback:
             self.error = refusal(self._name, wait_ms)
             return math.nan
 
-    def _start(self, draw: Draw) -> Callable[[Draw], float]:
-        if not self._is_checked:
-            self._is_checked = True
-            first_ms, second_ms = (self._new_method()(draw) for _ in range(2))
-            if repr(first_ms) != repr(second_ms):
-                raise ValueError(
-                    f"two new instances returned {first_ms} and {second_ms} for the same draw, so "
-                    "results could not be repeated; take random numbers from draw.u"
-                )
-        self._methods[draw.server] = self._new_method()
-        return self._methods[draw.server]
-
-    def _new_method(self) -> Callable[[Draw], float]:
+    def _start(self, server: int) -> Callable[[Draw], float]:
         strategy = self._strategy
-        instance = strategy(**self._parameters) if isinstance(strategy, type) else strategy
-        return instance.timeout_ms  # type: ignore[no-any-return]
+        own = {k: x[server] if isinstance(x, tuple) else x for k, x in self._parameters.items()}
+        instance = strategy(**own) if isinstance(strategy, type) else strategy
+        self._methods[server] = instance.timeout_ms
+        return self._methods[server]
 
     def _explained(self, error: BaseException, draw: Draw) -> BaseException:
         """Return a one-line InputError for an exception that a strategy class raised.

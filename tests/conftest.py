@@ -85,10 +85,7 @@ def both() -> tuple[str, str]:
 @pytest.fixture
 def rough_rates(monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulate fewer stalls and crashes, for tests that do not depend on the estimated rates."""
-    from raftfast.tuning import expectation
+    from raftfast.runs.long_run.trials import ROUGH, LongTrials
 
-    monkeypatch.setattr(expectation, "_TRIALS_MAX", 50)
-    monkeypatch.setattr(expectation, "_STALLS_MAX", 1000)
-    monkeypatch.setattr(expectation, "_LEASE_CRASHES", 1000)
-    monkeypatch.setattr(expectation, "_CRASHES", 300)
-    monkeypatch.setattr(expectation, "_TRIED", 100)
+    for method in (LongTrials.expectation, LongTrials.needless_per_month):
+        monkeypatch.setattr(method, "__defaults__", (ROUGH,))

@@ -2,8 +2,8 @@
 
     python validation/needless.py [--elections 1000] [PRESET...]
 
-`raftfast tune` leaves out stalls that are too short to matter, and simulates until it has counted
-enough elections. This program simulates the same clusters for months, with all stalls, and counts:
+`raftfast tune` leaves out the quiet time between stalls, and the stalls that are too short to
+matter. This program simulates the same clusters for years, with all stalls, and counts:
 for each system that can be tuned, with its default settings, three and five members, and each kind
 of stall. The table has the elections a month by `tune`, and by how much they differ, with the
 standard error of the difference. Without a difference, there were hardly any elections, or one that
@@ -19,14 +19,14 @@ from collections.abc import Iterator
 import raftfast
 from raftfast import Scenario
 from raftfast._util.units import DAY_MS
+from raftfast.runs.long_run.stalls import MONTH_MS, of_scenario
+from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import preset
-from raftfast.tuning.expectation import EXACT, TRIAL_MS, Stalling
-from raftfast.tuning.stall_rates import of_scenario
 
 STALLS = {"pauses": "pause", "disks": "disk-stall", "cut networks": "isolate"}
 MEMBERS = (3, 5)
 EVERY_MS = DAY_MS / 4
-TRIALS, TRIALS_MAX = 20, 2000
+TRIAL_MONTHS, TRIALS, TRIALS_MAX = 12, 10, 200
 LIMIT = 0.12
 
 
@@ -59,15 +59,16 @@ def cluster(name: str, members: int, do: str) -> Scenario:
             "scenario.event": [stall],
             "scenario.writes_per_s": float(do == "disk-stall"),
             "stop.on": "duration",
-            "stop.duration_ms": TRIAL_MS,
-            "stop.limit_ms": TRIAL_MS,
+            "stop.duration_ms": TRIAL_MONTHS * MONTH_MS,
+            "stop.limit_ms": TRIAL_MONTHS * MONTH_MS,
         }
     )
 
 
 def compare(scenario: Scenario, elections: int) -> tuple[float, float, float]:
     """Return the elections a month by `tune`, its relative difference, and the error of that."""
-    expected = Stalling(scenario, of_scenario(scenario)).needless_per_month
+    figures = LongTrials(scenario, of_scenario(scenario), crashes_per_month=0).expectation()
+    expected = figures.needless_per_month
     try:
         result = raftfast.run(scenario, TRIALS)
     except raftfast.RunError:  # openraft can vote for years without an end.
@@ -78,9 +79,10 @@ def compare(scenario: Scenario, elections: int) -> tuple[float, float, float]:
         wanted = math.ceil(1.2 * result.trials * elections / max(found, 1))
         result = result.extended(min(wanted, 10 * result.trials, TRIALS_MAX))
     changes = result.samples["leader_changes"]
-    counted = changes.mean()
+    counted = changes.mean() / TRIAL_MONTHS
     error = changes.std() / changes.mean() / math.sqrt(changes.size)
-    return expected, expected / counted - 1, math.hypot(error, 1 / math.sqrt(EXACT))
+    own_error = (figures.needless_per_month_ci95_high - expected) / 1.96 / counted
+    return expected, expected / counted - 1, math.hypot(error, own_error)
 
 
 def rows(

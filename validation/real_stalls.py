@@ -40,8 +40,8 @@ import raftfast
 from raftfast._util.units import DAY_MS, MONTH_DAYS
 from raftfast.clusters.cluster_data import ClusterData
 from raftfast.clusters.cluster_files import read_cluster
-from raftfast.tuning.expectation import Stalling
-from raftfast.tuning.stall_rates import of_scenario
+from raftfast.runs.long_run.stalls import of_scenario
+from raftfast.runs.long_run.trials import LongTrials
 
 HEARTBEATS = 10
 """In an election timeout, as etcd's defaults have."""
@@ -117,7 +117,8 @@ def scenario(
 def predict(steady: raftfast.Scenario, seconds: float) -> tuple[float, int, int]:
     """Return how many elections `raftfast tune` expects, and the 99 % interval of the number."""
     days = 1000 * seconds / DAY_MS
-    expected = Stalling(steady, of_scenario(steady)).needless_per_month / MONTH_DAYS * days
+    per_month = LongTrials(steady, of_scenario(steady), 0).expectation().needless_per_month
+    expected = per_month / MONTH_DAYS * days
     changes = raftfast.run(steady, trials=1000).samples["leader_changes"]
     low, high = np.quantile(changes, (0.005, 0.995))
     return expected, int(low), int(high)

@@ -36,9 +36,10 @@ import raftfast
 from raftfast import Scenario
 from raftfast._util.units import MONTH_DAYS
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
+from raftfast.runs.long_run.stalls import StallRate
 from raftfast.tuning.decision import decide
 from raftfast.tuning.inputs import evidence_of
-from raftfast.tuning.stall_rates import StallRate, of_cluster
+from raftfast.tuning.stall_rates import of_cluster
 
 HEARTBEAT_MS, THRESHOLD_MS = 100, 200
 PRESENT_MS = (1000, 1500)

@@ -33,6 +33,7 @@ MODULES = {
     "specs.spec": "sweeps.specs.spec",
     "sweeps.store": "sweeps.storage.store",
     "sweeps.sweeping": "sweeps.runner",
+    "tuning.expectation": "runs.long_run.expectation",
     "tuning.tune": "tuning.api",
 }
 """A map from each moved module's old path to its current path, both relative to `raftfast`.

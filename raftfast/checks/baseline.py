@@ -33,7 +33,7 @@ from ..errors import BaselineError, InputError
 from ..readers.elections import default_name
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import STRATEGY, Stop
+from ..scenarios.schema import FORMULA, STRATEGY, Stop
 from ..statistics.histograms.format_2 import to_format_3
 from ..statistics.histograms.histograms import Histograms
 from ..sweeps.specs import contents
@@ -291,9 +291,10 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         if record.trials > max(scenario.trials, _TRIALS_MAX):
             problem = f"has {record.trials:,} trials in the baseline; run at least as many"
             raise BaselineError(f"{where} {problem} with -n {record.trials}")
-        others = [f"{line} (raftfast corrected the preset)" for line in corrected]
+        what = {True: "strategy", False: "preset"}
+        others = [f"{x} (raftfast corrected the {what[x.startswith(FORMULA)]})" for x in corrected]
         code = scenario.timeouts.code
-        if code is not None and not own and code.reference != record.scenario.get(STRATEGY):
+        if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:
             others.append(f"the source of {code.name} has changed")
         if self.raftfast.version != VERSION:
             others.append(f"raftfast: {self.raftfast.version} in the baseline, {VERSION} now")
@@ -352,7 +353,7 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
     """Return the differences between a scenario and its record, as two lists of lines.
 
     The first list contains the user's own changes. The second contains the changes caused by
-    corrections to raftfast's presets since the record was saved.
+    corrections to raftfast's presets and named strategies since the record was saved.
     """
     differing = _differences(scenario, record)
     own = differing

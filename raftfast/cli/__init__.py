@@ -20,8 +20,8 @@ from ..version import VERSION
 from . import options
 
 _COMMANDS = (
-    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "check", "history",
-    "init", "trace", "live", "strategies", "presets", "info",
+    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "check",
+    "history", "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
 """The subcommands, in the order in which --help lists them. Most of them have a module of the same
 name, and the rest are in results.py."""

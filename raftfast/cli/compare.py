@@ -11,7 +11,6 @@ from click.shell_completion import CompletionItem
 from .._util import cores
 from .._util.limits import INT64_MAX
 from ..errors import InputError
-from .option_types import rate
 from .options import (
     FILE,
     RunOptions,
@@ -22,13 +21,15 @@ from .options import (
     column_options,
     complete_preset,
     examples,
+    given_stalls,
     is_given,
     keys_option,
     parse_axes,
+    per_month,
     preset_option,
     refuse_column_options,
     run_options,
-    stall_ms_option,
+    stall_options,
     strategy_option,
     where_option,
     whole,
@@ -64,11 +65,6 @@ def _percent(text: str) -> float:
     return percent
 
 
-def _stalls(text: str) -> float | str:
-    """Parse the value of --stalls into a number of stalls a day, or the word "own"."""
-    return "own" if text == "own" else rate(text)
-
-
 def _complete_side(
     ctx: click.Context, param: click.Parameter, incomplete: str
 ) -> list[CompletionItem]:
@@ -101,7 +97,7 @@ def _complete_side(
     "-P", "ranges", metavar="KEY=START..STOP[:STEP]", multiple=True,
     help="Like -L, but for a range of values. The range includes STOP.",
 )  # fmt: skip
-@strategy_option('Repeatable. Use "all" to rank every named strategy.', multiple=True)
+@strategy_option('Repeatable. Use "all" for every named strategy.', multiple=True)
 @click.option(
     "--reference", metavar="NAME",
     help="The scenario to compare the others with.  [default: the first]",
@@ -134,12 +130,9 @@ def _complete_side(
     "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
     help="How to correct p-values for the number of metrics; bh is Benjamini-Hochberg.",
 )  # fmt: skip
-@click.option(
-    "--stalls", type=_stalls, metavar="RATE",
-    help="Also estimate needless elections and downtime at this rate of leader stalls, such as "
-    "1/day. Specify 'own' to use the stalls that each scenario defines.",
-)  # fmt: skip
-@stall_ms_option
+@stall_options(
+    "Also estimate needless elections and downtime at this rate of leader stalls, such as 1/day."
+)
 @click.option(
     "--until", type=click.Choice(("decided",)), help="Add trials until no verdict is undecided.",
 )  # fmt: skip
@@ -164,7 +157,8 @@ def command(
     metrics: str | None,
     band: float,
     stalls: float | str | None,
-    stall_ms: tuple[float, float] | None,
+    stall_ms: object,
+    crashes: float,
     until: str | None,
     most: int | None,
     settings: RunOptions,
@@ -204,8 +198,7 @@ def command(
             _refuse_others("--measured")
         else:
             refuse_column_options("needs files of measured times")
-    if isinstance(stalls, float) != (stall_ms is not None):
-        raise click.UsageError("--stalls RATE and --stall-ms must be given together")
+    stalling = given_stalls(stalls, stall_ms)
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
     options |= {"metrics": _names(metrics), "band": band / 100}
@@ -221,7 +214,7 @@ def command(
     else:
         sides = variants(words, common, axes)
         options["reference"] = named(options["reference"], sides)
-        options["stalls"] = (stalls, stall_ms) if stall_ms else stalls
+        options |= {"stalls": stalling, "crashes": per_month(crashes)}
         _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
 
 
@@ -257,7 +250,7 @@ def _compare_scenarios(
     from .run import report_violations
     from .variants import load_all
 
-    scenarios, stalls = load_all(sides), options.pop("stalls")
+    scenarios, stalls, crashes = load_all(sides), options.pop("stalls"), options.pop("crashes")
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
     begin = settings.trials or scenarios[first].trials
@@ -276,7 +269,7 @@ def _compare_scenarios(
             compared, interrupted = error.compared, True
     if stalls is not None and not interrupted:
         with reporting(len(sides), "scenarios with stalls") as progress:
-            compared = with_prices(compared, stalls, settings.jobs, progress)
+            compared = with_prices(compared, stalls, settings.jobs, progress, crashes)
     labels = {side.name: side.label for side in sides if side.label}
     report = ComparisonReport(compared, varied=[*sides[0].keys], labels=labels)
     show(report, begin, compared.sides[0].seed)
@@ -297,7 +290,7 @@ def _compare_scenarios(
 
 def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
     """Return whether the scenarios differ both in their timeouts and in their events."""
-    timeouts = {scenario.timeouts.election_ms[1] for scenario in scenarios}
+    timeouts = {scenario.timeouts.scaled_ms[1] for scenario in scenarios}
     return len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
 
 import click
 
@@ -11,6 +13,8 @@ from .._util.units import DAY_MS, TIMES_MS, ambiguous, parse, split, split_rate
 from ..errors import InputError
 
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
+_LIKE_A_STALL = "node.process_ms"
+"""A key whose value is a distribution of times, so that -p's notation for units can be used."""
 
 
 def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
@@ -57,6 +61,28 @@ def lengths_ms(text: str) -> tuple[float, float]:
     if low > high:
         raise click.BadParameter(f"{text!r} must begin with the shorter time: {ends[1]}..{ends[0]}")
     return low, high
+
+
+def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
+    """Parse a range of times, or a distribution such as {lognormal=[150,0.8]}."""
+    if not text.lstrip().startswith("{"):
+        return lengths_ms(text)
+    from .._util.error_messages import Origin
+    from ..scenarios.distributions import parse as parse_distribution
+    from ..scenarios.layers import from_overrides
+
+    try:
+        (layer,) = from_overrides([f"{_LIKE_A_STALL}={text}"])
+        table: Any = layer.values[_LIKE_A_STALL]
+        parse_distribution(table, Origin(None), Path())
+    except InputError as error:
+        raise click.BadParameter(f"{text!r}: {error.problem}") from None
+    return dict(table)
+
+
+def stall_rate(text: str) -> float | str:
+    """Parse the value of --stalls into a number of stalls a day, or the word "own"."""
+    return "own" if text == "own" else rate(text)
 
 
 def unit_ms(text: str) -> float:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from .._util import units
+from .._util import prints, units
 from .._util.error_messages import suggestions
 from .._util.limits import INT64_MAX, SEED_MAX
 from .._util.printable import in_line, without_commands, without_login
@@ -19,7 +19,7 @@ from ..errors import InputError
 from ..output.formats import FORMATS
 from ..readers.reading import readings
 from ..scenarios import builtin
-from .option_types import lengths_ms, quantity, unit_ms
+from .option_types import quantity, rate_or_zero, stall_lengths, stall_rate, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -99,7 +99,7 @@ class ScenarioSource:
         """
         from .strategy_options import Loader
 
-        loader = Loader(self.strategy)
+        loader = Loader(self.strategy, divert_prints)
         with loader.blaming_option():
             source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
             scenario = source._scenario(defaults).with_code(loader.codes)
@@ -233,6 +233,13 @@ def asked(name: str) -> Any:
     return None if context is None else context.meta.get(f"raftfast.{name}")
 
 
+def divert_prints() -> None:
+    """Make a strategy print to stderr if the current command writes data to stdout."""
+    if asked("form") in ("json", "csv"):
+        prints.divert()
+        click.get_current_context().call_on_close(prints.restore)
+
+
 def is_given(name: str) -> bool:
     """Return whether the user gave this parameter on the command line."""
     source = click.get_current_context().get_parameter_source(name)
@@ -318,7 +325,7 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
     """Declare --strategy NAME, which is passed to the command as `strategy`."""
     kinds = (
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
-        "-p timeouts.parameters.k=5, or FILE.py:Class."
+        "-p timeouts.parameters.k=5, NAME=FORMULA, or FILE.py:Class."
     )
     text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(
@@ -408,12 +415,16 @@ seed_option = click.option(
 )  # fmt: skip
 
 
-def run_options(command: Command, formats: tuple[str, ...] = FORMATS) -> Command:
+def run_options(
+    command: Command,
+    formats: tuple[str, ...] = FORMATS,
+    trials_help: str = "Number of trials, such as 1e6.  [default: from the scenario]",
+) -> Command:
     """Add -n, -s, -j, --format, -q and --progress. The command receives the first three as
     `settings`."""
     trials = click.option(
         "-n", "--trials", type=whole(1, INT64_MAX), metavar="N",
-        help="Number of trials, such as 1e6.  [default: from the scenario]",
+        help=trials_help,
     )  # fmt: skip
     jobs = click.option(
         "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
@@ -440,9 +451,41 @@ def examples(*commands: str) -> str:
 
 
 stall_ms_option = click.option(
-    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
-    help="Minimum and maximum duration of the stalls. All values in between are equally likely.",
+    "--stall-ms", type=stall_lengths, metavar="LENGTHS",
+    help="How long the stalls last: a range such as 200..2000, in which all values are equally "
+    "likely, or a distribution such as '{lognormal=[150,0.8]}'.",
 )  # fmt: skip
+
+
+def stall_options(help_text: str) -> Decorator:
+    """Declare --stalls, --stall-ms and --crashes. The rates are passed per day."""
+    return together(
+        click.option(
+            "--stalls", type=stall_rate, metavar="RATE",
+            help=f"{help_text} Specify 'own' to use the stalls that the scenario defines.",
+        ),
+        stall_ms_option,
+        click.option(
+            "--crashes", type=rate_or_zero, metavar="RATE", default="1/month", show_default=True,
+            help="How often the leader of the stalling cluster crashes.",
+        ),
+    )  # fmt: skip
+
+
+def given_stalls(stalls: float | str | None, stall_ms: object) -> Any:
+    """Return the `stalls` argument of the API for a command that assumes no stalls by default."""
+    if isinstance(stalls, float) != (stall_ms is not None):
+        raise click.UsageError("--stalls RATE and --stall-ms must be given together")
+    if stalls is None and is_given("crashes"):
+        raise click.UsageError("--crashes needs --stalls")
+    return stalls if stall_ms is None else (stalls, stall_ms)
+
+
+def per_month(per_day: float) -> float:
+    """Convert the value of an option that is a rate, without leaving a rounding error."""
+    return float(f"{per_day * units.MONTH_DAYS:.12g}")
+
+
 clients_option = click.option(
     "--clients", type=click.Choice(["kubernetes", "patroni", "pd", "cockroachdb"]),
     help="Also count how often this kind of client loses its lease because of an outage.",

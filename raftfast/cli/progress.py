@@ -73,6 +73,11 @@ class Reporter:
             self.short = True
             click.echo(f"raftfast: {self.describe(done)}", err=True)
 
+    def restart(self, unit: str) -> None:
+        """Begin to count another kind of work."""
+        self.unit, self.context, self.first, self.scenarios = unit, "", None, None
+        self.started_at = self.clock()
+
     def rate(self, done: float) -> float:
         """Return the work per second since the first call, or 0 if none has been done."""
         # In a resumed sweep, some points are already done at the start.

@@ -34,8 +34,8 @@ _OWN = (
     "To try your own strategy, give a formula, such as --strategy 'low_ms + step*server + 5*u' -p "
     "timeouts.parameters.step=20. It can use server, nodes, campaigning, lost (campaigns lost in a "
     "row), low_ms, high_ms, u (random, from 0 to 1), uniform_ms, now_ms, term, previous_ms, "
-    "campaign_ms and gap_ms. --strategy FILE.py:Class loads a class whose method timeout_ms(draw) "
-    "receives the same fields."
+    "campaign_ms, gap_ms, priority and rtt_ms. --strategy FILE.py:Class loads a class whose method "
+    "timeout_ms(draw) receives the same fields. To find the best strategy, run raftfast rank."
 )
 _MORE = "For the timers and voting rules of real systems, add --verbose."
 _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
@@ -106,6 +106,7 @@ def _definition(strategy: NamedStrategy) -> str:
     parts = [strategy.formula, *pairs(strategy.parameters)]
     parts += (f"{key} = {inline(value)}" for key, value in strategy.keys.items())
     parts += (f"{key} = {x:g} times the width of the range" for key, x in strategy.widths.items())
+    parts += (f"rank searches {k} from {a:g} to {b:g}" for k, (a, b) in strategy.bounds.items())
     parts.append(f"timer {joined([*map(inline, strategy.timers)], 'or')}")
     return "; ".join(filter(None, parts))
 

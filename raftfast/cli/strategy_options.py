@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
@@ -28,10 +28,12 @@ class Loader:
 
     Attributes:
         strategy: The value of --strategy, if it was given.
+        before_loading: A function to call before any code runs.
         codes: The loaded classes, by reference.
     """
 
     strategy: str | None
+    before_loading: Callable[[], None]
     codes: dict[str, Code] = field(default_factory=dict)
 
     def reference(self, value: object) -> object:
@@ -41,6 +43,7 @@ class Loader:
             return value
         from ..scenarios.strategy_code import loaded
 
+        self.before_loading()
         text, codes = loaded(value)
         self.codes |= codes
         return text

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .._util import cores
+from .._util import cores, prints
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
@@ -25,13 +25,17 @@ from .options import (
     advise_once,
     asked,
     builtin_option,
+    divert_prints,
     examples,
+    given_stalls,
     is_preset_name,
     keys_option,
     parse_axes,
+    per_month,
     preset_option,
     repeat,
     run_options,
+    stall_options,
     strategy_option,
     tell,
 )
@@ -104,6 +108,9 @@ def _shard(text: str) -> tuple[int, int]:
     "--shard", type=_shard, metavar="K/N",
     help="Split the points into N shards and run only shard K. `raftfast merge` joins them.",
 )  # fmt: skip
+@stall_options(
+    "Also store failover_ms and needless_per_month for each point, at this rate of leader stalls."
+)
 @click.option("--samples", is_flag=True, help="Also save the measurements of every trial.")
 @click.option("--fail-fast", is_flag=True, help="Stop at the first point that fails.")
 @click.option("--dry-run", is_flag=True, help="Show some points and the estimated duration.")
@@ -122,6 +129,9 @@ def command(
     shard: tuple[int, int] | None,
     samples: bool,
     dry_run: bool,
+    stalls: float | str | None,
+    stall_ms: object,
+    crashes: float,
     settings: RunOptions,
     **how: Any,
 ) -> None:
@@ -140,13 +150,15 @@ def command(
     status`.
     """
     from ..output.reports.ranking import SweepReport
+    from ..sweeps.reproducer import with_stored_code
     from ..sweeps.runner import check_code, shard_of, sweep
     from ..sweeps.storage.database import is_database
     from .progress import reporting
     from .strategy_options import Loader
 
     preset, file = (file, None) if preset is None and is_preset_name(file) else (preset, file)
-    loader = Loader(strategy)
+    how |= {"stalls": given_stalls(stalls, stall_ms), "crashes_per_month": per_month(crashes)}
+    loader = Loader(strategy, divert_prints)
     axes = loader.axes(parse_axes(ranges, lists, preset))
     keys, path = loader.overrides(overrides), out
     with loader.blaming_option():
@@ -162,12 +174,10 @@ def command(
         resolved = resolved.with_code(loader.codes)
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
         resolved = _checked(resolved, leave_out=bool(axes))
+    resolved = with_stored_code(resolved, file if file and is_database(file) else path)
     check_code(resolved)
-    advise_once(resolved.scenario(point).strategy_note for point in resolved.strategy_points())
     points = shard_of(resolved.size, shard)
-    _warn_equal_timeouts(resolved)
-    _warn_late_events(resolved)
-    advise_once(text for point in _telling(resolved) for text in resolved.scenario(point).caveats)
+    _warn(resolved)
     if dry_run:
         _estimate_duration(resolved, points, settings.jobs)
         return
@@ -221,7 +231,7 @@ def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
     with SweepResult.open(path) as begun:
         spec, has_samples = begun.spec, begun.has_samples
     used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
-    for name in (code.name for code in loader.codes.values() if code.reference not in used):
+    for name in (code.name for code in loader.codes.values() if used.isdisjoint(code.references)):
         has_changed = any(other.startswith(f"{name}@") for other in used)
         problem = f"used another version of {name}" if has_changed else f"does not use {name}"
         raise InputError(
@@ -234,10 +244,22 @@ def _report_progress(reporter: Reporter, at: SweepProgress) -> None:
     """Show how many points and trials are done, counting part of any long trial in progress."""
     from ..runs.batch import TrialsDone
 
+    if at.stalled is not None:
+        if not at.stalled[0]:
+            reporter.restart("points with stalls")
+        reporter(*at.stalled)
+        return
     done = TrialsDone(at.trials + int(at.trials_running))
     done.exact = at.trials + at.trials_running
     reporter.context = f"{at.done + at.failed:,} of {counted(at.points, 'point')}"
     reporter(done, at.trials + at.trials_left)
+
+
+def _warn(spec: Spec) -> None:
+    advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
+    _warn_equal_timeouts(spec)
+    _warn_late_events(spec)
+    advise_once(text for point in _telling(spec) for text in spec.scenario(point).caveats)
 
 
 def _warn_equal_timeouts(spec: Spec) -> None:
@@ -349,6 +371,7 @@ def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> N
 def _write(report: SweepReport, form: str) -> None:
     """Write the result to stdout. The csv and md formats match those of `raftfast export`."""
     if form in ("csv", "md"):
+        prints.restore()
         sys.stdout.flush()
         export(report.result, form, sys.stdout.buffer)
     else:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from typing import Any
 
 import click
 
@@ -101,7 +102,7 @@ def command(
     preset: str | None,
     overrides: tuple[str, ...],
     stalls: float | None,
-    stall_ms: tuple[float, float] | None,
+    stall_ms: Any,
     save: str | None,
     place: str | None,
 ) -> None:

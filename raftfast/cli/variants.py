@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._util.toml import inline
 from ..errors import InputError
-from ..scenarios.named_strategies import is_parameter, named as named_strategies
+from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter, named as named_strategies
 from ..scenarios.preset import is_file
 from ..scenarios.range_parts import short_name
 from ..sweeps.storage.database import is_database
@@ -97,7 +97,7 @@ def with_strategies(
 
 def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
     with suppress(InputError):  # If the error matters, loading the variants reports it.
-        source = _source(words[0], common) if words else common
+        source = source_of(words[0], common) if words else common
         return source.load(warns=False).strategy is not None
     return False
 
@@ -116,7 +116,7 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
             raise InputError(_too_few(words), key="compare")
         return sides_of(words, common)
     _check(words, common, axes)
-    source = _source(words[0], common) if words else common
+    source = source_of(words[0], common) if words else common
     options = {axis.keys[0]: axis.source for axis in axes}
     values = ([axis.values(j) for j in range(len(axis))] for axis in axes)
     return [
@@ -128,7 +128,7 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
 def sides_of(words: Sequence[str], common: ScenarioSource) -> list[Variant]:
     """Return the scenarios that `words` names, or the common scenario if `words` is empty."""
     if words:
-        return [Variant(word, _source(word, common)) for word in words]
+        return [Variant(word, source_of(word, common)) for word in words]
     return [Variant(common.path or common.preset or "the default scenario", common)]
 
 
@@ -140,7 +140,7 @@ def _too_few(words: Sequence[str]) -> str:
     return f"{words[0]}: add another preset or scenario file, or vary a key with -L KEY=A,B"
 
 
-def _source(word: str, common: ScenarioSource) -> ScenarioSource:
+def source_of(word: str, common: ScenarioSource) -> ScenarioSource:
     """Return the preset or file called `word`, combined with the common arguments."""
     if is_file(word):
         if is_database(word):
@@ -199,9 +199,15 @@ def _variant(
     label = ", ".join(f"{short_name(key)}={_text(x)}" for key, x in values.items())
     if [*values] == ["strategy"]:
         scenario = common.path or common.preset or "default"
-        name = label = scenario if values["strategy"] == _OWN else _text(values["strategy"])
+        name = label = scenario if values["strategy"] == _OWN else _strategy(values["strategy"])
     varied = {key: option for key, option in options.items() if key in own or key == "strategy"}
     return Variant(name, source, varied, label)
+
+
+def _strategy(value: Any) -> str:
+    """Return the name in NAME=FORMULA, or else the whole value."""
+    match = NAMED_FORMULA.fullmatch(str(value))
+    return match["name"] if match else _text(value)
 
 
 def _text(value: Any) -> str:

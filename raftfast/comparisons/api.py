@@ -25,8 +25,8 @@ from .metric_rows import BAND, Trials, find
 from .result import DECIDED, Compared, Side, Unjudged, check_options, check_stops, judged
 
 if TYPE_CHECKING:
+    from ..runs.long_run.stalls import Stalls
     from ..sweeps.results import SweepResult
-    from ..tuning.stall_rates import Stalls
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
 MAX_TRIALS = 1_000_000
@@ -50,6 +50,7 @@ def compare(
     by: str | None = None,
     stalls: Stalls | Literal["own"] | None = None,
     progress: Progress | None = None,
+    crashes_per_month: float = 1.0,
 ) -> Compared:
     """Compare scenarios, results or measured times with a reference, metric by metric.
 
@@ -81,11 +82,12 @@ def compare(
         max_trials: The maximum number of trials per side when `until` is set. The default is a
             million.
         by: A key of the sweep. Points that differ only in this key are compared with each other.
-        stalls: The number of leader stalls per day and the range of their lengths in ms, such as
-            (1, (200, 2000)), or "own" to use each scenario's own stalls. If `stalls` is given, the
-            result includes `prices`.
+        stalls: The number of leader stalls per day and their lengths in ms, such as
+            (1, (200, 2000)) or (1, {"lognormal": [400, 0.8]}), or "own" to use each scenario's own
+            stalls. If `stalls` is given, the result includes `prices`.
         progress: A function that is called periodically with the number of finished trials and the
             total number of trials.
+        crashes_per_month: The number of leader crashes per month, for `prices`.
 
     Returns:
         The difference in each metric, with its confidence interval, its p-value and a verdict.
@@ -150,7 +152,9 @@ def compare(
     seed = _scenario(simulated[0]).seed if seed is None else seed
     runs = _Runs(labels, simulated, seed, jobs, progress or (lambda done, total: None))
     compared = _run_looks(runs, sizes, band, correction, metrics)
-    return compared if stalls is None else with_prices(compared, stalls, jobs)
+    return (
+        compared if stalls is None else with_prices(compared, stalls, jobs, None, crashes_per_month)
+    )
 
 
 def with_prices(
@@ -158,17 +162,20 @@ def with_prices(
     stalls: Stalls | Literal["own"],
     jobs: int | None = None,
     progress: Progress | None = None,
+    crashes_per_month: float = 1.0,
 ) -> Compared:
     """Return a copy of a scenario comparison with `prices` added. `compare` explains `stalls`.
 
     `progress(done, sides)` is called periodically. Raises InputError if `stalls` is "own" and a
     scenario has no leader stalls.
     """
-    from .prices import prices_of  # Imported late, because it loads much of the tuning code.
+    from .prices import prices_of  # Imported late, because most comparisons do not need it.
 
-    scenarios = {x.name: x.result.scenario for x in compared.sides if x.result is not None}
-    prices = prices_of(scenarios, None if stalls == "own" else stalls, jobs, progress)
-    return replace(compared, prices=prices, stalls=stalls)
+    scenarios = {x.name: x.result.scenario.replace(seed=x.seed) for x in compared.sides if x.result}
+    prices = prices_of(
+        scenarios, None if stalls == "own" else stalls, jobs, progress, crashes_per_month
+    )
+    return replace(compared, prices=prices, stalls=stalls, crashes_per_month=crashes_per_month)
 
 
 class ComparisonInterrupted(Interrupted):

@@ -9,23 +9,21 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._util.aliases import Progress
-from ..runs.batch import TrialsDone
-from ..scenarios.distributions import Distribution
-from ..tuning.expectation import Expectation, Stalling, expect
-from ..tuning.stall_rates import Stalls, of_distribution, of_scenario
+from ..runs.long_run.expectation import Expectation
+from ..runs.long_run.pool import each_result, workers_for
+from ..runs.long_run.stalls import Stalls, of_scenario, with_stalls
+from ..runs.long_run.trials import LongTrials
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
 
-CRASHES_PER_MONTH = 1.0
 _SAME = 0.03, 0.1
-"""The relative differences in failover time and in needless elections that count as noise.
-
-The two fractions reflect the precision of the estimates from `expect`.
-"""
+"""The relative differences in failover time and in needless elections that are too small to
+decide between two scenarios."""
 
 
 @dataclass(frozen=True)
@@ -35,8 +33,8 @@ class Price:
     Attributes:
         name: The name of the scenario.
         expectation: The expected failover time and the expected rate of needless elections.
-        beaten_by: The name of another scenario that is better in one of these two measures and not
-            worse in the other, or None.
+        beaten_by: The name of an unbeaten scenario that is better in one of these two measures and
+            not noticeably worse in the other, or None.
 
     Example:
         >>> compared = compare("etcd-3.5", "raft-rs", trials=50, stalls=(1, (200, 2000)))
@@ -63,43 +61,48 @@ def prices_of(
     stalls: Stalls | None,
     jobs: int | None = None,
     progress: Progress | None = None,
+    crashes_per_month: float = 1.0,
 ) -> tuple[Price, ...]:
-    """Simulate each scenario with a leader that stalls repeatedly and crashes once a month.
+    """Simulate each scenario with a leader that stalls and crashes repeatedly.
 
     If `stalls` is None, each scenario's own recurring leader stalls are used, and InputError is
-    raised if a scenario has none. Progress is reported as `progress(done, sides)`, where
-    `done.exact` includes an estimate for the scenario that is still running.
+    raised if a scenario has none. Progress is reported as `progress(done, sides)`.
     """
-    expected: dict[str, Expectation] = {}
-
-    def report(share: float) -> None:
-        done = TrialsDone(len(expected))
-        done.exact = done + share
-        if progress is not None:
-            progress(done, len(sides))
-
-    for name, scenario in sides.items():
-        if stalls is None:
-            rates = of_scenario(scenario)
-        else:
-            rates = [of_distribution("pause", stalls[0], Distribution("uniform", stalls[1]))]
-        stalling = Stalling(scenario, rates, jobs=jobs, progress=report)
-        expected[name] = expect(scenario, stalling, CRASHES_PER_MONTH)
-    return tuple(Price(name, expected[name], _winner(name, expected)) for name in sides)
+    scenarios = [with_stalls(scenario, stalls or "own") for scenario in sides.values()]
+    found: dict[int, Expectation] = {}
+    report = progress or (lambda done, total: None)
+    report(0, len(sides))
+    work = partial(_expectation, scenarios, crashes_per_month)
+    for i, expectation in each_result(work, range(len(sides)), workers_for(scenarios, jobs)):
+        found[i] = expectation
+        report(len(found), len(sides))
+    expected = {name: found[i] for i, name in enumerate(sides)}
+    winners = _winners(expected)
+    return tuple(Price(name, expected[name], winners.get(name)) for name in sides)
 
 
-def _winner(name: str, expected: dict[str, Expectation]) -> str | None:
-    """Return the scenario that beats `name`. If several do, prefer the fastest failover.
+def _expectation(scenarios: Sequence[Scenario], crashes_per_month: float, i: int) -> Expectation:
+    return LongTrials(scenarios[i], of_scenario(scenarios[i]), crashes_per_month).expectation()
 
-    A scenario that never replaces a crashed leader has no needless elections, but it cannot beat
-    any other scenario.
+
+def _winners(expected: dict[str, Expectation]) -> dict[str, str]:
+    """Return, for each beaten scenario, the unbeaten scenario with the fastest failover that wins.
+
+    Only unbeaten scenarios beat others. Otherwise, small differences would add up along a chain,
+    and a scenario could be beaten although no unbeaten one has as few needless elections. A
+    scenario that never replaces a crashed leader has none, but it cannot beat any other.
     """
     costs = {
         side: (math.inf, math.inf) if x.leaderless == 1 else (x.failover_ms, x.needless_per_month)
         for side, x in expected.items()
     }
-    winners = [side for side, cost in costs.items() if beats(cost, costs[name])]
-    return min(winners, key=costs.__getitem__, default=None)
+    winners: dict[str, str] = {}
+    left = sorted(costs, key=costs.__getitem__)
+    while left:
+        best = next((x for x in left if not any(beats(costs[y], costs[x]) for y in left)), left[0])
+        winners |= {side: best for side in left if beats(costs[best], costs[side])}
+        left = [side for side in left if side != best and side not in winners]
+    return winners
 
 
 def beats(first: Sequence[float], other: Sequence[float]) -> bool:

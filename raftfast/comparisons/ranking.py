@@ -33,6 +33,8 @@ _MORE_LASTING = (
 A table shows as many extra columns as fit beside the ranked column.
 """
 
+_MORE_STALLING = ("failover_ms", "needless_per_month")
+
 _COUNT = 10
 _ROWS_MAX = 10_000
 
@@ -160,6 +162,8 @@ def rank(
     per = [_swept(result, key) for key in dict.fromkeys(per)]
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
+    if more is None and result.table.added:
+        more = [*compared, *_MORE_STALLING]
     names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
     swept = [*dict.fromkeys([*per, *result.keys_swept])]
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)

@@ -16,10 +16,10 @@ from . import metrics as known
 from .metric_rows import Comparison, Differences, judge
 
 if TYPE_CHECKING:
+    from ..runs.long_run.stalls import Stalls
     from ..runs.result import Result
     from ..scenarios.simulated import Simulated
     from ..statistics.quantiles import Sample
-    from ..tuning.stall_rates import Stalls
     from .prices import Price
 
 DECIDED = "decided"
@@ -125,9 +125,10 @@ class Compared(Displayed):
         skipped: The number of groups of sweep points that were skipped because they lack the
             reference or a second point.
         prices: Each side's failover time and needless elections, if `stalls` was given.
-        stalls: The rate and length range of the leader stalls used for `prices`, or "own".
+        stalls: The rate and the lengths of the leader stalls used for `prices`, or "own".
         only_shown: Whether the comparison covered only the metrics that are displayed by default,
             even though the user did not restrict the metrics.
+        crashes_per_month: The rate of leader crashes used for `prices`.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -148,6 +149,7 @@ class Compared(Displayed):
     prices: tuple[Price, ...] = ()
     stalls: Stalls | str | None = None
     only_shown: bool = False
+    crashes_per_month: float = 1.0
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from dataclasses import dataclass, field
 
 from .._util.limits import NS_PER_MS, ns
+from .._util.units import MS_MAX
 from ..core import constants
 from ..core.config import DistributionRow
 from ..scenarios.distributions import Distribution
@@ -108,6 +110,14 @@ def share_above(d: Distribution, ms: float) -> float:
         else:
             share = _normal_above(math.log(scaled) / second) if second > 0.0 else float(first > ms)
     return min(1.0, max(0.0, share))
+
+
+def median(d: Distribution) -> float:
+    """Return the median of a distribution in ms, to the nanosecond."""
+    times_ns = range(ns(MS_MAX))
+    return (
+        bisect_left(times_ns, True, key=lambda x: share_above(d, x / NS_PER_MS) <= 0.5) / NS_PER_MS
+    )
 
 
 def _normal_above(x: float) -> float:

@@ -28,11 +28,12 @@ from ..core.config import (
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
 from ..scenarios.distributions import Distribution
+from ..scenarios.scaling import scaled
 from ..scenarios.schema import Cluster, Network, Node, Protocol, Server, Start, Stop, Timeouts
 from ..scenarios.simulated import Simulated
-from ..scenarios.timer_policies import policy, ranges
+from ..scenarios.timer_policies import mask, policy, ranges, with_events
 from .distribution_table import DistributionTable, share_above
-from .strategy_config import strategy_config
+from .strategy_config import round_trips_ms, strategy_config
 
 T = TypeVar("T")
 
@@ -78,10 +79,12 @@ def engine_config(scenario: Simulated) -> EngineConfig:
     )
 
 
-def server_inputs(scenario: Simulated) -> tuple[Timeouts, Protocol, Cluster, Start, Clients]:
+def server_inputs(
+    scenario: Simulated,
+) -> tuple[Timeouts, Protocol, Cluster, Start, Clients, tuple[float, ...]]:
     """Return the arguments for `server_fields`."""
     x = scenario
-    return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients
+    return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients, round_trips_ms(x)
 
 
 def environment_inputs(
@@ -177,9 +180,15 @@ def environment_fields(
 
 
 def server_fields(
-    timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Start, clients: Clients
+    timeouts: Timeouts,
+    protocol: Protocol,
+    cluster: Cluster,
+    start: Start,
+    clients: Clients,
+    rtts_ms: tuple[float, ...],
 ) -> dict[str, Any]:
     """Return the fields of `EngineConfig` that `environment_fields` does not return."""
+    timeouts, protocol = scaled(timeouts, protocol)
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
@@ -210,7 +219,7 @@ def server_fields(
         "synchronised": int(start.crash_phase == "synchronised"),
         "leader": constants.NONE if leader is None else leader,
         "terms": list(cluster.terms or ()),
-        "strategy": strategy_config(timeouts),
+        "strategy": strategy_config(timeouts, _priorities(protocol, nodes), rtts_ms),
         "lease": _lease(clients, timeouts),
         "every_event": int(engine.simulates_every_event()),
     }
@@ -319,8 +328,13 @@ def _priorities(protocol: Protocol, nodes: int) -> list[int]:
 
 
 def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
+    timers = policy(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate)
+    if timeouts.restart_on is not None or timeouts.redraw_on is not None:
+        asks = protocol.redraw_on_precandidate is not None
+        adjusted = mask(["candidate-step-down", *["pre-campaign"] * asks])
+        timers = with_events(timers, timeouts.restart_on, timeouts.redraw_on, adjusted)
     return replace(
-        policy(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate),
+        timers,
         own_candidate_range=int(timeouts.candidate_ms is not None),
         first_ranges=_first_ranges(timeouts, protocol, nodes),
         fast_forward=_in_timer_units(timeouts.fast_forward_ms, timeouts),

@@ -35,7 +35,7 @@ KEYS = {
     "timers.single_draw": "timeouts.timer",
     "timers.jitter_window": "timeouts.timer",
     "timers.free_running": "timeouts.timer",
-    "timers.redraw_on": "timeouts.timer",
+    "timers.redraw_on": "timeouts.redraw_on timeouts.restart_on timeouts.timer",
     "timers.restart_on": "timeouts.timer",
     "strategy.kind": "timeouts.strategy",
     "strategy.formula": "timeouts.strategy timeouts.formula",

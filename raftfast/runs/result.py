@@ -28,6 +28,7 @@ from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
 from .engine_config import engine_config
+from .repeatable import warn_if_unrepeatable
 from .worker import Worker
 
 if TYPE_CHECKING:
@@ -101,6 +102,7 @@ def run(
         scenario = scenario.with_strategy(strategy)
     engine = engine or engines.name()
     config = engine_config(scenario)
+    warn_if_unrepeatable(scenario)
     columns, began = Columns(), time.perf_counter()
     try:
         batch = run_batch(

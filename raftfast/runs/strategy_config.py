@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -11,6 +12,8 @@ from ..core.config import StrategyConfig
 from ..errors import InputError
 from ..scenarios import named_strategies
 from ..scenarios.schema import Timeouts
+from ..scenarios.simulated import Simulated
+from .distribution_table import median
 
 _NONE = StrategyConfig()
 
@@ -24,13 +27,37 @@ def check_loaded(timeouts: Timeouts) -> None:
         raise InputError(problem, key="strategy")
 
 
-def strategy_config(timeouts: Timeouts) -> StrategyConfig:
+def round_trips_ms(scenario: Simulated) -> tuple[float, ...]:
+    """Return each server's median round trip to a majority, or () if the strategy ignores it."""
+    timeouts, network, cluster = scenario.timeouts, scenario.network, scenario.cluster
+    if timeouts.code is None and "rtt_ms" not in (timeouts.formula or ""):
+        return ()
+    shared_ms = median(network.latency_ms) if network.latency_ms else 0.0
+    one_way = [[*row] for row in network.matrix or [[shared_ms] * cluster.nodes] * cluster.nodes]
+    for link in network.link:
+        if link.latency_ms is not None:
+            own_ms = median(link.latency_ms)
+            for sender, to in link.pairs():
+                one_way[sender][to] = own_ms
+    # A server reaches itself at once.
+    return tuple(
+        sorted(one_way[i][j] + one_way[j][i] if i != j else 0.0 for j in cluster.voters)[
+            cluster.votes_needed - 1
+        ]
+        for i in range(cluster.nodes)
+    )
+
+
+def strategy_config(
+    timeouts: Timeouts, priorities: Sequence[int], rtts_ms: Sequence[float]
+) -> StrategyConfig:
     """Return the engine's configuration for a strategy that is a formula or code.
 
     Raises InputError if the code has not been loaded.
     """
     check_loaded(timeouts)
-    parameters, code = dict(timeouts.parameters or ()), timeouts.code
+    parameters, code, scale = dict(timeouts.parameters or ()), timeouts.code, timeouts.scale or 1.0
+    of_servers = {"priority": (*priorities,), "rtt_ms": (*rtts_ms,)}
     if timeouts.formula is not None:
         from ..scenarios import formulas
 
@@ -38,7 +65,7 @@ def strategy_config(timeouts: Timeouts) -> StrategyConfig:
             constants.STRATEGY_FORMULA,
             name=timeouts.formula,
             has_history=int(not formulas.HISTORY.isdisjoint(formulas.names_in(timeouts.formula))),
-            formula=formulas.program(timeouts.formula, parameters),
+            formula=formulas.program(timeouts.formula, {**of_servers, **parameters}, scale),
         )
     if code is None:
         return _NONE
@@ -46,16 +73,16 @@ def strategy_config(timeouts: Timeouts) -> StrategyConfig:
 
     if not code.is_python:
         address = callbacks.address(code.implementation)
-        return StrategyConfig(constants.STRATEGY_C, code.name, function=address)
+        return StrategyConfig(constants.STRATEGY_C, code.name, function=address, scale=scale)
     taken = {name: value for name, value in parameters.items() if code.takes(name)}
-    function = partial(_callback, code, taken)
-    return StrategyConfig(constants.STRATEGY_PYTHON, code.name, has_history=1, function=function)
+    function = partial(_callback, code, taken, [*zip(*of_servers.values(), strict=True)])
+    return StrategyConfig(constants.STRATEGY_PYTHON, code.name, 1, function=function, scale=scale)
 
 
-def _callback(code: Any, parameters: dict[str, float]) -> object:
+def _callback(code: Any, parameters: dict[str, Any], of_servers: list[tuple[Any, ...]]) -> object:
     from ..callbacks import Callback
 
-    return Callback(code.implementation, code.name, parameters)
+    return Callback(code.implementation, code.name, parameters, of_servers)
 
 
 def strategy_error(config: StrategyConfig, strategy: Any) -> BaseException:

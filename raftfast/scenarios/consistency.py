@@ -18,7 +18,7 @@ from .fault_events import check_events
 from .given import Given
 from .named_strategies import is_code
 from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
-from .timer_policies import POLICIES
+from .timer_policies import ALWAYS_REDRAW, POLICIES
 from .value_types import NANOSECOND_MS, short_ids
 
 _POLLS_MAX = 100_000  # The maximum number of polls during one timeout.
@@ -142,12 +142,39 @@ def _check_formula(merged: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
     if timeouts.formula is None:
         return
-    from .formulas import program
+    from .formulas import OF_SERVERS, program
 
     try:
-        program(timeouts.formula, dict(timeouts.parameters or ()))
+        program(timeouts.formula, dict.fromkeys(OF_SERVERS, 0) | dict(timeouts.parameters or ()))
     except InputError as error:
         raise merged.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
+
+
+def _check_parameters(merged: Given, structs: Mapping[str, Any]) -> None:
+    timeouts, nodes = structs["timeouts"], structs["cluster"].nodes
+    for name, value in timeouts.parameters or ():
+        if isinstance(value, tuple) and len(value) != nodes and uses_parameter(timeouts, name):
+            problem = f"must have one number per server, {nodes} in all, not {len(value)}"
+            raise merged.error(problem, f"{PARAMETERS}.{name}", "cluster.nodes")
+
+
+def _check_events(merged: Given, structs: Mapping[str, Any]) -> None:
+    """Check the lists of events that replace those of the timer policy."""
+    timeouts: Timeouts = structs["timeouts"]
+    restart, redraw = "timeouts.restart_on", "timeouts.redraw_on"
+    if timeouts.restart_on is None and timeouts.redraw_on is None:
+        return
+    policy = POLICIES[timeouts.timer]
+    if policy.free_running or policy.jitter_window:
+        problem = f'timer "{timeouts.timer}" has no lists of events; use "redraw" or "keep"'
+        key = redraw if timeouts.restart_on is None else restart
+        raise merged.error(problem, key, "timeouts.timer")
+    for event in timeouts.restart_on or ():
+        if event in ALWAYS_REDRAW:
+            problem = f'at "{event}", a server has no timeout to keep; move the event to {redraw}'
+            raise merged.error(problem, restart)
+        if event in (timeouts.redraw_on or ()):
+            raise merged.error(f'"{event}" is also in {redraw}; list it once', restart, redraw)
 
 
 def uses_parameter(timeouts: Timeouts, name: str) -> bool:
@@ -272,7 +299,9 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
     if structs["scenario"].kind == "cold-start":
         return
     own = [entry.election_ms[0] for entry in timeouts.server if entry.election_ms is not None]
-    shortest_ms = low_ms = min([timeouts.election_ms[0], *own])
+    # A formula or a class need not keep to the range, so a factor says nothing about its timeouts.
+    scale = 1 if timeouts.formula or is_code(timeouts.strategy) else timeouts.scale or 1
+    shortest_ms = low_ms = scale * min([timeouts.election_ms[0], *own])
     is_too_long = timeouts.heartbeat_ms >= low_ms
     by_ticks = timeouts.tick_ms > 0 and not is_too_long
     if by_ticks:
@@ -284,7 +313,7 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
         is_too_long = timeouts.heartbeat_ms >= low_ms
     if not is_too_long:
         return
-    keys = ["timeouts.heartbeat_ms", "timeouts.election_ms", "scenario.kind"]
+    keys = ["timeouts.heartbeat_ms", "timeouts.election_ms", "timeouts.scale", "scenario.kind"]
     problem = (
         f"heartbeat_ms ({_number(timeouts.heartbeat_ms)}) must be below the shortest election "
         f"timeout ({_number(low_ms)}) if a trial begins with a leader"
@@ -382,7 +411,9 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
     _check_quorum: ("cluster",),
     _check_lengths: ("cluster", "protocol.priority", "protocol.priorities"),
     _check_start: ("cluster", "scenario.kind"),
+    _check_parameters: ("timeouts", "cluster.nodes"),
     _check_formula: ("timeouts",),
+    _check_events: ("timeouts",),
     _check_matrix: (
         "cluster.nodes", "network.matrix_ms", "network.matrix_rtt_ms", "network.places",
     ),

@@ -24,6 +24,12 @@ INPUTS = tuple(
 )
 """The variables that every formula can use. They are the fields of `Draw`, in the same order."""
 
+OF_SERVERS = ("priority", "rtt_ms")
+"""The variables that are constant for each server. A parameter of the same name hides them."""
+
+Parameters = Mapping[str, float | tuple[float, ...]]
+"""Numbers by name. A tuple has one number for each server."""
+
 HISTORY = frozenset(("now_ms", "term", "previous_ms", "campaign_ms", "gap_ms"))
 """The inputs that the engine tracks only if a formula uses at least one of them."""
 
@@ -33,6 +39,7 @@ PARTS_MAX = 200
 """The maximum combined count of numbers, names and operations in a formula."""
 
 _VARYING = {*HISTORY, "u", "uniform_ms"}
+_TIMEOUTS = ("low_ms", "high_ms", "uniform_ms", "previous_ms")
 _ARITHMETIC = {
     ast.Div: constants.OPERATION_DIVIDE,
     ast.Mod: constants.OPERATION_MODULO,
@@ -78,13 +85,18 @@ def names_in(text: str) -> set[str]:
     return {node.id for node in ast.walk(parse(text)) if isinstance(node, ast.Name)}
 
 
-def program(text: str, parameters: Mapping[str, float]) -> FormulaConfig:
+def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaConfig:
     """Translate a formula into a program for the engine.
+
+    The program multiplies the result by `scale`. The engine's timeouts already contain that factor,
+    so the program divides them by it before the formula sees them.
 
     Raises InputError if the formula is invalid. The message gives the position of the mistake.
     """
-    translator = _Translator(parameters)
+    translator = _Translator(parameters, scale)
     result = translator.register_of(parse(text))
+    if scale != 1:
+        result = translator.product(result, translator.constant(scale))
     steady, varying = translator.instructions
     if varying[-4:-3] != [result]:
         # The engine takes each timeout from the last instruction, so multiply the result by 1.
@@ -111,8 +123,9 @@ class _Translator:
         inputs: The names of the inputs that the formula uses.
     """
 
-    def __init__(self, parameters: Mapping[str, float]) -> None:
+    def __init__(self, parameters: Parameters, scale: float) -> None:
         self.parameters = parameters
+        self.scale = scale
         self.registers = [0.0] * len(INPUTS)
         self.varying = {INPUTS.index(name) for name in _VARYING}
         self.inputs: set[str] = set()
@@ -160,13 +173,31 @@ class _Translator:
     def name(self, node: ast.Name) -> int:
         if node.id in INPUTS:
             self.inputs.add(node.id)
-            return INPUTS.index(node.id)
-        if node.id in self.parameters:
-            return self.constant(self.parameters[node.id])
+            register = INPUTS.index(node.id)
+            if self.scale == 1 or node.id not in _TIMEOUTS:
+                return register
+            return self.emit(constants.OPERATION_DIVIDE, register, self.constant(self.scale))
+        if (value := self.parameters.get(node.id)) is not None:
+            return self.by_server(value) if isinstance(value, tuple) else self.constant(value)
         near = suggestion(node.id, (*INPUTS, *self.parameters))
-        meant = f"did you mean {near}? Otherwise" if near else f"use {joined(INPUTS, 'or')}, or"
+        known = joined((*INPUTS, *OF_SERVERS), "or")
+        meant = f"did you mean {near}? Otherwise" if near else f"use {known}, or"
         remedy = f"{meant} set timeouts.parameters.{node.id}"
         raise _error(node.col_offset, f"unknown name {node.id}; {remedy}")
+
+    def by_server(self, values: tuple[float, ...]) -> int:
+        """Return a register that holds `values[server]`."""
+        self.inputs.add("server")
+        result = self.constant(values[0])
+        for server, (before, value) in enumerate(pairwise(values), 1):
+            if value != before:
+                is_before = self.emit(
+                    constants.OPERATION_LESS, constants.INPUT_SERVER, self.constant(server)
+                )
+                result = self.emit(
+                    constants.OPERATION_SELECT, is_before, result, self.constant(value)
+                )
+        return result
 
     def call(self, node: ast.expr, name: str, arguments: list[ast.expr]) -> int:
         if name not in FUNCTIONS:

@@ -28,6 +28,7 @@ CODE_FILE = re.compile(r"(?P<path>.+\.py)(?::(?P<name>[^:/\\]*))?")
 """The pattern FILE.py:Class, which names a Python strategy on the command line."""
 
 _NAME = re.compile(r"[A-Za-z][\w-]*")
+NAMED_FORMULA = re.compile(r"\s*(?P<name>[A-Za-z_][\w-]*)\s*=(?!=)\s*(?P<formula>.*)", re.S | re.A)
 _TIMER, _TICK, _DETECTOR = "timeouts.timer", "timeouts.tick_ms", "timeouts.detector"
 _ELECTION = "timeouts.election_ms"
 _DEFAULTS = {"timeouts": Timeouts(), "protocol": Protocol()}
@@ -44,7 +45,9 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
         timers: The values of timeouts.timer that the strategy works with. If the scenario has
             another timer, the first of these values replaces it.
         formula: The value of timeouts.formula.
+        earlier_formulas: The formulas that the strategy had in earlier releases, latest first.
         parameters: The value of timeouts.parameters.
+        bounds: The range in which `rank` searches each parameter, and the `ratio` of the timeouts.
         keys: The values of other keys that the strategy sets.
         widths: The times that the strategy sets, as multiples of the width of timeouts.election_ms.
     """
@@ -53,7 +56,9 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
     source: str
     timers: list[str]
     formula: str | None = None
+    earlier_formulas: list[str] = []
     parameters: dict[str, float] = {}
+    bounds: dict[str, tuple[float, float]] = {}
     keys: dict[str, str] = {}
     widths: dict[str, float] = {}
 
@@ -77,6 +82,8 @@ def is_code(strategy: str | None) -> bool:
 def name_of(timeouts: Timeouts) -> str | None:
     """Return the name or the formula of a scenario's strategy, or None if there is neither."""
     text = timeouts.strategy or timeouts.formula
+    if match := NAMED_FORMULA.fullmatch(timeouts.strategy or ""):
+        return match["name"]
     return text and " ".join((text.rpartition("@")[0] or text).split())
 
 
@@ -123,7 +130,10 @@ def _with_strategy(merged: Given) -> Given:
     text = checked(STRATEGY, merged.values[STRATEGY], at.source)
     strategy = named().get(text)
     formula = strategy.formula if strategy else None if is_code(text) else _formula(text, at)
-    if merged.rank.get(FORMULA) == rank and merged.values[FORMULA] not in (formula, None):
+    stated = merged.values[FORMULA] if merged.rank.get(FORMULA) == rank else None
+    if strategy and stated in strategy.earlier_formulas:
+        formula = stated  # A stored scenario keeps the formula with which it was simulated.
+    if stated not in (formula, None):
         raise at.wrong(text, f"cannot be combined with {FORMULA}; give one of the two")
     values, ranks = {**merged.values, FORMULA: formula}, {**merged.rank, FORMULA: rank}
     merged = replace(merged, values=values, rank=ranks)
@@ -134,6 +144,10 @@ def _formula(text: str, at: Origin) -> str:
     """Return the value of `strategy` if it is meant as a formula. Raises InputError otherwise."""
     from .formulas import INPUTS
 
+    if match := NAMED_FORMULA.fullmatch(text):
+        if match["name"] in (*named(), "all"):
+            raise at.wrong(text, f"{match['name']} is a named strategy; choose another name")
+        return match["formula"]
     if CODE_FILE.fullmatch(text):
         remedy = f"give it on the command line, as --strategy {text}"
         raise at.wrong(text, f"a scenario never loads code; {remedy}")
@@ -201,7 +215,7 @@ def _default(key: str) -> Any:
     return getattr(_DEFAULTS[table], name)
 
 
-def _parameter(key: str, merged: Given) -> tuple[str, float]:
+def _parameter(key: str, merged: Given) -> tuple[str, object]:
     """Return the name and value of a parameter. Raises InputError if either is invalid."""
     from .formulas import FUNCTIONS, INPUTS
 
@@ -211,8 +225,9 @@ def _parameter(key: str, merged: Given) -> tuple[str, float]:
         raise at.error("must have a name of letters, digits and _, such as step_ms")
     if name in INPUTS or name in FUNCTIONS:
         raise at.error(f"{name} already has a meaning in formulas; choose another name")
-    if isinstance(value, bool) or not isinstance(value, int | float):
-        raise at.mismatch(value, "a number")
-    if not abs(value) < 1e300:
-        raise at.mismatch(value, "a finite number")
+    for number in value if isinstance(value, list | tuple) and value else [value]:
+        if isinstance(number, bool) or not isinstance(number, int | float):
+            raise at.mismatch(value, "a number, or a list with one number per server")
+        if not abs(number) < 1e300:
+            raise at.mismatch(value, "a finite number")
     return name, value

@@ -333,7 +333,7 @@ def written_value(resolved: Resolved, key: str) -> Any:
     if not value and (value is None or key in RECORDS):
         return None
     if key == PARAMETERS:
-        return dict(value)
+        return {name: list(x) if isinstance(x, tuple) else x for name, x in value}
     written, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
     if key not in RECORDS:
         return _as_written(KEYS[key], value, written, folder)

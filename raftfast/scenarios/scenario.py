@@ -19,7 +19,7 @@ from .given import SETTINGS, Layer
 from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset, load as load_preset
 from .range_parts import PART_KEYS, part_of, range_of
-from .schema import PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
+from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
 from .settings import Setting
 from .simulated import Simulated
 from .timer_policies import POLICIES
@@ -195,7 +195,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The name is unknown, the cluster is too small, or an override is invalid.
         """
-        tables = builtin.tables(name, self.cluster, self.timeouts.election_ms[1])
+        tables = builtin.tables(name, self.cluster, self.timeouts.scaled_ms[1])
         over = table_layers(tables, f"scenario {name}", Path())
         return self._over((*over, *from_overrides(overrides)))
 
@@ -282,7 +282,7 @@ class Scenario(Simulated):
         return named_strategies.name_of(self.timeouts)
 
     @property
-    def parameters(self) -> dict[str, float]:
+    def parameters(self) -> dict[str, Any]:
         """The entries of timeouts.parameters that the strategy uses."""
         pairs = self.timeouts.parameters or ()
         return {name: x for name, x in pairs if consistency.uses_parameter(self.timeouts, name)}
@@ -301,10 +301,21 @@ class Scenario(Simulated):
         return named_strategies.changes(self._resolved.given)
 
     def with_earlier_presets(self) -> Iterator[Scenario]:
-        """Yield this scenario as it would be with each earlier version of its preset.
+        """Yield this scenario as it would be with each earlier version of its preset or strategy.
 
         The latest version comes first.
         """
+        yield from self._with_earlier_values()
+        strategy = named_strategies.named().get(self.timeouts.strategy or "")
+        for formula in strategy.earlier_formulas if strategy else ():
+            parameters = {f"{PARAMETERS}.{name}": x for name, x in self.parameters.items()}
+            earlier = self.replace(
+                **{STRATEGY: self.timeouts.strategy, FORMULA: formula}, **parameters
+            )
+            yield earlier
+            yield from earlier._with_earlier_values()
+
+    def _with_earlier_values(self) -> Iterator[Scenario]:
         layers = [*self._resolved.given.layers[1:]]
         name = _preset_of(layers)
         for replaced in earlier_values(name) if name else ():

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, get_args
 import msgspec
 from msgspec import Meta, Struct
 
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, show
 from .._util.limits import INT64_MAX, NODES_MAX
 from .clients import Clients
 from .distributions import Distribution
-from .timer_policies import POLICIES
+from .timer_policies import POLICIES, TIMER_EVENTS
 from .value_types import (
     DurationMs,
     File,
@@ -43,15 +43,21 @@ from .value_types import (
 
 if TYPE_CHECKING:
     Timer = str
+    TimerEvent = str
 else:
     Timer = Literal[tuple(POLICIES)]
+    TimerEvent = Literal[TIMER_EVENTS]
+_TimerEvents = Annotated[
+    tuple[TimerEvent, ...],
+    Meta(description=f"a list of any of {', '.join(map(show, TIMER_EVENTS))}"),
+]
 _Terms = Annotated[
     tuple[Annotated[int, Meta(ge=0, le=100_000)], ...],
     Meta(description="a list of terms from 0 to 100000, one per server, such as [3, 6, 3]"),
 ]
 _Parameters = Annotated[
-    tuple[tuple[str, int | float], ...],
-    Meta(description="a table of numbers, such as { factor = 1.5 }"),
+    tuple[tuple[str, int | float | tuple[int | float, ...]], ...],
+    Meta(description="a table of numbers or lists of numbers, such as { factor = 1.5 }"),
 ]
 
 
@@ -170,7 +176,14 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     strategy: A [named strategy](../guides/strategies.md) or a formula. The key can also be written
         as just `strategy`, before the first table or in an option.
     formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
-    parameters: Named numbers that are passed to the strategy's formula or class.
+    parameters: Named numbers that are passed to the strategy's formula or class. A list has one
+        number for each server.
+    scale: A factor for all election timeouts, whatever strategy chooses them, and for the voters'
+        lease and check-quorum. Heartbeats, ticks and clients' leases stay as they are. [`raftfast
+        rank`](../guides/ranking.md) fits this factor.
+    restart_on: The [events](../background/model.md#timers) that restart the timer with the previous
+        timeout. If unset, `timer` decides.
+    redraw_on: The events that restart the timer with a new timeout. If unset, `timer` decides.
     heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, the
         interval must be below the lowest election timeout.
     timer: When a server draws a new timeout. With `"redraw"`, it does so at every contact with the
@@ -227,12 +240,20 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     strategy: Annotated[str, Meta(description='a name or a formula, such as "slots"')] | None = None
     formula: Annotated[str, Meta(description='a formula, such as "low_ms + 50*u"')] | None = None
     parameters: _Parameters | None = None
+    scale: Annotated[float, Meta(ge=1e-3, le=1e6)] | None = None
+    restart_on: _TimerEvents | None = None
+    redraw_on: _TimerEvents | None = None
     code: Any = None
 
     @property
     def candidate_range_ms(self) -> tuple[float, float]:
         """The range for candidates: `candidate_ms`, or `election_ms` if that is unset."""
         return self.election_ms if self.candidate_ms is None else self.candidate_ms
+
+    @property
+    def scaled_ms(self) -> tuple[float, float]:
+        """The range `election_ms`, multiplied by `scale`."""
+        return self.election_ms[0] * (self.scale or 1), self.election_ms[1] * (self.scale or 1)
 
 
 Quirk = Literal[

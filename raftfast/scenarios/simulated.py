@@ -47,4 +47,4 @@ class Simulated:
 
         It is the longest election timeout if trials have a fixed duration, and otherwise None.
         """
-        return None if self.stop.lasting_ms is None else self.timeouts.election_ms[1]
+        return None if self.stop.lasting_ms is None else self.timeouts.scaled_ms[1]

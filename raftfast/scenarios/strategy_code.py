@@ -12,20 +12,21 @@ import inspect
 import os
 import sys
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from types import ModuleType
 from typing import Any
 
 from .. import callbacks
+from .._util import prints
 from .._util.files import read_text
 from .._util.wording import joined
 from ..errors import InputError
+from .local_imports import MIB_MAX, Imports, beside, importing, source_of
 from .named_strategies import CODE_FILE
 
 _UNVERSIONED = "compiled"
 _HASH_DIGITS = 12
-_MIB_MAX = 2
 
 
 @dataclass(frozen=True, eq=False)
@@ -34,10 +35,13 @@ class Code:
 
     Attributes:
         name: The name of the strategy in reports.
-        version: A hash of the strategy's source code, or "compiled" if there is no source.
+        version: A hash of the source code of the strategy and of the user's modules that it
+            imports, or "compiled" if there is no source.
         implementation: The class, instance or function itself.
         origin: The file's path, its source code and the name of the class, if the strategy was
             loaded from a file. Otherwise it is None.
+        imports: The name, path and source code of each module beside the file that it imports.
+        earlier_version: The hash that release 0.3.0 computed, which ignored imported modules.
 
     Example:
         >>> class Constant:
@@ -51,11 +55,18 @@ class Code:
     version: str
     implementation: object
     origin: tuple[str, str, str] | None = None
+    imports: Imports = ()
+    earlier_version: str = ""
 
     @property
     def reference(self) -> str:
         """The value of the key `strategy` in scenarios that use this code."""
         return f"{self.name}@{self.version}"
+
+    @property
+    def references(self) -> tuple[str, str]:
+        """The `reference`, and the one that an earlier release may have stored for this code."""
+        return self.reference, f"{self.name}@{self.earlier_version or self.version}"
 
     @property
     def has_source(self) -> bool:
@@ -84,8 +95,23 @@ class Code:
     def __reduce__(self) -> tuple[Any, ...]:
         # Pickle the source, because a worker cannot import the file, and it may have changed since.
         if self.origin is not None:
-            return _from_source, self.origin
-        return Code, (self.name, self.version, self.implementation)
+            return _unpickled_file, (self.version, *self.origin, self.imports)
+        modules = {x.__name__: _hash(source_of(x) or "") for x in _modules(self.implementation)}
+        return _unpickled_object, (self.name, self.version, self.implementation, modules)
+
+
+def _unpickled_file(version: str, *arguments: Any) -> Code:
+    code = _from_source(*arguments)
+    return code if code.version == version else replace(code, version=version)
+
+
+def _unpickled_object(name: str, version: str, strategy: object, modules: dict[str, str]) -> Code:
+    """Raise InputError if this process has its own version of a module that the strategy uses."""
+    for module in _modules(strategy):
+        if modules.get(module.__name__) not in (None, _hash(source_of(module) or "")):
+            problem = f"this worker has another version of {module.__file__}, which {name} uses"
+            raise InputError(f"{problem}; give all workers the same file", key="strategy")
+    return Code(name, version, strategy)
 
 
 def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
@@ -98,8 +124,10 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     if not isinstance(strategy, str):
         code = _of_object(strategy)
     elif match := CODE_FILE.fullmatch(strategy):
-        source = read_text(match["path"], "a Python file", most_mib=_MIB_MAX)
-        code = _from_source(match["path"], source, match["name"] or "")
+        source = read_text(match["path"], "a Python file", most_mib=MIB_MAX)
+        code = _from_source(
+            match["path"], source, match["name"] or "", beside(match["path"], source)
+        )
     else:
         return strategy, {}
     return code.reference, {code.reference: code}
@@ -110,24 +138,53 @@ def _of_object(strategy: object) -> Code:
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
         return Code(name, _UNVERSIONED, strategy)
-    return Code(name, _hash("\n".join(_description(strategy, set()))), strategy)
+    parts = [*_description(strategy, set())]
+    earlier = [x if isinstance(x, str) else repr(x[0]) for x in parts if not inspect.ismodule(x)]
+    texts = filter(None, map(_text, parts))
+    return Code(name, _hash("\n".join(texts)), strategy, earlier_version=_hash("\n".join(earlier)))
+
+
+def _modules(strategy: object) -> list[ModuleType]:
+    """Return the user's own modules that a class or instance uses or is defined in."""
+    if not callbacks.is_python(strategy):
+        return []
+    used = (inspect.getmodule(strategy), *_description(strategy, set()))
+    return [x for x in used if inspect.ismodule(x) and x.__name__ != "__main__" and source_of(x)]
+
+
+def _text(part: str | ModuleType | tuple[object]) -> str | None:
+    if isinstance(part, tuple):
+        return _stable_repr(part[0])
+    return part if isinstance(part, str) else source_of(part)
+
+
+def _stable_repr(value: Any) -> str:
+    """Return `repr`, but with sorted sets, whose order differs from process to process."""
+    if isinstance(value, set | frozenset):
+        return f"{{{', '.join(sorted(map(_stable_repr, value)))}}}"
+    if type(value) not in (list, tuple, dict):
+        return repr(value)
+    text = repr(value)
+    for part in (*value, *(value.values() if isinstance(value, dict) else ())):
+        if isinstance(part, set | frozenset | list | tuple | dict) and part is not value:
+            text = text.replace(repr(part), _stable_repr(part))
+    return text
 
 
 @lru_cache(maxsize=16)
-def _from_source(path: str, source: str, name: str) -> Code:
+def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Code:
     """Run the source code of a file, and return the strategy that it defines as `name`."""
-    version = _hash(source.replace("\r\n", "\n"))
+    sources = [source, *(f"{module}\n{text}" for module, _, text in imports)]
+    version, earlier = (_hash("\n".join(x).replace("\r\n", "\n")) for x in (sources, [source]))
+    prints.follow_parent()
     module = ModuleType(f"raftfast_strategy_{version}")
     module.__file__ = path
     sys.modules[module.__name__] = module  # Dataclasses look up their module.
-    folder = os.path.dirname(os.path.abspath(path))
-    sys.path.insert(0, folder)
     try:
-        exec(compile(source, path, "exec", dont_inherit=True), vars(module))
+        with importing(imports, os.path.dirname(os.path.abspath(path))):
+            exec(compile(source, path, "exec", dont_inherit=True), vars(module))
     except (Exception, SystemExit) as error:
         raise callbacks.failure(error, path, "while the file was loaded") from error
-    finally:
-        sys.path.remove(folder)
     if name not in vars(module):
         classes = [
             f"{path}:{key}"
@@ -140,19 +197,23 @@ def _from_source(path: str, source: str, name: str) -> Code:
     strategy = vars(module)[name]
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
-    return Code(f"{os.path.basename(path)}:{name}", version, strategy, (path, source, name))
+    shown = f"{os.path.basename(path)}:{name}"
+    return Code(shown, version, strategy, (path, source, name), imports, earlier)
 
 
 def _hash(text: str) -> str:
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:_HASH_DIGITS]
 
 
-def _description(value: object, seen: set[int]) -> Iterator[str]:
-    """Yield strings that describe the behaviour of a class or instance, for hashing.
+def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | tuple[object]]:
+    """Yield the parts that describe the behaviour of a class or instance, for hashing.
 
-    The strings cover its methods' source code and its attribute values. They also recursively cover
-    the global names that the methods use. Modules and the rest of the file are not covered.
+    The parts are its methods' source code, and its attribute values, each in a tuple. They also
+    recursively cover the global names and modules that the methods use, but not the rest of the
+    file.
     """
+    if inspect.ismodule(value):
+        yield value
     if inspect.ismodule(value) or id(value) in seen:
         return
     members: Mapping[str, object] = {}
@@ -178,7 +239,7 @@ def _description(value: object, seen: set[int]) -> Iterator[str]:
         seen.add(id(value))
         members = {"class": type(value), "state": value.__getstate__()}
     else:
-        yield repr(value)
+        yield (value,)
     for name in sorted(members):
         yield name
         yield from _description(members[name], seen)

@@ -7,7 +7,7 @@ not random. strategies.toml describes the other policies and names the systems t
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -46,6 +46,14 @@ POLICIES: Mapping[str, TimersConfig] = {
 SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
 """The policies that work without the simulator and are offered by `runs.live.machine.Raft`."""
 
+TIMER_EVENTS = (
+    "start", "contact", "vote-granted", "new-term", "follow-leader", "candidate-step-down",
+    "leader-step-down", "pre-campaign", "campaign", "campaign-skipped",
+)  # fmt: skip
+"""The events that timeouts.restart_on and timeouts.redraw_on can list."""
+ALWAYS_REDRAW = ("start", "leader-step-down")
+"""The events before which a server has no timeout that it could keep."""
+
 _STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 
 
@@ -70,6 +78,29 @@ def policy(
     elif redraw_on_precandidate is not None:
         redraw_on, restart_on = redraw_on & ~asks, restart_on | asks
     return replace(masks, redraw_on=redraw_on, restart_on=restart_on)
+
+
+def with_events(
+    timers: TimersConfig, restart_on: Iterable[str] | None, redraw_on: Iterable[str] | None,
+    adjusted: int,
+) -> TimersConfig:  # fmt: skip
+    """Return a policy with one or both of its lists of events replaced.
+
+    The events in the bit mask `adjusted` keep their effect unless a new list names them. An expired
+    timer must start again, so it draws a new timeout unless a list says otherwise.
+    """
+    listed = mask(restart_on or ()) | mask(redraw_on or ())
+    restarts, redraws = (
+        own & ~listed if events is None else mask(events) | own & adjusted & ~listed
+        for own, events in ((timers.restart_on, restart_on), (timers.redraw_on, redraw_on))
+    )
+    expiries = (_EXPIRED | constants.ON_CAMPAIGN) & ~restarts
+    return replace(timers, restart_on=restarts, redraw_on=redraws | _BEGINS | expiries)
+
+
+def mask(events: Iterable[str]) -> int:
+    """Return the bit mask for some of the TIMER_EVENTS."""
+    return sum({getattr(constants, f"ON_{name.upper().replace('-', '_')}") for name in events})
 
 
 def ranges(

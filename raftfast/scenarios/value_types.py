@@ -76,6 +76,9 @@ UNSETTABLE = (
     "timeouts.formula",
     "timeouts.candidate_ms",
     "timeouts.first_ms",
+    "timeouts.scale",
+    "timeouts.restart_on",
+    "timeouts.redraw_on",
     "protocol.recheck_ms",
     "protocol.redraw_on_precandidate",
 )

@@ -39,7 +39,9 @@ def export(
     Raises InputError if a condition is invalid, if a row does not match its checksum, or if the
     format is Parquet and pyarrow is not installed.
     """
-    defaults = ["point", *result.keys_swept, *MARKDOWN_COLUMNS] if form == "md" else result.columns
+    defaults = result.columns
+    if form == "md":
+        defaults = ["point", *result.keys_swept, *MARKDOWN_COLUMNS, *result.table.added[::3]]
     _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)
 
 
@@ -55,7 +57,7 @@ def _rows(result: SweepResult, blocks: Blocks, names: list[str]) -> Iterator[Seq
 def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     file.write(csv_text([names]).encode())
     for block in blocks:
-        if names != result.columns:
+        if names != result.table.header:
             rows = result.table.rows(block, names)
             file.write(csv_text(map(as_text, row) for row in rows).encode())
             continue
@@ -102,7 +104,7 @@ def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: 
     kinds = {name: _kind(result, name) for name in names}
     types = {int: pa.int64(), float: pa.float64(), str: pa.string(), object: pa.string()}
     schema = pa.schema([(name, types[kind]) for name, kind in kinds.items()])
-    statistics = result.columns[result.table.head_size :]
+    statistics = result.table.header[result.table.head_size :]
     others = [name for name in names if name not in statistics]
     # Keep the statistics as arrays, because Python objects would take five times the memory.
     parts = ((result.table.rows(x, others or ["point"]), x.statistics) for x in blocks)

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import json
+import os
 import random
 import time
 import warnings
 from collections.abc import Collection, Sequence
+from contextlib import closing
+from dataclasses import replace
 from functools import cached_property
 
-from ..errors import Notice
+from .._util.aliases import FilePath
+from ..errors import InputError, Notice
 from ..statistics.columns import BLOCK
 from ..version import VERSION
 from .part import DIGEST_BYTES, Part
@@ -18,6 +23,34 @@ from .storage.store import Store
 
 _SAMPLE_POINTS = 64
 _SAMPLE_S = 1.0
+
+
+def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
+    """Give strategies the hashes that an earlier release stored in `path`, if the trials agree.
+
+    Those hashes did not cover imported modules, so only a replay can show that nothing has changed.
+    """
+    codes = spec.parts.codes.values()
+    renamed = {x.reference: x for x in codes if len({*x.references}) > 1}
+    if not (renamed and path and os.path.isfile(path) and os.path.getsize(path)):
+        return spec
+    with closing(Store.open(path)) as store:
+        stored, text = store.meta()["spec"], json.dumps(spec.to_dict())
+        earlier = {x.reference: x for x in codes}
+        for code in renamed.values():
+            now, then = (json.dumps(reference) for reference in code.references)
+            if then in stored:
+                text = text.replace(now, then)
+                earlier[code.references[1]] = replace(
+                    earlier.pop(code.reference), version=code.earlier_version
+                )
+        if earlier.keys() == spec.parts.codes.keys():
+            return spec
+        if not Reproducer(store.spec().with_code(earlier), store).agrees():
+            problem = "its trials differ from those of the strategy now, so a module that the "
+            problem += "strategy imports has changed; give another file with -o"
+            raise InputError(problem, source=store.path)
+    return Spec.from_resolved(json.loads(text)).with_code(earlier)
 
 
 class Reproducer:
@@ -63,6 +96,12 @@ class Reproducer:
             if time.monotonic() > until:
                 break
         return []
+
+    def agrees(self) -> bool:
+        """Return whether a sample of the stored points, finished or not, can be reproduced."""
+        points = sorted({*self._store.columns(["point"])[0], *self._store.trials_begun()})
+        sample = random.Random(0).sample(points, min(len(points), _SAMPLE_POINTS))
+        return all(self._is_same(self._store.whole(x) or self._store.parts(x)[0]) for x in sample)
 
     def _start_again(self, points: Sequence[int]) -> None:
         with self._store.writing():

@@ -27,7 +27,7 @@ from .part import Part
 from .point_rows import summary_of
 from .specs.spec import Spec, has_enough, needed_columns
 from .storage.point_table import DERIVED, PointTable
-from .storage.store import RowBlock, Store
+from .storage.store import FIGURES, RowBlock, Store
 
 _SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
 
@@ -124,7 +124,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     @cached_property
     def columns(self) -> list[str]:
         """The names of the columns, as in the header of `raftfast export`."""
-        return [*self.table.header]
+        return [*self.table.header, *self.table.added]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.columns)
@@ -218,7 +218,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     def _frame(self, pandas: Any) -> Any:
         """Return all rows as a data frame, without creating an object for each statistic."""
         size = self.table.head_size
-        names = self.columns[size:]
+        names = self.table.header[size:]
         heads: list[Sequence[Any]] = []
         with self.unchanging():
             numbers = np.empty((len(names), len(self["point"])))
@@ -235,6 +235,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             else:
                 is_whole = name.endswith(".count") and not is_missing.any()
                 columns[name] = values.astype(np.int64) if is_whole else values
+        columns |= {name: self[name] for name in self.table.added}
         return pandas.DataFrame(columns, copy=False)
 
     def top(
@@ -364,7 +365,9 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             return name
         if name in METRICS:
             return f"{name}.mean"
-        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics(), *DERIVED])
+        if name in FIGURES:
+            raise Origin("metric").wrong(name, "needs a sweep with --stalls and --stall-ms")
+        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics(), *DERIVED, *self.table.added])
         raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
 
     def whole(self, point: int) -> Part:

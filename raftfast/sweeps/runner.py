@@ -11,10 +11,11 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from .._util.array_types import Floats
 from ..errors import InputError, Notice, RunError
+from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..statistics.histograms.histograms import block_of
 from ..version import VERSION
@@ -23,11 +24,15 @@ from .part import Part
 from .plan import Plan, join
 from .point_rows import rows_of
 from .points import Outcome, Piece
+from .reproducer import with_stored_code
 from .results import SweepResult
 from .specs.spec import Spec
 from .storage.database import BusyError
 from .storage.opening import open_locked
 from .storage.store import Finished, Store, as_cell
+
+if TYPE_CHECKING:
+    from ..runs.long_run.stalls import Stalls
 
 TASK_S = 0.5
 """The approximate duration of a task, in seconds. If a worker dies, only about this much of its
@@ -59,6 +64,8 @@ class SweepProgress:
         trials_left: The number of trials that workers have yet to return. With [adaptive], it grows
             whenever a point begins another stage.
         trials_running: How many of the remaining trials have been run but not yet returned.
+        stalled: How many points have been simulated with stalls, and how many need to be. It is
+            None until all trials are done.
 
     Example:
         >>> reports = []
@@ -74,6 +81,7 @@ class SweepProgress:
     trials: int
     trials_left: int = 0
     trials_running: float = 0.0
+    stalled: tuple[int, int] | None = None
 
 
 OnProgress = Callable[[SweepProgress], None]
@@ -92,6 +100,8 @@ def sweep(
     fail_fast: bool = False,
     progress: OnProgress | None = None,
     strategy: object = None,
+    stalls: Stalls | Literal["own"] | None = None,
+    crashes_per_month: float = 1.0,
 ) -> SweepResult:
     """Simulate every point of a sweep.
 
@@ -113,6 +123,10 @@ def sweep(
         progress: A function that is called regularly with a `SweepProgress`.
         strategy: The strategy for all points, as for `run`. The results file records a hash of its
             source, and the sweep can only be resumed with the same source.
+        stalls: Leader stalls, as for `compare`. Each point then also gets the columns failover_ms,
+            failover_tail_ms, failover_p99_ms and needless_per_month, which this machine computes
+            after the trials. A resumed sweep keeps its stalls.
+        crashes_per_month: The number of leader crashes per month, for `stalls`.
 
     Returns:
         The results. Close them when you are done, or use them in a `with` statement.
@@ -133,12 +147,24 @@ def sweep(
     if strategy is not None:
         spec = spec.with_strategy(strategy)
     spec.validate()
+    spec = with_stored_code(spec, path)
     check_code(spec, path)
+    for point in spec.strategy_points():
+        warn_if_unrepeatable(spec.scenario(point))
     points = shard_of(spec.size, shard)
     with open_locked(spec, path) as (store, spec, in_child):
+        if stalls is not None:
+            from .stall_figures import declare
+
+            declare(store, spec, stalls, crashes_per_month)
         workers = make(executor, spec, jobs, samples, scheduler, in_child)
         with closing(workers):
-            _Sweep(spec, store, workers, points, fail_fast, progress).run()
+            session = _Sweep(spec, store, workers, points, fail_fast, progress)
+            session.run()
+        if store.stalls() is not None:
+            from .stall_figures import complete
+
+            complete(store, spec, jobs, session.report_stalls)
     # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
 
@@ -282,6 +308,12 @@ class _Sweep:
             left = self.plan.trials_left()
             running = min(left, max(0.0, self.workers.trials_running())) if self.pending else 0.0
             self.report(SweepProgress(*points, self.trials, left, running))
+
+    def report_stalls(self, done: int, total: int) -> None:
+        """Report how many points have been simulated with stalls, after all trials."""
+        if self.report is not None and total:
+            points = len(self.points), len(self.done), len(self.failed)
+            self.report(SweepProgress(*points, self.trials, stalled=(done, total)))
 
     def _submit_tasks(self) -> None:
         """Submit two tasks for each worker: one runs, and one waits."""

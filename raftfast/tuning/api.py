@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,11 +14,11 @@ from .._util.error_messages import Origin
 from .._util.files import whole_file
 from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
+from ..runs.long_run.stalls import Lengths, Stalls
 from ..scenarios.scenario import Scenario
 from . import places
 from .inputs import of_steady, read
 from .recommendation import Objective, Recommendation, recommend
-from .stall_rates import Stalls
 
 _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
 
@@ -34,7 +34,7 @@ def tune(
     preset: str | None = None,
     overrides: Sequence[str] = (),
     stalls_per_day: float | None = None,
-    stall_ms: float | tuple[float, float] | None = None,
+    stall_ms: Lengths | None = None,
     place: str | None = None,
     prometheus: str | None = None,
     since_days: float = SINCE_DAYS,
@@ -60,7 +60,8 @@ def tune(
         overrides: "KEY=VALUE" strings, as accepted by the -p option. For example,
             "election-timeout=2500" specifies the current timeout.
         stalls_per_day: The number of leader stalls per day, replacing the stalls in the files.
-        stall_ms: The length of each of these stalls, or their minimum and maximum length.
+        stall_ms: The length of each of these stalls, their minimum and maximum length, or a
+            distribution such as {"lognormal": [150, 0.8]}.
         place: Where etcd is configured, such as "k3s". This corresponds to the --for option.
         prometheus: The address of a Prometheus server that scrapes the members.
         since_days: The number of days of history to read from Prometheus.
@@ -112,7 +113,7 @@ def tune(
     return recommend(cluster, objective, progress)
 
 
-def _stalls(per_day: float | None, length_ms: float | tuple[float, float] | None) -> Stalls | None:
+def _stalls(per_day: float | None, length_ms: Lengths | None) -> Stalls | None:
     if per_day is None and length_ms is None:
         return None
     if per_day == 0:
@@ -121,6 +122,8 @@ def _stalls(per_day: float | None, length_ms: float | tuple[float, float] | None
         raise InputError("stalls_per_day and stall_ms must be given together")
     if not 0 < per_day < math.inf:
         raise Origin("stalls_per_day").wrong(per_day, "must be finite, and 0 or more")
+    if isinstance(length_ms, Mapping):
+        return per_day, length_ms
     low_ms, high_ms = (length_ms, length_ms) if isinstance(length_ms, int | float) else length_ms
     if not 0 <= low_ms <= high_ms < math.inf:
         raise Origin("stall_ms").wrong(length_ms, "must be a time, or two ascending times")

@@ -57,6 +57,9 @@ Shortfall = Literal["few days", "upper bound"]
 VOUCHING_DAYS = 14.0
 """The number of days that logs must cover to verify a limit of one needless election per month. A
 limit of two elections per month needs half as many days."""
+SLACK = 1.02
+"""The current timeout meets a limit up to this factor. Otherwise one election in 30 days would
+break a limit of one a month, because a month is slightly longer."""
 NEAR_LEAST = 1.1
 """A timeout counts as long enough if it causes at most this many times the minimum possible number
 of elections."""
@@ -165,7 +168,7 @@ def decide(
     if not evidence.tells_rate(accepted):
         return Decision(current, "incident" if evidence.days else "no rate")
     elections, reliable = evidence.by_stalls + evidence.others, evidence.reliable_per_month
-    if evidence.shows_trouble and not is_at_most(current, accepted):
+    if evidence.shows_trouble and not is_at_most(current, SLACK * accepted):
         expected = needless(current)
         is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)
         if is_settling and not _is_clearly_more(elections, accepted * evidence.months):
@@ -174,7 +177,8 @@ def decide(
         least = NEAR_LEAST * needless(values[-1])
         worth = _WORTH * max(expected, evidence.per_month(evidence.by_stalls))
         target = min(max(accepted, reliable, least), worth)
-        longer = shortest(target) if max(reliable, least) <= worth else None
+        # The longest timeout meets the target, even if a more precise estimate says otherwise.
+        longer = (shortest(target) or values[-1]) if max(reliable, least) <= worth else None
         if longer is None or longer <= current:
             return Decision(current, "few days" if least <= worth < reliable else "stalls")
         shortfall: Shortfall = "few days" if reliable > least else "upper bound"

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from .._util.error_messages import Origin
-from .._util.units import DAY_MS, MONTH_DAYS
+from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData, Histogram, needless
 from ..clusters.cluster_files import Files, read_files
 from ..clusters.scenario_file import to_scenario
@@ -24,6 +24,16 @@ from ..errors import InputError
 from ..readers import fio, pings
 from ..readers.text_files import beginning, load, locate
 from ..runs.distribution_table import share_above
+from ..runs.long_run.stalls import (
+    MONTH_MS,
+    StallRate,
+    Stalls,
+    is_stall,
+    of_scenario,
+    own_stalls,
+    stall_event,
+    steady,
+)
 from ..scenarios import settings
 from ..scenarios.distributions import Distribution
 from ..scenarios.layers import from_overrides, split_override
@@ -31,9 +41,8 @@ from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, HEARTBEATS
 from .decision import Evidence, Reason
-from .expectation import TRIAL_MS, steady
 from .findings import Finding, findings
-from .stall_rates import SHORTEST, StallRate, Stalls, is_stall, of_cluster, of_scenario
+from .stall_rates import SHORTEST, of_cluster
 
 _ETCD = "etcd-3.5"
 _EVENTS = "scenario.event"
@@ -260,17 +269,12 @@ def of_steady(
     scenario, is_kubernetes = _placed(scenario, place, has_leases=False)
     cluster = TunedCluster(scenario, (), Evidence(days=0.0), source, known, place, is_kubernetes)
     if stalls is not None and stalls[0]:
-        per_day, (low_ms, high_ms) = stalls
-        length = {"uniform": [low_ms, high_ms]}
-        event = {"do": "pause", "who": "leader", "every_ms": DAY_MS / per_day, "for_ms": length}
-        scenario = scenario.replace(**{_EVENTS: [event]})
+        scenario = scenario.replace(**{_EVENTS: [stall_event(stalls)]})
     elif stalls is not None or not (needs_stalls or any(map(is_stall, scenario.scenario.event))):
         return cluster
     rates = of_scenario(scenario)
     # Keep only the stalls, so that a user who checks the recommendation simulates the same events.
-    written = zip(scenario.value(_EVENTS), scenario.scenario.event, strict=True)
-    events = [table for table, event in written if is_stall(event)]
-    scenario = for_long(scenario, events, sum(rate.per_day(0.0) for rate in rates))
+    scenario = for_long(scenario, own_stalls(scenario), sum(rate.per_day(0.0) for rate in rates))
     return replace(cluster, scenario=scenario, stalls=rates, evidence=Evidence())
 
 
@@ -310,7 +314,7 @@ def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple
 def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -> Scenario:
     """Return a month-long scenario with only the given events, and a trial count to suit them."""
     trials = round(_CHECKED_STALLS / per_day / MONTH_DAYS)
-    long = steady(scenario, events, TRIAL_MS)
+    long = steady(scenario, events, MONTH_MS)
     return long.replace(trials=max(_TRIALS_MIN, min(_TRIALS_MAX, trials)))
 
 

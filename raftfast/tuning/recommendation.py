@@ -15,12 +15,13 @@ from .._util.toml import inline
 from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
+from ..runs.long_run.expectation import Expectation
+from ..runs.long_run.trials import ROUGH, LongTrials
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, Bound, Choices, Profiles
-from .decision import Decision, Reason, decide
-from .expectation import Expectation, Stalling, expect
+from .decision import SLACK, Decision, Reason, decide
 from .findings import Finding
 from .inputs import TunedCluster
 from .stall_rates import counted_per_day
@@ -36,6 +37,8 @@ _STEP = 0.15
 """The timeout is adjusted by this share at each step until clients keep their leases."""
 _STEPS = 8
 """The number of steps from the shortest to the longest timeout for the "availability" goal."""
+_CLEAR = 0.15
+"""If the rough rate differs from a limit by more than this share, no precise rate is needed."""
 _SURVIVED_MAX_MS = 100_000
 _KUBERNETES_LOST_PER_MONTH = 1 / 12
 _KUBERNETES_MARGIN = 1.2
@@ -213,7 +216,8 @@ class Recommendation(Displayed):
     @property
     def reached(self) -> bool:
         """Whether `best` meets the limit on needless elections."""
-        is_rare = self.best.expectation.needless_per_month <= self.objective.needless_per_month
+        limit = self.objective.needless_per_month * (1 if self.is_new else SLACK)
+        is_rare = self.best.expectation.needless_per_month <= limit
         return is_rare and self.has_rates and self.reason != "unexplained"
 
     @property
@@ -235,11 +239,11 @@ class Recommendation(Displayed):
         Returns:
             One dict per option, with its settings, its expected results and a "recommended" flag.
         """
-        rows = []
+        rows, fields = [], [*vars(self.best.expectation)]
         for option in self.options:
             row = {**option.settings, **self.expected(option), "recommended": option == self.best}
             # Put newer columns last, because programs may read the CSV columns by position.
-            for name in ("leaseless_ms_per_month", "leaderless"):
+            for name in fields[fields.index("leaseless_ms_per_month") :]:
                 row[name] = row.pop(name)
             rows.append(row)
         return rows
@@ -255,7 +259,7 @@ class Recommendation(Displayed):
             `has_rates` is false.
         """
         values = vars(option.expectation).items()
-        return {k: x if self.has_rates or not k.endswith("_per_month") else None for k, x in values}
+        return {k: x if self.has_rates or "_per_month" not in k else None for k, x in values}
 
     @property
     def text(self) -> dict[str, str]:
@@ -286,10 +290,9 @@ class _Search:
         # take longer than the simulation.
         self._scenario = cluster.scenario.replace(**{"scenario.event": []})
         kind = Profiles if cluster.place == "openshift" else Choices
-        self._round_trip_ms = cluster.round_trip_ms
-        self.choices = kind(self._scenario, self._round_trip_ms)
+        self.choices = kind(self._scenario, cluster.round_trip_ms)
         self._simulated = count(1)
-        self._stallings: dict[int | None, Stalling] = {}
+        self._trials: dict[int | None, LongTrials] = {}
         self._options: dict[int | None, Option] = {}
 
     def _key(self, value: int | None) -> int | None:
@@ -305,21 +308,31 @@ class _Search:
             done = next(self._simulated)
             self._progress(done, max(done, len(self.choices.values).bit_length() + 6))
 
-    def stalling(self, value: int | None) -> Stalling:
-        """Return the simulation of the cluster's stalls for a candidate value."""
-        if (key := self._key(value)) not in self._stallings:
+    def trials(self, value: int | None) -> LongTrials:
+        """Return the simulation of the cluster's stalls and crashes for a candidate value."""
+        if (key := self._key(value)) not in self._trials:
             self._report()
-            scenario, stalls = self._scenario_of(key), self.cluster.stalls
-            self._stallings[key] = Stalling(scenario, stalls, round_trip_ms=self._round_trip_ms)
-        return self._stallings[key]
+            crashes = self.objective.crashes_per_month
+            self._trials[key] = LongTrials(self._scenario_of(key), self.cluster.stalls, crashes)
+        return self._trials[key]
+
+    def rough_per_month(self, value: int) -> float:
+        """Return a rough rate of needless elections for a candidate value."""
+        return self.trials(value).needless_per_month(ROUGH)
+
+    def is_at_most(self, value: int, limit: float) -> bool:
+        """Return whether needless elections meet a monthly limit, and with it every higher one."""
+        if abs((rough := self.rough_per_month(value)) - limit) > _CLEAR * limit:
+            return rough < limit
+        return self.trials(value).needless_per_month() <= limit
 
     def option(self, value: int | None) -> Option:
         """Return the settings and the expected results for a candidate value."""
         if (key := self._key(value)) not in self._options:
             self._report()
             scenario = self._scenario_of(key)
-            expectation = expect(scenario, self.stalling(key), self.objective.crashes_per_month)
-            timeout_ms = scenario.timeouts.election_ms[0]
+            expectation = self.trials(key).expectation()
+            timeout_ms = scenario.timeouts.scaled_ms[0]
             self._options[key] = Option(self.choices.settings_of(scenario), timeout_ms, expectation)
         return self._options[key]
 
@@ -344,8 +357,8 @@ class _Search:
             evidence = replace(evidence, against_shorter="keep")
         decision = decide(
             values,
-            lambda value: self.stalling(value).rough_per_month,
-            lambda value, most: self.stalling(value).is_at_most(most),
+            self.rough_per_month,
+            self.is_at_most,
             self.start,
             accepted,
             evidence,
@@ -432,5 +445,5 @@ def recommend(
         wanted=search.option(unlimited.value) if wanted else None,
         lowest=choices.lowest,
         highest=choices.highest,
-        is_possible=search.stalling(choices.values[-1]).is_at_most(objective.needless_per_month),
+        is_possible=search.is_at_most(choices.values[-1], objective.needless_per_month),
     )

@@ -3,23 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
-from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 
 from .._util.array_types import Floats
-from .._util.units import DAY_MS
-from .._util.wording import joined
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
-from ..runs.distribution_table import share_above
-from ..scenarios.distributions import Distribution
-from ..scenarios.scenario import Scenario
-from ..scenarios.schema import Event
+from ..runs.long_run.stalls import StallRate
 
-_STALLS = ("pause", "disk-stall", "isolate")
 SHORTEST = 3
 """The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no elections,
 whatever the timeout, and say nothing about long stalls."""
@@ -29,54 +20,6 @@ _NEAR = 3
 """A stall is used to estimate the tail only if its length is within this factor of the longest
 stall. A much shorter stall may have a different cause."""
 _LOGGED_LEASES = 3
-_SOME_MS = 1e-6
-"""A tiny length in ms that every stall exceeds."""
-_GROUPS = 50
-_GRID = 500
-
-
-Stalls = tuple[float, tuple[float, float]]
-"""The number of stalls per day, and their minimum and maximum length in ms. All lengths in between
-are equally likely."""
-
-
-@dataclass(frozen=True)
-class StallRate:
-    """The rate of one kind of stall.
-
-    Attributes:
-        do: The scenario event that simulates this kind of stall, such as "pause".
-        per_day: A function that returns how many stalls per day last longer than a given time in
-            ms.
-    """
-
-    do: str
-    per_day: Callable[[float], float]
-
-    def total_below(self, ms: float) -> float:
-        """Return the total duration of the stalls that are shorter than `ms`, in ms per day."""
-        grid = np.linspace(0.0, ms, _GRID)
-        rates = np.array([self.per_day(x) for x in grid]) - self.per_day(ms)
-        return float((rates[1:] + rates[:-1]).sum() / 2 * (grid[1] - grid[0]))
-
-    def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
-        """Return a scenario event for the stalls longer than `low_ms`, capped at `high_ms`."""
-        every_ms = round(DAY_MS / self.per_day(low_ms), 3)
-        lengths = self.lengths(low_ms, high_ms, groups)
-        return {"do": self.do, "who": "leader", "every_ms": every_ms, "for_ms": lengths}
-
-    def lengths(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
-        """Return the length distribution of the stalls longer than `low_ms`, in scenario format.
-
-        Stalls that are longer than `high_ms` are shortened to `high_ms`.
-        """
-        grid = np.geomspace(max(low_ms, 1.0), high_ms, groups + 1)[1:].tolist()
-        ends = [low_ms, *(float(f"{ms:.4g}") for ms in grid)]
-        rates = [self.per_day(low_ms), *(self.per_day(ms) for ms in ends[1:])]
-        shares = -np.diff([*rates, 0.0]) / rates[0]
-        parts = zip(shares.tolist(), ends, [*ends[1:], high_ms], strict=True)
-        mixture = [[round(share, 12), {"uniform": [a, b]}] for share, a, b in parts if share > 0]
-        return {"mixture": mixture}
 
 
 def of_cluster(data: ClusterData) -> StallRate:
@@ -168,30 +111,3 @@ def _observed(data: ClusterData) -> tuple[Floats, float]:
         problem = "no log of a leader; give the logs and /metrics pages of all members"
         raise InputError(data.lack or problem)
     return np.array(data.paused_ms), data.leader_days
-
-
-def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
-    """Return the `StallRate` for a known number of stalls per day and a length distribution."""
-    return StallRate(do, lambda ms: per_day * share_above(length, max(ms, _SOME_MS)))
-
-
-def is_stall(event: Event) -> bool:
-    """Return whether a scenario event is a repeated stall of the leader."""
-    is_repeated = event.every_ms is not None and event.for_ms is not None
-    return is_repeated and event.do in _STALLS and event.who == "leader"
-
-
-def of_scenario(scenario: Scenario) -> list[StallRate]:
-    """Return the rate of each repeated leader stall in a scenario.
-
-    Raises InputError if the scenario has no such stall.
-    """
-    rates = [
-        of_distribution(event.do, DAY_MS / event.every_ms, event.for_ms)
-        for event in scenario.scenario.event
-        if is_stall(event) and event.every_ms and event.for_ms
-    ]
-    if not rates:
-        problem = 'has no stalls of the leader; add an event with every_ms, for_ms, who = "leader" '
-        raise InputError(f"{problem}and do = {joined(_STALLS, 'or')}", key="scenario.event")
-    return rates

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import ctypes
+import re
 
 import pytest
 
 import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
+from raftfast.comparisons.prices import _winners
 from raftfast.scenarios import strategy_catalog
-from raftfast.tuning import expectation
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as run_command
@@ -51,13 +52,11 @@ def test_scenarios_have_stalls_of_their_own():
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
-def test_a_function_draws_the_timeouts_of_its_run_here_too(monkeypatch):
+def test_a_function_draws_the_timeouts_of_its_run_here_too(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
     def patient(server, campaigning, lost, now, low, high, u):
         return 10 * low + int(u * 10 * (high - low))
 
-    # Python is called at every heartbeat, and no election ends the simulation early.
-    monkeypatch.setattr(expectation, "_STALLS_MAX", 200)
     run = raftfast.run(FAST, trials=50, strategy=patient)
     found = prices(
         run, raftfast.run(FAST, trials=50), stalls=(2, (900, 901)), names=["own", "fast"]
@@ -116,3 +115,33 @@ def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
         refused = run_command("compare", "etcd-3.5", "etcd-3.4", *options)
         assert refused.returncode == 2
         assert "must be given together" in refused.stderr
+
+
+def test_small_differences_do_not_add_up_to_a_defeat():
+    costs = {"steps": (140, 21), "slots": (145, 19.5), "uniform": (168, 18)}
+    expected = {name: raftfast.Expectation(ms, ms, rate, 0) for name, (ms, rate) in costs.items()}
+    assert _winners(expected) == {"slots": "steps"}
+    del expected["slots"]
+    assert _winners(expected) == {}
+
+
+@pytest.mark.parametrize(
+    ("words", "warning"),
+    [
+        (["paper", "--strategy", "0.5*uniform_ms"], "differ in their typical timeout"),
+        (["paper", "--strategy", "uniform_ms / 3"], "heartbeats come only every 75 ms"),
+        (["etcd-3.5", "--strategy", "300 + 300*u"], "voters refuse them for 1 s"),
+        (["etcd-3.5", "--strategy", "uniform_ms + lost"], None),
+    ],
+)
+def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
+    text = " ".join(run_command("compare", *words, "-n", "200").stdout.split())
+    assert ("use raftfast rank" in text) == (warning is not None)
+    assert warning in text if warning else "followers can time out" not in text
+
+
+def test_the_most_available_strategy_comes_first():
+    words = ["--scenario", "deaf", "--strategy", "all", "--metrics", "rate.availability", "-n", "3"]
+    lines = run_command("compare", "paper", *words).stdout.splitlines()
+    shares = [float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+ +[*~]?([\d.]+)", line))]
+    assert len(shares) > 10 and shares == sorted(shares, reverse=True)

@@ -65,6 +65,8 @@ def test_a_new_choice_switches_lanes_off():
         value = getattr(getattr(config, table), name) + (1 << 20)
         changed = msgspec.structs.replace(getattr(config, table), **{name: value})
         assert lane_config.obstacle(msgspec.structs.replace(config, **{table: changed})) == field
+    kept = Scenario.from_dict({"timeouts.restart_on": ["campaign"]})
+    assert lane_config.obstacle(engine_config(kept)) == "timers.redraw_on"
 
 
 def test_a_trace_has_every_event():
@@ -91,7 +93,7 @@ def test_a_class_sees_every_heartbeat():
     with pytest.MonkeyPatch.context() as patch:
         bound = "raftfast.core.protocol.custom_timeouts.CustomTimeouts.shortest_as_follower"
         patch.setattr(bound, lambda self, server, low, *others: low)
-        run(keys, 1, strategy=Counting, engine="python")
+        run(keys, 1, strategy=Counting(), engine="python")
     assert len({round(now_ms / 50) for now_ms in calls}) >= 19
 
 

@@ -212,6 +212,7 @@ def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     assert lost and all(300 < number < 430 for number in lost)
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tmp_path):
     options = ["--needless", "2/day", "--lost-leases", "2/month"]
     text = tuned(tmp_path, "etcd-3.5", "pd", 'do = "pause", for_ms = 1200', *options)
@@ -222,6 +223,7 @@ def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tm
 STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-interval=250"]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_tune_keeps_lost_leases_rare():
     command = ["tune", "--preset", "etcd-3.5", "-p", "election-timeout=7500", *STALLS]
     shown = " ".join(run_command(*command, "--clients", "kubernetes").stdout.split())

@@ -8,7 +8,7 @@
   Patterns such as *.log stand for the sample data. All other blocks are not run.
 - A picture docs/images/NAME.svg is what the document's command with `--plot NAME.svg` draws. Only
   its texts are compared, as other versions of matplotlib place things differently. bench/speed.py
-  draws speed.svg.
+  draws speed.svg, and validation/leaderboard.py the leaderboards.
 - The tables of docs/reference/scenarios.md and raftfast/scenarios/presets/default.toml have what
   raftfast/scenarios/schema.py and builtin.py say.
 - docs/guides/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
@@ -65,7 +65,7 @@ INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
 VARIES = re.compile(
     r"(?:(?<=\bin )|(?<=^about ))[\d.,]+ (?:us|ms|s|min)\b|[\d.,]+(?=/s\b)|(?<=raftfast )\d[\w.]+"
 )
-PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs|\.\.)/images/((?!speed)[\w-]+\.svg))\)")
+PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs|\.\.)/images/((?!speed|leaderboard)[\w-]+\.svg))\)")
 SVG_TEXT = re.compile(r"<!-- (.*) -->")
 PNG = re.compile(r'"image/png": ".*"')
 LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")

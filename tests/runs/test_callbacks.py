@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 import sys
+import warnings
 from pathlib import Path
 
 import numpy as np
@@ -329,17 +330,21 @@ def test_a_loaded_file_reaches_workers_that_cannot_read_it(tmp_path) -> None:
     assert raftfast.run(copy, 5).digest == raftfast.run(CLOSE, 5, strategy="150+30*server").digest
 
 
-def test_a_class_with_random_numbers_of_its_own_is_refused():
+def test_a_class_with_random_numbers_of_its_own_gets_a_warning():
     class Seeded:
         def timeout_ms(self, draw):
             return random.Random(draw.u).uniform(draw.low_ms, draw.high_ms)
 
     class Unseeded:
         def timeout_ms(self, draw):
-            return random.uniform(draw.low_ms, draw.high_ms)
+            return draw.uniform_ms + random.random() * draw.campaigning
 
-    assert raftfast.run(CLOSE, trials=5, strategy=Seeded).trials == 5
-    with pytest.raises(
-        InputError, match=r"could not be repeated; take random numbers from draw\.u"
+    with warnings.catch_warnings(action="error"):
+        assert raftfast.run(CLOSE, trials=5, strategy=Seeded).trials == 5
+    for simulate in (
+        lambda: raftfast.run(CLOSE, trials=5, strategy=Unseeded),
+        lambda: raftfast.sweep({"trials": 5, "sweep": {"seed": [1]}}, strategy=Unseeded, jobs=1),
+        lambda: raftfast.rank("paper", [Unseeded], fixed_parameters=True, trials=1, jobs=1),
     ):
-        raftfast.run(CLOSE, trials=5, strategy=Unseeded)
+        with pytest.warns(raftfast.Notice, match="cannot be repeated; take random numbers from"):
+            simulate()

@@ -18,6 +18,7 @@ import pytest
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast.scenarios import schema
+from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
 Tables = Mapping[str, Any]
 """A scenario by dotted keys. A key inside a list of tables refers to the last table of the list."""
@@ -36,6 +37,9 @@ LOSES_QUORUM = {**LASTING, **LOSSY, "trials": 300}  # Few trials have a leader w
 TICKS = {"timeouts.tick_ms": 10}
 DISTINCT = {"cluster.log": "distinct"}
 ASKED = {"protocol.pre_vote": "on"}
+EVERY_EVENT = {**LASTING, **LOSSY, **ASKED, "protocol.priority": "decay"}
+LISTED = [event for event in TIMER_EVENTS if event not in ALWAYS_REDRAW]
+HEARD = ["vote-granted"]
 THREE = {"cluster.nodes": 3}
 OWN = {"id": 0, "election_ms": [100, 200]}
 OWN_AGAIN = {"id": 0, "candidate_ms": [100, 200]}
@@ -92,6 +96,15 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "cluster.quorum": [({"cluster.nodes": 6}, ["gist", 2])],
     "timeouts.election_ms": [({}, [200, [100, 300], [150, 250]])],
     "timeouts.candidate_ms": [(CONTESTED, [50, [20, 80], [60, 120]])],
+    "timeouts.scale": [({}, [0.5, 2]), ({"timeouts.formula": "150 + 150 * u"}, [0.5, 2])],
+    "timeouts.restart_on": [
+        ({**EVERY_EVENT, "timeouts.redraw_on": HEARD * (event not in HEARD)}, [[event]])
+        for event in LISTED
+    ],
+    "timeouts.redraw_on": [
+        ({**EVERY_EVENT, "timeouts.restart_on": [*{*LISTED[-3:]} - {event}]}, [[event]])
+        for event in LISTED
+    ],
     "timeouts.heartbeat_ms": [(CRASH, [20]), (LASTING, [20])],
     "timeouts.timer": [
         (
@@ -475,7 +488,9 @@ def test_the_table_contains_every_choice(key: str) -> None:
         tried += [value_of(base, key), *values]
     if key == "scenario.event.do":
         tried = [value["do"] if isinstance(value, dict) else value for value in tried]
-    if key == "protocol.quirks":
+    if key in ("timeouts.restart_on", "timeouts.redraw_on"):
+        wanted -= {*ALWAYS_REDRAW}
+    if key in ("protocol.quirks", "timeouts.restart_on", "timeouts.redraw_on"):
         tried = [quirk for quirks in tried for quirk in quirks or ()]
     if key == "scenario.event.groups":
         tried = [server for groups in tried for group in groups or () for server in group]

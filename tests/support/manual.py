@@ -12,8 +12,8 @@ from raftfast import cli
 
 GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
 MAIN = (
-    "run", "compare", "sweep", "check", "tune", "Scenario", "Result", "Compared", "Spec",
-    "SweepResult", "Verdict", "Recommendation", "Draw", "Raft",
+    "run", "compare", "rank", "sweep", "check", "tune", "Scenario", "Result", "Compared",
+    "Leaderboard", "Spec", "SweepResult", "Verdict", "Recommendation", "Draw", "Raft",
 )  # fmt: skip
 
 

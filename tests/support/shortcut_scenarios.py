@@ -7,6 +7,7 @@ import random
 
 from raftfast import Scenario
 from raftfast.scenarios import preset
+from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
 STRATEGIES = [
     "fixed", "exponential-backoff", "linear-backoff", "quick-retry", "adaptive", "slots", "by-log",
@@ -76,6 +77,16 @@ def _unsupported(rng: random.Random, nodes: int) -> dict:
         "timeouts.backoff": "kafka-2024",
     }
     key = choice([*keys])
+    if rng.random() < 0.1:
+        events = rng.sample(
+            [x for x in TIMER_EVENTS if x not in ALWAYS_REDRAW], rng.randrange(4, 9)
+        )
+        restarts = rng.randrange(len(events))
+        return {
+            "timeouts.restart_on": (0.8, events[:restarts]),
+            "timeouts.redraw_on": (0.8, events[restarts:]),
+            "timeouts.scale": (0.3, choice([0.7, 1.05, 3])),
+        }
     if rng.random() > 0.25:
         return {}
     return {key: (1, keys[key]), "timeouts.polled_by": (0.5 * (key == "timeouts.poll_ms"), "loop")}

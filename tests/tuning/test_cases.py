@@ -182,9 +182,10 @@ def test_a_timeout_that_meets_the_limit_stays_although_it_has_cost_an_election(t
     history = stalling([350, 420, 300, 510, 380, 450, 330, 2400], started())
     advice = tune(*history.write_logs(tmp_path, 30))
     assert advice["observed"]["elections"]["stall"] == 1
-    assert advice["current"]["needless_per_month"] <= 1
+    # The one long stall in 30 days outlasts every timeout.
+    assert advice["current"]["needless_per_month"] == pytest.approx(30.4375 / 30, rel=0.01)
     assert advice["recommended"]["settings"] == advice["current"]["settings"]
-    assert advice["finding"].startswith("Keep 1000 ms")
+    assert advice["finding"].startswith("Keep 1000 ms: it meets your limit")
 
 
 def test_the_advice_does_not_stop_one_step_short_of_the_limit(tmp_path):

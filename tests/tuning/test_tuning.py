@@ -12,15 +12,12 @@ from scipy.stats import poisson
 
 import raftfast
 from raftfast import InputError, Scenario
+from raftfast._util.units import DAY_MS
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
+from raftfast.runs.long_run.stalls import of_distribution
 from raftfast.scenarios.distributions import Distribution
 from raftfast.tuning.choices import Choices
-from raftfast.tuning.stall_rates import (
-    DAY_MS,
-    counted_per_day,
-    of_cluster,
-    of_distribution,
-)
+from raftfast.tuning.stall_rates import counted_per_day, of_cluster
 from validation import needless
 
 from ..support.command import raftfast as command
@@ -183,6 +180,7 @@ def test_the_command_reads_logs_and_metrics(tmp_path: Path):
     assert observed["elections"] == {"first": 1, "stall": 1, "transfer": 2, "restart": 1}
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_inputs_combine(tmp_path: Path):
     """Settings, stalls and pings given beside files replace those in the files."""
     ping = tmp_path / "ping.txt"

@@ -84,6 +84,11 @@ class Availability:
         self.unavailable_ns += outage_ns
         self.longest_outage_ns = max(self.longest_outage_ns, outage_ns)
 
+    def unavailable_until(self, now: int) -> int:
+        """Return the total time before `now` in which the cluster could not commit, in ns."""
+        end = self.available_since_ns if self.available else now
+        return self.unavailable_ns + end - self.unavailable_since_ns
+
     def finish(self, at: int) -> None:
         """End the trial at `at` (ns)."""
         if not self.available:

@@ -51,6 +51,7 @@ class Counters:
         self.led_terms = 0
         self.detect_ns = -1
         self.leaders_elected = 0
+        self.elected_at = 0  # when the latest leader was elected
         self.leaders = 0
         self.leaderless_since_ns = 0
         self.unavailable_ns = 0
@@ -105,6 +106,7 @@ class Counters:
         """
         self.led_terms += first_of_term
         self.leaders_elected += 1
+        self.elected_at = at
         if self.leaders == 0:
             self.record_outage(at - self.leaderless_since_ns)
         self.leaders += 1

@@ -83,6 +83,7 @@ class Timeouts:
         self.scale = floats(nodes)
         self.extra = integers(nodes)
         self.lost = integers(nodes)  # consecutive candidacies, including the current one
+        self.was_refused = integers(nodes)  # see `record_refusal`
         self.set_ranges(ranges)
 
     def set_ranges(self, ranges: list[int]) -> None:
@@ -148,6 +149,9 @@ class Timeouts:
         is_plain = not (self.tracks_contact or special_boot)
         self.fast_start = 1 if self.fast_restart and is_plain and not self.special_draw else 0
         self.starts_by_clock = 1 if is_plain and not self.jitter_window else 0
+        gives_up = self.strategy.raft.steps_down_on_rejection or self.strategy.raft.wait_for
+        self.tracks_refusals = 1 if gives_up and self.strategy.uses_lost else 0
+        self.tracks_contact |= self.tracks_refusals
 
     # Starting a trial and starting a server.
 
@@ -193,6 +197,7 @@ class Timeouts:
         """
         self.started_at[server] = now
         self.lost[server] = 0
+        self.was_refused[server] = 0
         if self.starts_by_clock:
             if self.bounds_formula:
                 self.draw_pending[server] = 0
@@ -277,6 +282,7 @@ class Timeouts:
     def start_leader(self, server: int, at: int) -> None:
         """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
         self.start_stopped(server)
+        self.was_refused[server] = 0
         self.timeout_kind[server] = DRAW_ELECTION
         self.start_number[server] = server
         due = self.clock.next_heartbeat(server, self.heartbeat_ns, 1, at - self.heartbeat_ns)
@@ -351,6 +357,8 @@ class Timeouts:
         """Record contact with a leader, for free-running timers and adaptive timeouts."""
         if unlikely(self.strategy.has_history):
             self.strategy.on_timer_events(server, timer_events, now)
+        if self.tracks_refusals:
+            self.record_refusal(server, timer_events)
         if self.dynatune.enabled:
             self.dynatune.on_timer_events(server, timer_events)
         elif self.free_running:
@@ -360,6 +368,18 @@ class Timeouts:
                 self.slow_until[server] = 0
         elif timer_events & ON_CONTACT and self.detector.kind > 0:
             self.detector.on_heartbeat(server, now)
+
+    def record_refusal(self, server: int, timer_events: int) -> None:
+        """Keep `lost` from when a refused candidate steps down until it follows or leads."""
+        if timer_events & ON_ELECTION_LOST and timer_events & ON_LEADER_STEP_DOWN:
+            self.was_refused[server] = 1
+        elif self.was_refused[server] and timer_events & (ON_CONTACT | ON_HEARTBEAT_SENT):
+            self.was_refused[server] = 0
+            self.lost[server] = 0
+            # A follower that keeps its timeout must not keep the backoff, so the strategy is asked
+            # again, with the same random number.
+            if timer_events & ON_CONTACT and self.restart_on & ON_CONTACT:
+                self.draw_pending[server] = 1
 
     def next_heartbeat(self, server: int, expired: int, now: int) -> int:
         """Return the time at which a leader's next heartbeats are due, given that it sends some at
@@ -435,7 +455,7 @@ class Timeouts:
             self.drawn_at[server] = now
             self.started_at[server] = now
             if self.timeout_kind[server] != DRAW_CANDIDACY:
-                self.lost[server] = 0
+                self.lost[server] *= self.was_refused[server]
             elif timer_events & ON_TIMER_EXPIRED:
                 self.lost[server] += 1
         elif unlikely(timer_events & ON_PRE_CAMPAIGN):
@@ -563,7 +583,7 @@ class Timeouts:
     def draw_by_strategy(self, server: int, low: int, span: int, key: int, ordinal: int) -> int:
         """Return the custom strategy's timeout for the draw given by `key` and `ordinal`."""
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
-        lost = max(0, self.lost[server] - 1)
+        lost = max(0, self.lost[server] - campaigning)
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
         uniform = low + self.rng.below(key, ordinal, span)
         if unlikely(self.strategy.has_history):
@@ -575,7 +595,7 @@ class Timeouts:
     def frame_of(self, server: int) -> int:
         """Prepare and return the formula frame for the server's next timeout and its range."""
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
-        lost = max(0, self.lost[server] - 1)
+        lost = max(0, self.lost[server] - campaigning)
         if unlikely(self.strategy.frame_lost[2 * server + campaigning] != lost):
             low = self.candidate_low[server] if campaigning else self.election_low[server]
             span = self.candidate_span[server] if campaigning else self.election_span[server]

@@ -29,6 +29,7 @@ class LaneRoundServers:
         self.restart_on = config.restart_on
         self.free_running = config.free_running
         self.has_history = config.has_history
+        self.uses_lost = config.formula.inputs >> INPUT_LOST & 1
         self.term_steps = integers(config.term_steps)
         self.has_steps = int(max(config.term_steps) > 1)
         self.is_unsure: Mask = every(0) != 0
@@ -204,6 +205,9 @@ class LaneRoundServers:
         happens = events != 0
         has_expired = (events & ON_TIMER_EXPIRED) != 0
         self.is_unsure |= self.due[slot] < at
+        # A refused candidate keeps its count (`Timeouts.record_refusal`), which is rare here.
+        if self.uses_lost:
+            self.is_unsure |= (events & ON_LEADER_STEP_DOWN) != 0
         if self.has_history:
             self.record_campaign(slot, happens, has_expired, at)
         if self.free_running:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from ..._util import prints
 from ..._util.printable import without_commands
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ _ALSO = {"text": "table"}
 def write(report: Report, form: str) -> None:
     """Write a result to stdout in one of the formats listed in FORMATS."""
     text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
+    prints.restore()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
     is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
     click.echo(without_commands(text) if is_shown else text, nl=False)

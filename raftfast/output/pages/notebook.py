@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 import numpy as np
 
+from ...comparisons.leaderboard.result import Leaderboard
 from ...comparisons.ranking import rank
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
@@ -16,6 +17,7 @@ from ...runs.result import Result
 from ...sweeps.results import SweepResult
 from ..formats import table
 from ..reports.comparison import ComparisonReport
+from ..reports.leaderboard import LeaderboardReport
 from ..reports.measured import FilesReport
 from ..reports.ranking import RankingReport
 from ..reports.run import RunReport
@@ -35,6 +37,8 @@ def report(result: Any) -> Report:
         return RunReport(result)
     if isinstance(result, Compared):
         return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
+    if isinstance(result, Leaderboard):
+        return LeaderboardReport(result)
     if isinstance(result, SweepResult):
         return RankingReport(result, rank(result))
     return TuningReport(result)

@@ -7,10 +7,11 @@ from collections.abc import Callable, Sequence
 
 from matplotlib.figure import Figure
 
-from ..._util.wording import number
+from ..._util.wording import joined, number
 from ...comparisons.prices import Price
-from ...tuning.expectation import Expectation
+from ...runs.long_run.expectation import Expectation
 from ...tuning.recommendation import Option, Recommendation
+from .labels import label_points
 from .readouts import explain
 from .style import COLOURS, FAINT, new_figure, plain_log_axis, shorten, style, with_unit
 
@@ -19,6 +20,8 @@ _LEAST = 0.01
 here."""
 _LEAST_NOTE = f"; rates below {_LEAST} a month are drawn at {_LEAST}"
 _NAME_CHARACTERS = 30
+_FAR = 5
+"""A beaten scenario would squeeze the others if it is this many times slower than most of them."""
 
 
 @style()
@@ -30,6 +33,10 @@ def draw_frontier(
     `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
     """
     ordered = sorted(prices, key=lambda price: price.expectation.failover_ms)
+    far_ms = _FAR * ordered[(len(ordered) - 1) // 2].expectation.failover_ms
+    if far := [x for x in ordered if x.beaten_by and x.expectation.failover_ms > far_ms]:
+        facts += f"; far slower, and not drawn: {joined([label(x.name) for x in far])}"
+        ordered = [price for price in ordered if price not in far]
     x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
     figure = new_figure(title, facts + _LEAST_NOTE * (_LEAST in x))
     axes = figure.subplots()
@@ -37,20 +44,16 @@ def draw_frontier(
     y = [price.expectation.failover_ms / 1000 for price in ordered]
     best = [i for i, price in enumerate(ordered) if not price.beaten_by]
     axes.plot([x[i] for i in best], [y[i] for i in best], color=COLOURS[0], linewidth=1)
-    for i, price in enumerate(ordered):
+    for i in range(len(ordered)):
         is_best = i in best
         colour = COLOURS[0] if is_best else FAINT
         axes.plot(x[i], y[i], marker="o", color=colour, fillstyle="full" if is_best else "none")
-        axes.annotate(
-            shorten(label(price.name), _NAME_CHARACTERS), (x[i], y[i]),
-            # Alternate labels above and below, because points are often close together.
-            (7, -12) if i % 2 else (7, 5),
-            textcoords="offset points", color=colour, weight="bold" if is_best else "normal",
-        )  # fmt: skip
     explain(axes, x, y, [f"{label(price.name)}\n{_words(price.expectation)}" for price in ordered])
     axes.set_ylim(0, 1.15 * max(y))
-    axes.margins(x=0.2)
-    axes.set_title("Lower and further left is better. Hollow points are beaten in both respects")
+    axes.margins(x=0.1)
+    names = [shorten(label(price.name), _NAME_CHARACTERS) for price in ordered]
+    label_points(axes, x, y, names, [COLOURS[0] if i in best else FAINT for i in range(len(x))])
+    axes.set_title("Lower and further left is better. Hollow points are beaten")
     axes.set_xlabel("needless elections a month")
     axes.set_ylabel("average time to replace a leader (s)")
     return figure

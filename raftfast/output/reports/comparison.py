@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
@@ -16,12 +17,13 @@ from ...scenarios.range_parts import short_name
 from ...sweeps.export import as_text
 from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
-from .rates import DAYS, often, without_leader
+from .fairness import warnings_about
+from .rates import crashes_text, often, stalls_text, without_leader
 from .words import describe
 
 if TYPE_CHECKING:
     from ...comparisons.prices import Price
-    from ...tuning.stall_rates import Stalls
+    from ...runs.long_run.expectation import Expectation
 
 _DETAILED_MAX = 4
 """The maximum number of scenarios whose differences are shown on a terminal. If there are more,
@@ -69,9 +71,12 @@ class ComparisonReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
-        if prices := self.compared.prices:
+        if self.results:
+            labelled = {self._label(name): x for name, x in self.results.items()}
+            sections.insert(1, warnings_about(labelled))
+        if self.compared.prices:
             # Put this table first: choosing depends on both failover time and needless elections.
-            sections.insert(0, _price_section(prices, self.compared.stalls, self._label))
+            sections.insert(0, _price_section(self.compared, self._label))
         if names := [name for name, x in self.results.items() if x.scenario.late_events]:
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
@@ -97,7 +102,7 @@ class ComparisonReport(Report):
         if prices := self.compared.prices:
             from ..plots.trade_off import draw_frontier
 
-            facts = f"{'; '.join(self.about)}; {_price_conditions(self.compared.stalls)}"
+            facts = f"{'; '.join(self.about)}; {_price_conditions(self.compared)}"
             return draw_frontier(prices, _price_finding(prices, self._label), facts, self._label)
         if self.compared.by is None:
             from ..plots.comparison import draw_comparison
@@ -326,14 +331,29 @@ def _common(group: Mapping[str, Any]) -> str:
     return ", ".join(f"{key} = {text_of(value)}" for key, value in group.items())
 
 
-def _price_conditions(stalls: Stalls | str | None) -> str:
+def _price_conditions(compared: Compared) -> str:
     """Describe the crashes and stalls that the estimates assume."""
-    crashes = "the leader crashes once a month"
+    crashes, stalls = crashes_text(compared.crashes_per_month), compared.stalls
     if stalls is None or isinstance(stalls, str):
         return f"{crashes}, and stalls as the scenario says"
-    per_day, (low_ms, high_ms) = stalls
-    many = often(per_day * DAYS["month"], "stall")
-    return f"{crashes}, with {many} of {time(low_ms)} to {time(high_ms)}"
+    return f"{crashes}, with {stalls_text(*stalls)}"
+
+
+def _precision(figures: Sequence[Expectation]) -> str:
+    """Return a sentence on the widest confidence intervals in the table of prices."""
+    failover, needless = (
+        max(
+            (
+                x.interval(name)[1] / value - 1
+                for x in figures
+                if (value := getattr(x, name)) > least
+            ),
+            default=0.0,
+        )
+        for name, least in (("failover_ms", 0.0), ("needless_per_month", 0.1))
+    )
+    rates = f", and rates from 0.1 a month to {math.ceil(100 * needless)} %" if needless else ""
+    return f"Mean failovers are exact to {math.ceil(100 * failover)} %{rates} (95 % intervals)."
 
 
 def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
@@ -343,15 +363,21 @@ def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
         return "None of these scenarios replaces a crashed leader."
     names = [label(price.name) for price in best]
     if len(names) == 1:
-        return f"{names[0]} has the fastest failover, and no other has fewer needless elections."
+        own, others = (
+            best[0].expectation,
+            [x.expectation for x in prices if x.expectation.leaderless < 1],
+        )
+        is_fastest = all(own.failover_ms <= x.failover_ms for x in others)
+        has_fewest = all(own.needless_per_month <= x.needless_per_month for x in others)
+        failover = "the fastest failover" if is_fastest else "about the fastest failover"
+        fewer = "fewer" if has_fewest else "noticeably fewer"
+        return f"{names[0]} has {failover}, and no other has {fewer} needless elections."
     return f"From fastest failover to fewest needless elections, the best are {joined(names)}."
 
 
-def _price_section(
-    prices: Sequence[Price], stalls: Stalls | str | None, label: Callable[[str], str]
-) -> list[Item]:
+def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item]:
     """Return the finding and a table of the scenarios, from the fastest failover to the slowest."""
-    rows = []
+    prices, rows = compared.prices, []
     for price in sorted(prices, key=lambda price: price.expectation.failover_ms):
         what = price.expectation
         cells = ["never", "", "", ""]
@@ -360,11 +386,15 @@ def _price_section(
             cells += [often(what.needless_per_month), without_leader(what.outage_ms_per_month)]
         rows.append([label(price.name), *cells, "beaten" if price.beaten_by else ""])
     header = ["", "failover", "99 % within", "needless elections", "no leader", ""]
-    note = '"Beaten" means that another scenario is better in both failover and needless elections.'
+    note = (
+        '"Beaten" means that an unbeaten scenario is better in failover or in needless elections, '
+        "and at most 3 % slower with at most 10 % more needless elections."
+    )
     return [
         Strong(_price_finding(prices, label)),
-        f"If {_price_conditions(stalls)}:",
+        f"If {_price_conditions(compared)}:",
         Table(header, rows, (0, -1)),
+        Aside(_precision([price.expectation for price in prices])),
         *[Aside(note)] * any(price.beaten_by for price in prices),
         *(
             f"With {label(price.name)}, {100 * share:.3g} % of crashes leave no leader for 100 "

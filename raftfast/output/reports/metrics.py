@@ -189,7 +189,7 @@ class SideTable:
 
     BEST marks the best value of a column, and MAYBE marks values that may be as good. A cell is
     empty if the scenario has no such value, as with the mean when some elections never ended.
-    If `is_ranking` is true, the rows are sorted by the first column.
+    If `is_ranking` is true, the rows are sorted by the first column, the best first.
     """
 
     def __init__(
@@ -222,7 +222,8 @@ class SideTable:
             rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
             marks = _marks(metric, rated, rivals)
             if is_ranking and not self.columns:
-                self.order.sort(key=[math.inf if x is None else x for x in rated].__getitem__)
+                costs = [math.inf if x is None else _sign(metric) * x for x in rated]
+                self.order.sort(key=costs.__getitem__)
             is_unclear = MAYBE in marks
             marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
             self.marked.update(marks)
@@ -276,11 +277,16 @@ def _twin(metric: str) -> str:
     return metric.replace(".mean", ".restricted_mean") if plain(metric) == metric else plain(metric)
 
 
+def _sign(metric: str) -> float:
+    """Return -1 if higher values of a metric are better, and otherwise 1."""
+    return -1.0 if metric == "rate.availability" else 1.0
+
+
 def _marks(
     metric: str, values: Sequence[float | None], rows: Sequence[Comparison | None]
 ) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
-    sign = -1.0 if metric == "rate.availability" else 1.0
+    sign = _sign(metric)
     ranked = [i for i, number in enumerate(values) if number is not None]
     best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
     ties = [

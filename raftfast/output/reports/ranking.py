@@ -61,7 +61,7 @@ def headline(ranking: Ranking) -> str:
     what = listed([ranking.by])
     if is_rate(ranking.by) and ranking.by != "rate.availability":
         what = f"share of {what}"
-    unit = " ms" if "_ms." in ranking.by else ""
+    unit = " ms" if "_ms." in ranking.by or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
     others = "; others may be as good" * any(_unsure_rows(ranking))
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
+from ..._util.toml import inline
 from ..._util.units import DAY_MS, MONTH_DAYS
 from ..._util.wording import plural, time
 
@@ -39,3 +43,25 @@ def without_leader(ms_per_month: float) -> str:
     """Format the time without a leader, as in "32 s/month" or "2 % of time"."""
     share = ms_per_month / (DAYS["month"] * DAY_MS)
     return f"{time(ms_per_month)}/month" if share < _SHARE_SHOWN else f"{100 * share:.0f} % of time"
+
+
+def stalls_text(per_day: float, lengths: Any) -> str:
+    """Describe stalls, as in "30 stalls a month of 200 ms to 2 s"."""
+    many = often(per_day * DAYS["month"], "stall")
+    match lengths:
+        case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:
+            return f"{many} (lognormal, median {time(median_ms)}, sigma {sigma:g})"
+        case Mapping():
+            return f"{many} ({inline(dict(lengths))} ms)"
+        case (low_ms, high_ms) if low_ms != high_ms:
+            return f"{many} of {time(low_ms)} to {time(high_ms)}"
+    length_ms = lengths[0] if isinstance(lengths, tuple | list) else lengths
+    return f"{many} of {time(length_ms)}"
+
+
+def crashes_text(per_month: float) -> str:
+    """Describe crashes, as in "the leader crashes once a month"."""
+    if per_month == 0:
+        return "the leader hardly ever crashes"
+    times = often(per_month, "time")
+    return f"the leader crashes {'once a month' if times == '1 time a month' else times}"

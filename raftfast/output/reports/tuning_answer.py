@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from ..._util.units import DAY_S
 from ..._util.wording import counted, duration, time, time_range
 from ...tuning.choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
-from ...tuning.decision import VOUCHING_DAYS
+from ...tuning.decision import SLACK, VOUCHING_DAYS
 from ...tuning.places import PROFILES, profile_of
 from .rates import often, yearly
 
@@ -179,7 +179,8 @@ def _leases(advice: Recommendation) -> str:
 
 
 def _is_over(advice: Recommendation) -> bool:
-    return advice.current.expectation.needless_per_month > advice.objective.needless_per_month
+    limit = SLACK * advice.objective.needless_per_month
+    return advice.current.expectation.needless_per_month > limit
 
 
 def _so_far(advice: Recommendation) -> str:

@@ -64,9 +64,16 @@ def describe(scenario: Scenario) -> list[str]:
     ends = dict.fromkeys(f"{end:g}" for end in scenario.timeouts.election_ms)
     facts.append(f"election timeout {' to '.join(ends)} ms")
     if scenario.strategy is not None:
-        values = [f"{name} = {value:g}" for name, value in scenario.parameters.items()]
+        values = [f"{name} = {parameter(x)}" for name, x in scenario.parameters.items()]
         facts.append(f"strategy {scenario.strategy}{f' with {joined(values)}' if values else ''}")
+    if scenario.timeouts.scale not in (None, 1):
+        facts.append(f"timeouts multiplied by {scenario.timeouts.scale:g}")
     return facts
+
+
+def parameter(value: float | tuple[float, ...]) -> str:
+    """Return the value of a strategy's parameter as text."""
+    return f"[{', '.join(map(parameter, value))}]" if isinstance(value, tuple) else f"{value:g}"
 
 
 def obstacle_text(obstacle: Obstacle) -> str:

@@ -346,6 +346,17 @@ def parse_range(text: str) -> Axis:
     The numbers may have units, as for -p. STEP defaults to 1, in the unit that both ends share.
     Raises InputError with the source "-P" if the value is invalid.
     """
+    key, numbers, at = _range_numbers(text)
+    return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+
+
+def parse_ends(text: str) -> tuple[str, tuple[float, float]]:
+    """Parse the value of a `-P KEY=LOW..HIGH` option into the key and both ends."""
+    key, numbers, _ = _range_numbers(text)
+    return key, (numbers[0], numbers[1])
+
+
+def _range_numbers(text: str) -> tuple[str, list[Any], Origin]:
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     match = _RANGE.fullmatch(written)
     texts = [text.strip() for text in match.groups() if text] if match else []
@@ -365,7 +376,7 @@ def parse_range(text: str) -> Axis:
     if not all(map(_is_number, numbers)):
         problem = "has a unit that does not suit this key, or a number that is too large"
         raise at.wrong(written, problem)
-    return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+    return key, numbers, at
 
 
 def _unit_of(text: str) -> str | None:

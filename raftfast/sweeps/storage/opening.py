@@ -207,6 +207,9 @@ def _copy(source: Store, store: Store) -> None:
             for point in wanted:
                 number = point.whole.point
                 store.keep_samples((number, *kept) for kept in source.samples(number))
+    if (stalls := source.stalls()) is not None:
+        store.set_stalls(stalls)
+        store.keep_figures(source.figures())
     done = {*store.columns(["point"])[0]}
     with store.writing():
         store.fail((p, error) for p, error in source.failures().items() if p not in done)

@@ -2,7 +2,7 @@
 
 Besides the stored columns, the table has a column for each timeout range and for each part of a
 range, such as timeouts.election_ms.low. If such a column is not swept, its values are derived from
-the sweep's definition.
+the sweep's definition. A sweep with stalls also has columns for failover and needless elections.
 """
 
 from __future__ import annotations
@@ -23,11 +23,12 @@ from ...statistics.histograms.rows import COUNTS
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
-from .store import RowBlock, Store
+from .store import FIGURES, RowBlock, Store
 
 DERIVED = (*RANGES, *PART_KEYS)
 """The columns that are available for every sweep, even if its results file does not store them."""
 
+_ADDED = [f"{name}{end}" for name in FIGURES for end in ("", ".low", ".high")]
 _KEPT_MAX = 32  # The maximum number of cached columns.
 _ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
 
@@ -41,6 +42,9 @@ class PointTable:
         """The names of the stored columns."""
         self.head_size = self.header.index(COUNTS[-1]) + 1
         """The number of stored columns before the statistics."""
+        self.added = _ADDED if store.stalls() else []
+        """The names of the columns that stalls add."""
+        self._figures: tuple[object, dict[int, list[float]]] = None, {}
         self._places = {name: place for place, name in enumerate(self.header)}
         self._revision: object = None
         self._kept: dict[str, Sequence[Any]] = {}
@@ -122,6 +126,11 @@ class PointTable:
         return [self._decoded(cell) if type(cell) is str else cell for cell in cells]
 
     def _derived(self, name: str, points: Sequence[int]) -> list[Any]:
+        if name in self.added:
+            if (revision := self._store.revision()) != self._figures[0]:
+                self._figures = revision, self._store.figures()
+            figures, place = self._figures[1], _ADDED.index(name)
+            return [figures[point][place] if point in figures else None for point in points]
         key, part = PART_KEYS.get(name, (name, ""))
 
         @cache

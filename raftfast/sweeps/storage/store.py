@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from itertools import chain, islice
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple, TypedDict
 
 import msgspec
 import numpy as np
@@ -46,6 +46,10 @@ _BLOCK = 256  # The number of rows that are read at once.
 _WRITTEN_BLOCK = 1024  # The number of rows that are written at once.
 _OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 _META = ("spec", "fingerprint", "version")
+_STALLS, _FIGURES = "stalls", "figures of point "
+
+FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
+"""The figures that a sweep with stalls stores for each point, each with its interval."""
 
 # The expected types of cells. They must be checked, because SQLite allows any value in any column.
 _Count = Annotated[int, msgspec.Meta(ge=0)]
@@ -53,9 +57,21 @@ _Duration = Annotated[float, msgspec.Meta(ge=0, lt=_NUMBER_MAX)]
 _Statistic = Annotated[float, msgspec.Meta(gt=-_NUMBER_MAX, lt=_NUMBER_MAX)] | None
 _Value = _Statistic | Annotated[str, msgspec.Meta(max_length=TEXT_MAX)]
 
+_Figures = Annotated[
+    list[_Duration], msgspec.Meta(min_length=3 * len(FIGURES), max_length=3 * len(FIGURES))
+]
+
 _PART = (_Count, _Count, _Count, bytes, bytes, _Duration, _Count, _Count)
 _SESSION = (_Count, _Duration, _Duration, _Count, _Count, _Count, str, str, str)
 _COUNTS = dict(zip(rows.COUNTS, (_Count, _Count, _Count, str), strict=True))
+
+
+class _Stalls(TypedDict):
+    """The stalls and crashes of a sweep. None stands for each point's own stalls."""
+
+    per_day: float | None
+    for_ms: dict[str, Any] | None
+    crashes: float
 
 
 def _are(kind: Any, cells: Sequence[object]) -> bool:
@@ -112,7 +128,8 @@ class Store:
     `distribution` holds the histograms behind that row. The `part` table holds the trials of
     unfinished points, and `failure` holds the errors of failed points. The `sample` table holds the
     measurements of every trial, if the sweep keeps them. The `session` table records when, where
-    and how fast the sweep ran, and `meta` holds the sweep's definition.
+    and how fast the sweep ran, and `meta` holds the sweep's definition. If the sweep has stalls,
+    `meta` also holds them and each point's FIGURES, which earlier releases ignore.
 
     Methods raise InputError if the file is damaged or is not a results file. They raise RunError
     for other problems, such as a full disk. Committed data is kept in either case.
@@ -316,6 +333,27 @@ class Store:
         if len(rows) < len(_META):
             raise self._damaged(f"it lacks one of {', '.join(_META)}")
         return {key: value for key, value, _ in rows}
+
+    def stalls(self) -> dict[str, Any] | None:
+        """Return the stalls and crashes for which points have FIGURES, or None."""
+        return self._json_rows(_STALLS, _Stalls).get("")
+
+    def figures(self) -> dict[int, list[float]]:
+        """Return each measured point's FIGURES, each followed by the ends of its interval."""
+        stored = self._json_rows(_FIGURES, _Figures)
+        return {int(point): values for point, values in stored.items() if point.isdecimal()}
+
+    def _json_rows(self, prefix: str, kind: Any) -> dict[str, Any]:
+        """Return the values in `meta` whose keys have a prefix, by the rest of the key."""
+        query = "SELECT key, value, checksum FROM meta WHERE key GLOB ?"
+        values = {}
+        for key, text, checksum in self._select(query, (str, str, _Count), f"{prefix}*"):
+            self._compare(f"the row for the {prefix.strip()}", checksum, text_checksum(key, text))
+            try:
+                values[key[len(prefix) :][:20]] = msgspec.json.decode(text, type=kind)
+            except (msgspec.DecodeError, RecursionError) as error:
+                raise self._damaged(f"{prefix.strip()}: {error}") from None
+        return values
 
     def spec(self) -> Spec:
         """Return the stored definition of the sweep.
@@ -531,6 +569,20 @@ class Store:
         if self.meta()["spec"] != spec:
             with self.writing():
                 self._set_meta("spec", spec)
+
+    def set_stalls(self, stalls: Mapping[str, Any]) -> None:
+        """Store the stalls and crashes. Raises InputError if the file has figures for others."""
+        if self.stalls() not in (None, stalls) and self.figures():
+            problem = "has figures for other stalls or crashes; give another file with -o"
+            raise InputError(problem, source=self.path)
+        with self.writing():
+            self._set_meta(_STALLS, json.dumps(stalls))
+
+    def keep_figures(self, figures: Mapping[int, Sequence[float]]) -> None:
+        """Store the FIGURES of some points, as `figures` returns them."""
+        with self.writing():
+            for point, values in figures.items():
+                self._set_meta(f"{_FIGURES}{point}", json.dumps(values))
 
     def _set_meta(self, key: str, value: str) -> None:
         row = (key, value, text_checksum(key, value))

@@ -1,0 +1,30 @@
+"""Keeps what a user's strategy prints out of the JSON or CSV that a command writes to stdout."""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import TextIO
+
+_VARIABLE = "RAFTFAST_PRINTS_DIVERTED"
+_stdout: list[TextIO] = []
+
+
+def divert() -> None:
+    """Send stdout to stderr until `restore` is called, also in worker processes."""
+    if not _stdout:
+        _stdout.append(sys.stdout)
+        sys.stdout, os.environ[_VARIABLE] = sys.stderr, "1"
+
+
+def follow_parent() -> None:
+    """Divert stdout if this is a worker that was started, not forked, by a diverting process."""
+    if os.environ.get(_VARIABLE):
+        divert()
+
+
+def restore() -> None:
+    """Undo `divert`, if it was called."""
+    if _stdout:
+        sys.stdout = _stdout.pop()
+        del os.environ[_VARIABLE]

@@ -1,0 +1,203 @@
+"""`raftfast rank`: rank timeout strategies at an equal rate of needless elections."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from .._util.files import check_name, whole_file
+from ..errors import InputError
+from .option_types import rate
+from .options import (
+    FILE,
+    RunOptions,
+    ScenarioSource,
+    advise,
+    asked,
+    complete_preset,
+    divert_prints,
+    examples,
+    keys_option,
+    parse_axes,
+    per_month,
+    preset_option,
+    run_options,
+    stall_options,
+    strategy_option,
+)
+from .output import picture_options, show
+
+if TYPE_CHECKING:
+    from ..comparisons.leaderboard.result import Leaderboard
+    from ..scenarios.scenario import Scenario
+
+_OPTIONS = {"by": "--by", "strategy": "--strategy"}
+
+
+@click.command(
+    "rank",
+    short_help="Find the best timeout strategy at equal needless elections.",
+    epilog=examples(
+        "raftfast rank paper",
+        "raftfast rank etcd-3.5 --suite --plot rank.svg",
+        "raftfast rank etcd-3.5 --stalls 1/day --stall-ms 200..2000 --save best.toml",
+        "raftfast rank paper --suite --strategy slots \\",
+        "    --strategy 'mine=low_ms + step*server + jitter*u' \\",
+        "    -P timeouts.parameters.step=5..50 -P timeouts.parameters.jitter=1..20",
+        "raftfast rank paper -L cluster.nodes=3,5 -L network.latency_ms=1,20",
+    ),
+)
+@click.argument(
+    "word", required=False, metavar="[SCENARIO.toml|PRESET]", shell_complete=complete_preset
+)
+@strategy_option("Repeatable.  [default: all named strategies]", multiple=True)
+@click.option(
+    "-P", "ranges", metavar="KEY=LOW..HIGH", multiple=True,
+    help="Search timeouts.parameters.NAME or timeouts.election_ms.ratio in this range, for the "
+    "strategies that use it. With a step, as in LOW..HIGH:STEP, -P works like -L. Repeatable.",
+)  # fmt: skip
+@click.option(
+    "--fixed-parameters", is_flag=True,
+    help="Keep the ratio of the timeout range and all parameters as they are.",
+)  # fmt: skip
+@click.option(
+    "-L", "lists", metavar="KEY=A,B,...", multiple=True,
+    help="Rank in an environment for each of these values. Repeat it for all combinations.",
+)  # fmt: skip
+@click.option(
+    "--suite", is_flag=True,
+    help="Rank in seven built-in environments: racks, regions, loss, slow disks and a lagging log.",
+)  # fmt: skip
+@click.option(
+    "--needless", type=rate, metavar="RATE", default="1/month", show_default=True,
+    help="The rate of needless elections to which every strategy's timeouts are scaled.",
+)  # fmt: skip
+@stall_options(
+    "How often the leader stalls. The default is 1/day, for a lognormal time with a median of a "
+    "quarter of the shortest timeout."
+)
+@click.option(
+    "--by", metavar="METRIC", default="failover_tail_ms", show_default=True,
+    help="Rank by failover_tail_ms (mean of the slowest tenth), failover_ms or failover_p99_ms.",
+)  # fmt: skip
+@preset_option("Start from this preset, instead of the one that the file names.")
+@keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
+@click.option(
+    "--save", type=FILE, metavar="FILE.toml",
+    help="Save the winner as a scenario file, for the first environment.",
+)  # fmt: skip
+@picture_options
+@partial(run_options, trials_help="Number of crashes behind each figure.  [default: 4000]")
+def command(
+    word: str | None,
+    strategy: tuple[str, ...],
+    ranges: tuple[str, ...],
+    lists: tuple[str, ...],
+    needless: float,
+    stalls: float | str | None,
+    stall_ms: object,
+    crashes: float,
+    preset: str | None,
+    overrides: tuple[str, ...],
+    save: str | None,
+    settings: RunOptions,
+    **options: Any,
+) -> None:
+    """Rank timeout strategies by how fast they replace a crashed leader.
+
+    Any strategy looks faster with shorter timeouts, but then mistakes more stalls for crashes. Each
+    strategy's timeouts are therefore multiplied by the smallest factor that meets --needless, in a
+    cluster that stalls and crashes for years. Each strategy also gets its best parameters.
+
+    A formula gives each timeout in ms. It can use low_ms and high_ms (the range of timeouts), u (a
+    random number from 0 to 1), server, nodes, campaigning, lost, priority, rtt_ms and parameters of
+    your own; see `raftfast strategies`.
+    """
+    from ..comparisons.leaderboard.api import RankingInterrupted, rank
+    from ..runs.long_run.stalls import is_stall
+    from .progress import reporting
+
+    if stalls == "own" and stall_ms is not None:
+        raise click.UsageError("--stalls own cannot be combined with --stall-ms")
+    if save is not None:
+        check_name(save, (".toml",), "--save")
+    divert_prints()
+    bounds, stepped = _bounds(ranges)
+    base, environments = _environments(
+        word, ScenarioSource(None, preset, overrides), stepped, lists
+    )
+    if stalls is None and any(map(is_stall, base.scenario.event)):
+        advise("the scenario's stalls are ignored; to use them, add --stalls own")
+    options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
+    options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}
+    options |= {"trials": settings.trials} if settings.trials else {}
+    try:
+        with reporting(0, "fits") as progress:
+            board = rank(
+                base, strategy, environments=environments, seed=settings.seed, jobs=settings.jobs,
+                progress=progress, **options,
+            )  # fmt: skip
+    except RankingInterrupted as interrupt:
+        _write(interrupt.leaderboard, settings, is_whole=False)
+        raise KeyboardInterrupt from None
+    except InputError as error:
+        if error.source is None and (option := _OPTIONS.get(error.key or "")):
+            raise InputError(error.problem, key=option) from None
+        raise
+    _write(board, settings, is_whole=True, save=save)
+
+
+def _bounds(ranges: Sequence[str]) -> tuple[dict[str, tuple[float, float]], list[str]]:
+    """Return the bounds that -P gives, and the -P options that have a step."""
+    from ..sweeps.specs.axes import parse_ends
+
+    plain = [text for text in ranges if ":" not in text.partition("=")[2]]
+    return dict(map(parse_ends, plain)), [text for text in ranges if text not in plain]
+
+
+def _environments(
+    word: str | None, common: ScenarioSource, ranges: Sequence[str], lists: Sequence[str]
+) -> tuple[Scenario, dict[str, Scenario]]:
+    """Return the scenario, and a variant of it for each combination of the listed values."""
+    from .variants import sides_of, variants
+
+    words = [word] if word else []
+    axes = parse_axes(ranges, lists, common.preset or word)
+    for axis in axes:
+        if axis.keys[0].removeprefix("timeouts.") in ("strategy", "formula", "scale"):
+            problem = "is what rank chooses, so it cannot be an environment; use --strategy"
+            raise InputError(problem, key=axis.keys[0], source=axis.source)
+    sides = variants(words, common, axes) if axes else sides_of(words, common)
+    labels = [side.label for side in sides]
+    names = labels if len({*labels}) == len(sides) else [side.name for side in sides]
+    scenarios = [side.load() for side in sides]
+    return scenarios[0], dict(zip(names, scenarios, strict=True)) if axes else {}
+
+
+def _write(
+    board: Leaderboard, settings: RunOptions, is_whole: bool, save: str | None = None
+) -> None:
+    """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
+    from ..comparisons.leaderboard.api import curves
+    from ..output.reports.leaderboard import LeaderboardReport
+    from .progress import reporting
+
+    limit = board.needless_per_month
+    report = LeaderboardReport(
+        board, {x.strategy: [(limit, x.figure(board.by))] for x in board.standings}
+    )
+    try:
+        if is_whole and (asked("plot") or asked("report")):
+            with reporting(0, "fits for the plot") as progress:
+                report.curves = curves(board, settings.jobs, progress)
+    finally:
+        show(report, settings.trials, board.to_dict()["seed"])
+    if save is not None:
+        if not board.standings[0].place:
+            raise InputError("no strategy is ranked, so there is no winner to save", key="--save")
+        with whole_file(save, "--save") as file:
+            file.write(board.scenario().to_toml().encode())
+        advise(f"saved {board.standings[0].strategy} as {save}")

@@ -1,0 +1,1 @@
+"""Ranks timeout strategies at an equal rate of needless elections (`raftfast rank`)."""

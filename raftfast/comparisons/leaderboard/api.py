@@ -1,0 +1,197 @@
+"""`raftfast.rank`: ranks timeout strategies at an equal rate of needless elections."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+from contextlib import closing
+from typing import Any, Literal
+
+from ..._util.aliases import FilePath, Progress
+from ..._util.error_messages import Origin
+from ..._util.wording import joined
+from ...errors import Interrupted
+from ...runs.long_run.expectation import FAILOVERS
+from ...runs.long_run.stalls import Lengths, with_stalls
+from ...runs.long_run.trials import EXACT, check_crashes
+from ...runs.repeatable import warn_if_unrepeatable
+from ...runs.strategy_config import check_loaded
+from ...scenarios.named_strategies import named
+from ...scenarios.scenario import Scenario
+from .entrants import entrants, suite as built_in
+from .result import Curves, Leaderboard, Standing, geometric_mean, placed, standing
+from .search import CURVE, Contest
+
+SIGMA = 0.8
+"""The sigma of the lognormal stalls that are assumed if none are given."""
+_MEDIAN = 0.25
+_METRICS = {
+    spelling: figure
+    for figure, statistic in zip(FAILOVERS, ("mean", "tail", "p99"), strict=True)
+    for spelling in (figure, statistic, f"election_ms.{statistic}", f"failover_ms.{statistic}")
+}
+
+
+def rank(
+    scenario: Scenario | FilePath | dict[str, Any] | None = None,
+    strategies: Iterable[object] = (),
+    *,
+    stalls: tuple[float, Lengths | None] | Literal["own"] | None = None,
+    needless_per_month: float = 1.0,
+    crashes_per_month: float = 1.0,
+    environments: Mapping[str, Scenario | Mapping[str, Any]] | None = None,
+    suite: bool = False,
+    bounds: Mapping[str, tuple[float, float]] | None = None,
+    fixed_parameters: bool = False,
+    by: str = "failover_tail_ms",
+    trials: int = EXACT,
+    seed: int | None = None,
+    jobs: int | None = None,
+    progress: Progress | None = None,
+) -> Leaderboard:
+    """Rank timeout strategies by their failover, as `raftfast rank` does.
+
+    Each strategy's timeouts are multiplied by the smallest factor (timeouts.scale) that meets the
+    limit on needless elections, so no strategy wins merely by being shorter.
+
+    Args:
+        scenario: The cluster, in any form that `run` accepts. Its events are ignored, unless
+            `stalls` is "own".
+        strategies: Strategies in any form that `Scenario.with_strategy` accepts. The default is all
+            named strategies and the scenario's own.
+        stalls: The number of leader stalls per day and their lengths in ms, such as
+            (1, (200, 2000)) or (1, {"lognormal": [400, 0.8]}), or "own" for the scenario's stalls.
+            The default is one a day. Lengths of None are lognormal, with a sigma of 0.8 and a
+            median of a quarter of the shortest timeout.
+        needless_per_month: The acceptable number of leader changes per month without a crash.
+        crashes_per_month: The number of leader crashes per month.
+        environments: Variants of the scenario by name, each as a `Scenario` or as the keys to
+            replace. A strategy has the same parameters in all of them, but its own factor in each.
+        suite: Whether to apply each built-in environment to the scenario, or to each variant.
+        bounds: The ranges in which to search timeouts.election_ms.ratio or keys such as
+            timeouts.parameters.step. They widen the ranges that named strategies declare.
+        fixed_parameters: Whether to keep the ratio and the parameters as they are.
+        by: The figure to rank by: "failover_tail_ms", "failover_ms" or "failover_p99_ms".
+        trials: The number of crashes behind each figure. The default gives about 2 %.
+        seed: The random seed. The default is the scenario's seed.
+        jobs: The number of workers. The default is one for each core.
+        progress: A function that is called with the number of finished fits and the expected total.
+
+    Returns:
+        The strategies in their order, with their settings, factors and figures.
+
+    Raises:
+        InputError: An argument is invalid.
+        RankingInterrupted: Ctrl-C was pressed after at least one strategy had been measured.
+
+    Example:
+        >>> board = rank("paper", ["uniform", "uniform_ms / 2"], fixed_parameters=True, trials=400)
+        >>> [standing.place for standing in board.standings]
+        [1, 1]
+    """
+    check_crashes(crashes_per_month)
+    if not 0 < needless_per_month < math.inf:
+        raise Origin("needless_per_month").wrong(needless_per_month, "must be finite and above 0")
+    if by not in _METRICS:
+        raise Origin("by").wrong(by, f"must be {joined(FAILOVERS, 'or')}")
+    base = Scenario.of(scenario)
+    base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
+    places = _environments(base, environments or {}, suite)
+    places = {name: _stalling(place, stalls) for name, place in places.items()}
+    chosen: list[object] = [strategies] if isinstance(strategies, str) else [*strategies]
+    if not chosen and base.strategy not in (None, *named()):
+        check_loaded(base.timeouts)
+        chosen = [None, "all"]
+    chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
+    field = entrants(chosen, [*places.values()], bounds or {}, not fixed_parameters)
+    for entrant in field:
+        warn_if_unrepeatable(entrant.scenarios[0])
+    contest = Contest(field, needless_per_month, crashes_per_month, _METRICS[by], trials, base.seed)
+    found: dict[int, Standing] = {}
+
+    def board() -> Leaderboard:
+        missing = tuple(x.name for i, x in enumerate(field) if i not in found)
+        standings = tuple(found[i] for i in sorted(found))
+        given = None if isinstance(stalls, tuple) and stalls[1] is None else stalls
+        return placed(Leaderboard(standings, places, given, missing, contest))  # type: ignore[arg-type]
+
+    searches = {i: contest.best(i) for i in range(len(field))}
+    expected = {i: contest.fits_at_most(i) for i in searches}
+    try:
+        with closing(contest.finish(searches, expected, jobs, progress)) as results:
+            for i, (setting, fits) in results:
+                found[i] = standing(field[i], setting, dict(zip(places, fits, strict=True)))
+    except KeyboardInterrupt:
+        if not found:
+            raise
+        raise RankingInterrupted(board()) from None
+    return board()
+
+
+class RankingInterrupted(Interrupted):
+    """The exception that `rank` raises on Ctrl-C if at least one strategy has been measured.
+
+    Attributes:
+        leaderboard: The ranking of the strategies that were finished.
+
+    Example:
+        >>> try:
+        ...     board = rank("paper", ["slots"], fixed_parameters=True, trials=400)
+        ... except RankingInterrupted as interrupt:
+        ...     board = interrupt.leaderboard
+        >>> board.unfinished
+        ()
+    """
+
+    def __init__(self, leaderboard: Leaderboard) -> None:
+        super().__init__()
+        self.leaderboard = leaderboard
+
+
+def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | None = None) -> Curves:
+    """Simulate each ranked strategy at a higher and a lower limit on needless elections."""
+    contest, count = board._contest, len(board.environments)
+    numbers = {entrant.name: i for i, entrant in enumerate(contest.entrants)}
+    ranked = {numbers[one.strategy]: one for one in board.standings if one.place}
+    searches = {
+        i: contest.curve(i, (*one.searched.items(),), [x.scale for x in one.fits.values()])
+        for i, one in ranked.items()
+    }
+    expected = dict.fromkeys(ranked, len(CURVE) * count)
+    fitted = dict(contest.finish(searches, expected, jobs, progress))
+    return {
+        one.strategy: sorted(
+            (
+                geometric_mean(x.expectation.needless_per_month for x in fits),
+                geometric_mean(getattr(x.expectation, board.by) for x in fits),
+            )
+            for fits in ([*one.fits.values()], fitted[i][:count], fitted[i][count:])
+            if not any(x.problem for x in fits)
+        )
+        for i, one in ranked.items()
+    }
+
+
+def _environments(
+    base: Scenario, variants: Mapping[str, Scenario | Mapping[str, Any]], has_suite: bool
+) -> dict[str, Scenario]:
+    places = {k: x if isinstance(x, Scenario) else base.replace(**x) for k, x in variants.items()}
+    if not has_suite:
+        return places or {base.name or "default": base}
+    return {
+        f"{prefix}, {name}" if prefix else name: place.layered(
+            keys, source=f"environment {name}", folder="."
+        )
+        for prefix, place in (places or {"": base}).items()
+        for name, keys in built_in().items()
+    }
+
+
+def _stalling(
+    scenario: Scenario, stalls: tuple[float, Lengths | None] | Literal["own"] | None
+) -> Scenario:
+    if stalls == "own":
+        return with_stalls(scenario, "own")
+    per_day, lengths = stalls or (1.0, None)
+    assumed = {"lognormal": [_MEDIAN * scenario.timeouts.election_ms[0], SIGMA]}
+    return with_stalls(scenario, (per_day, assumed if lengths is None else lengths))

@@ -1,0 +1,102 @@
+"""The strategies and environments of a ranking, and the settings that are searched for them."""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from importlib import resources
+from typing import Any
+
+from ..._util.error_messages import Origin
+from ...errors import InputError
+from ...scenarios import named_strategies
+from ...scenarios.formulas import names_in
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import PARAMETERS
+
+RATIO = "timeouts.election_ms.ratio"
+_RATIOS = (1.5, 3.0)
+
+Setting = tuple[tuple[str, float], ...]
+"""The value of each key that is searched."""
+Bounds = Mapping[str, tuple[float, float]]
+
+
+@dataclass(frozen=True)
+class Entrant:
+    """A strategy to rank.
+
+    Attributes:
+        scenarios: The strategy in each environment.
+        bounds: The range of each key that is searched.
+    """
+
+    name: str
+    scenarios: tuple[Scenario, ...]
+    bounds: Bounds
+
+    def scenario(self, environment: int, setting: Setting) -> Scenario:
+        """Return the strategy in an environment, with the given values of the searched keys."""
+        return self.scenarios[environment].replace(**dict(setting))
+
+
+def suite() -> dict[str, dict[str, Any]]:
+    """Return the keys of each built-in environment."""
+    return tomllib.loads((resources.files(__package__) / "suite.toml").read_text("utf-8"))
+
+
+def entrants(
+    strategies: Iterable[object], environments: Sequence[Scenario], bounds: Bounds, searches: bool
+) -> list[Entrant]:
+    """Return the strategies with their bounds. A strategy of None is the scenario's own.
+
+    Raises InputError if a strategy or a bound is invalid, or if no strategy uses a bound.
+    """
+    for key, (low, high) in bounds.items():
+        if key != RATIO and not named_strategies.is_parameter(key):
+            problem = (
+                f"only {RATIO} and {PARAMETERS}.NAME can have bounds; for environments, use -L"
+            )
+            raise InputError(problem, key=key)
+        if not low < high or (key == RATIO and low < 1):
+            least = ", from 1 on" if key == RATIO else ""
+            raise Origin(key).wrong([low, high], f"must be two ascending numbers{least}")
+        if not searches:
+            raise InputError("has bounds, but parameters are fixed; give it one value", key=key)
+    # A formula is valid only once its parameters have values.
+    values = {key: ends[0] for key, ends in bounds.items() if key != RATIO}
+    found: dict[str, Entrant] = {}
+    for strategy in strategies:
+        scenarios = tuple(
+            x if strategy is None else x.replace(**values).with_strategy(strategy)
+            for x in environments
+        )
+        name = scenarios[0].strategy or "default"
+        if name in found and found[name].scenarios != scenarios:
+            raise InputError(f"two strategies are called {name}; rename one", key="strategy")
+        own = _bounds(scenarios[0], environments[0], bounds) if searches else {}
+        found[name] = Entrant(name, scenarios, own)
+    for key in bounds.keys() - {key for entrant in found.values() for key in entrant.bounds}:
+        raise InputError("has no effect, because none of the strategies uses it", key=key)
+    return [*found.values()]
+
+
+def _bounds(scenario: Scenario, given: Scenario, wanted: Bounds) -> Bounds:
+    """Return the declared bounds of the keys that the user has not set, widened by `wanted`."""
+    timeouts = scenario.timeouts
+    if timeouts.detector != "none":
+        return {}
+    named = named_strategies.named().get(timeouts.strategy or "")
+    declared = {RATIO: _RATIOS}
+    for name, ends in (named.bounds if named else {}).items():
+        declared[RATIO if name == "ratio" else f"{PARAMETERS}.{name}"] = ends
+    used = [f"{PARAMETERS}.{name}" for name in scenario.parameters]
+    if named or not timeouts.formula or names_in(timeouts.formula) & {"high_ms", "uniform_ms"}:
+        used.insert(0, RATIO)
+    bounds = {}
+    for key in used:
+        ends = (*wanted.get(key, ()), *(() if given.is_given(key) else declared.get(key, ())))
+        if ends:
+            bounds[key] = min(ends), max(ends)
+    return bounds

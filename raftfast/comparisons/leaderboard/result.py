@@ -1,0 +1,260 @@
+"""The result of `rank`: the strategies in their order, with their figures in each environment."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from statistics import NormalDist
+from typing import Any
+
+from ..._util.displayed import Displayed
+from ...runs.long_run.expectation import FAILOVERS
+from ...runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
+from ...scenarios.scenario import Scenario
+from ...statistics.differences import ALPHA
+from ...version import VERSION
+from .entrants import RATIO, Entrant, Setting
+from .fit import SCALE, Fitted
+from .search import Contest
+
+_ERROR_MIN = 0.002
+"""No figure counts as more precise than this share, which is about the error of interpolating."""
+_DOWN = 10
+"""In a saved scenario, a crashed server returns after this many times the p99 of the failover."""
+
+
+def geometric_mean(values: Iterable[float]) -> float:
+    """Return the geometric mean, which is 0 if any of the values is."""
+    numbers = [*values]
+    return math.exp(sum(map(math.log, numbers)) / len(numbers)) if all(numbers) else 0.0
+
+
+@dataclass(frozen=True)
+class Standing:
+    """The result of one strategy, at its best setting.
+
+    Attributes:
+        strategy: The name or the formula of the strategy.
+        place: The place in the ranking, from 1. Strategies that tie have the same place. It is None
+            if the strategy has a `problem`.
+        problem: The reason why the strategy is not ranked, or None.
+        ratio: The longest timeout of the range, divided by the shortest.
+        parameters: The values of the strategy's parameters.
+        searched: The value of each key that was searched.
+        on_bounds: The searched keys whose best value is an end of their range.
+        fits: The factor (`scale`) and the figures (`expectation`) in each environment, by name.
+
+    Example:
+        >>> board = rank("paper", ["uniform", "slots"], fixed_parameters=True, trials=400)
+        >>> board.standings[0].strategy, board.standings[0].parameters
+        ('slots', {'share': 0.25})
+    """
+
+    strategy: str
+    place: int | None
+    problem: str | None
+    ratio: float
+    parameters: Mapping[str, Any]
+    searched: Mapping[str, float]
+    on_bounds: tuple[str, ...]
+    fits: Mapping[str, Fitted]
+
+    def figure(self, name: str, environment: str | None = None) -> float:
+        """Return a figure in one environment, or its geometric mean over all environments.
+
+        Args:
+            name: An attribute of `Expectation`, such as "failover_tail_ms".
+            environment: The name of an environment, or None for all.
+        """
+        return geometric_mean(getattr(x.expectation, name) for x in self._fits(environment))
+
+    def error(self, name: str, environment: str | None = None) -> float:
+        """Return the standard error of `figure`, as a share of it.
+
+        Args:
+            name: "failover_ms", "failover_tail_ms" or "failover_p99_ms".
+            environment: The name of an environment, or None for all.
+        """
+        fits = self._fits(environment)
+        widths = (
+            (high - low) / (getattr(x.expectation, name) or 1.0)
+            for x in fits
+            for low, high in [x.expectation.interval(name)]
+        )
+        return max(math.hypot(*widths) / (2 * 1.96) / len(fits), _ERROR_MIN)
+
+    def _fits(self, environment: str | None) -> list[Fitted]:
+        return [*self.fits.values()] if environment is None else [self.fits[environment]]
+
+
+def standing(entrant: Entrant, setting: Setting, fits: Mapping[str, Fitted]) -> Standing:
+    """Return a strategy's result, still without a place."""
+    scenario = entrant.scenario(0, setting)
+    failed = {name: x for name, x in fits.items() if x.problem}
+    problem = None
+    if failed:
+        worst = max(failed, key=lambda name: failed[name].expectation.leaderless)
+        is_general = len(failed) == len(fits) and len({x.problem for x in failed.values()}) == 1
+        problem = f"{failed[worst].problem}{'' if is_general else f' ({worst})'}"
+    on_bounds = tuple(key for key, value in setting if value in entrant.bounds[key])
+    searched = dict(setting)
+    ratio = searched.get(RATIO) or scenario.value(RATIO)
+    return Standing(
+        entrant.name, None, problem, ratio, scenario.parameters, searched, on_bounds, fits
+    )
+
+
+@dataclass(frozen=True, repr=False)
+class Leaderboard(Displayed):
+    """The result of `rank`.
+
+    Attributes:
+        standings: The strategies, from the best to the worst. Those with a problem come last.
+        environments: The scenario of each environment, by name, with the stalls as its events.
+        stalls: The stalls as they were given, "own" for the scenario's, or None if assumed.
+        unfinished: The strategies that are missing because Ctrl-C was pressed.
+
+    Example:
+        >>> board = rank("paper", ["uniform", "slots"], fixed_parameters=True, trials=400)
+        >>> [row["strategy"] for row in board.rows()]
+        ['slots', 'uniform']
+    """
+
+    standings: tuple[Standing, ...]
+    environments: Mapping[str, Scenario]
+    stalls: Stalls | str | None
+    unfinished: tuple[str, ...]
+    _contest: Contest = field(compare=False)
+
+    def __repr__(self) -> str:
+        """Return one line that names the winners."""
+        winners = ", ".join(x.strategy for x in self.standings if x.place == 1) or "none"
+        return f"<Leaderboard of {len(self.standings)} strategies; best: {winners}>"
+
+    @property
+    def by(self) -> str:
+        """The figure by which the strategies are ranked."""
+        return self._contest.by
+
+    @property
+    def needless_per_month(self) -> float:
+        """The limit on needless elections to which every strategy was fitted."""
+        return self._contest.limit
+
+    @property
+    def crashes_per_month(self) -> float:
+        """The rate at which leaders crash."""
+        return self._contest.crashes
+
+    def differ(self, first: Standing, other: Standing, environment: str | None = None) -> bool:
+        """Return whether two strategies differ by more than the noise.
+
+        The chance that any two equal strategies of the ranking are called different is at most 5 %.
+
+        Args:
+            first: One of the `standings`.
+            other: Another of them.
+            environment: The name of an environment, or None for the geometric means.
+        """
+        pairs = max(math.comb(len(self.standings), 2), 1)
+        error = math.hypot(*(x.error(self.by, environment) for x in (first, other)))
+        low, high = sorted(x.figure(self.by, environment) for x in (first, other))
+        return high > low * math.exp(NormalDist().inv_cdf(1 - ALPHA / 2 / pairs) * error)
+
+    def scenario(self, strategy: str | None = None, environment: str | None = None) -> Scenario:
+        """Return a strategy as a scenario, with its factor and setting, the stalls and crashes.
+
+        Args:
+            strategy: The name of the strategy. The default is the winner.
+            environment: The name of the environment. The default is the first.
+
+        Raises:
+            KeyError: There is no such strategy or environment.
+        """
+        one = {x.strategy: x for x in self.standings}[strategy or self.standings[0].strategy]
+        environment = environment or next(iter(self.environments))
+        fit = one.fits[environment]
+        entrant = next(x for x in self._contest.entrants if x.name == one.strategy)
+        scenario = entrant.scenario(
+            [*self.environments].index(environment), (*one.searched.items(),)
+        )
+        events = own_stalls(scenario)
+        if self.crashes_per_month:
+            every_ms, for_ms = (
+                MONTH_MS / self.crashes_per_month,
+                _DOWN * fit.expectation.failover_p99_ms,
+            )
+            events.append(
+                {"do": "crash", "who": "leader", "every_ms": every_ms, "for_ms": round(for_ms)}
+            )
+        long = steady(scenario, events, round(fit.months * MONTH_MS))
+        return long.replace(**{SCALE: fit.saved_scale}, trials=100)
+
+    def rows(self) -> list[dict[str, Any]]:
+        """Return the figures as rows, for example to build a data frame.
+
+        Returns:
+            One dict for each strategy and environment, in the order of the ranking.
+        """
+        return [
+            {
+                "strategy": one.strategy,
+                "environment": name,
+                "place": one.place,
+                "scale": fit.scale,
+                "saved_scale": fit.saved_scale,
+                "ratio": one.ratio,
+                "parameters": dict(one.parameters),
+                **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
+                **asdict(fit.expectation),
+                "problem": fit.problem,
+            }
+            for one in self.standings
+            for name, fit in one.fits.items()
+        ]
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the output of `raftfast rank --format json`.
+
+        Returns:
+            A dict that can be serialised as strict JSON.
+        """
+        overall = [
+            {
+                "strategy": one.strategy,
+                "place": one.place,
+                **{figure: one.figure(figure) for figure in FAILOVERS},
+                "on_bounds": [*one.on_bounds],
+                "problem": one.problem,
+            }
+            for one in self.standings
+        ]
+        return {
+            "raftfast": {"version": VERSION},
+            "by": self.by,
+            "needless_per_month": self.needless_per_month,
+            "crashes_per_month": self.crashes_per_month,
+            "stalls": {name: own_stalls(x) for name, x in self.environments.items()},
+            "trials": self._contest.size,
+            "seed": self._contest.seed,
+            "winners": [one.strategy for one in self.standings if one.place == 1],
+            "unfinished": [*self.unfinished],
+            "strategies": overall,
+            "rows": self.rows(),
+        }
+
+
+def placed(board: Leaderboard) -> Leaderboard:
+    """Sort the strategies and give them places. A strategy ties with the first of its group."""
+    ordered = sorted(board.standings, key=lambda x: (x.problem is not None, x.figure(board.by)))
+    standings: list[Standing] = []
+    place = 1
+    for number, one in enumerate(ordered, 1):
+        place = number if board.differ(ordered[place - 1], one) else place
+        standings.append(replace(one, place=None if one.problem else place))
+    return replace(board, standings=(*standings,))
+
+
+Curves = Mapping[str, Sequence[tuple[float, float]]]
+"""For each strategy, its needless elections a month and its failover in ms at several factors."""

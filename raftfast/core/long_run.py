@@ -1,0 +1,277 @@
+"""Plays years of stalls and crashes on one cluster, without the quiet time between them.
+
+An *episode* is a short rest, one fault of the current leader, and the recovery from that fault.
+The servers keep their state from one episode to the next. runs/long_run/ chooses the episodes and
+evaluates them.
+"""
+
+from __future__ import annotations
+
+from array import array
+
+from .constants import *
+from .ensemble import Ensemble
+from .primitives.arrays import integers
+from .primitives.functions import *
+
+
+class LongRun:
+    """Drives an ensemble whose scenario is steady and has faults, none of which ever begins.
+
+    Each episode is a row of EPISODE_SIZE numbers, with times in ns. The caller fills in these:
+
+    - KIND: FAULT_CRASH, FAULT_PAUSE, FAULT_ISOLATE, FAULT_DISK_STALL, LOST_REQUESTS or
+      LOST_RESPONSES.
+    - AT: The true time of the fault, which strategies see as `now_ms`.
+    - QUIET: The length of the rest before the fault.
+    - LENGTH: The length of a stall, or the number of messages that a link loses in a row.
+    - LINKS, FIRST_LINK: How many followers' links lose messages, and from which follower on.
+    - EXTRAS: For each of those links, from the lowest bits on, how many more messages it loses
+      before the others' LENGTH messages, and how many after them.
+
+    `run` fills in the others. QUIET_CHANGES and QUIET_OUTAGE belong to the rest, and the remaining
+    numbers to the fault. DETECT and FAILOVER count from the fault to the first campaign and to the
+    election of the leader that lasts. They are -1 if that never happened.
+
+    Attributes:
+        timeout_ns: The longest timeout that is known. A strategy may return longer ones.
+        recovery_ns: How long after an election or a stall its consequences can still appear.
+    """
+
+    def __init__(self, ensemble: Ensemble, timeout_ns: int, recovery_ns: int) -> None:
+        self.ensemble = ensemble
+        self.raft = self.ensemble.raft
+        self.network = self.ensemble.network
+        self.faults = self.ensemble.faults
+        self.counters = self.ensemble.counters
+        self.availability = self.ensemble.availability
+        self.lease_holder = self.ensemble.lease_holder
+        self.nodes = self.ensemble.nodes
+        self.heartbeat_ns = self.ensemble.timeouts.heartbeat_ns
+        self.end_ns = self.ensemble.stop.limit_ns
+        self.timeout_ns = timeout_ns
+        self.recovery_ns = recovery_ns
+        self.episodes = integers(1)
+        self.row = 0  # the index in `episodes` at which the current episode begins
+        self.now = 0
+        self.events = 0
+
+    def run(self, seed: uint64, trial: int, episodes: array[int], count: int) -> int:
+        """Start a new cluster, play `count` episodes, and return how many of them had their fault.
+
+        The run ends early if the cluster stays without a leader. The results are valid only if the
+        ensemble's status is STATUS_RUNNING afterwards.
+        """
+        self.episodes = episodes
+        played = 0
+        with nogil:
+            self.now = 0
+            self.ensemble.strategy.skipped_ns = 0
+            self.ensemble.start_trial(seed, trial)
+            while played < count:
+                self.row = played * EPISODE_SIZE
+                if not self.rest():
+                    break
+                self.play()
+                played += 1
+            self.ensemble.check_limits()
+        return played
+
+    def advance(self, until: int) -> None:
+        """Simulate everything before the time `until`."""
+        self.now = min(until, self.end_ns)
+        if not self.ensemble.stop.ended:
+            self.ensemble.stop.until = self.now
+            self.ensemble.stop.limit_ns = self.now
+            self.events = self.ensemble.run_events(self.events)
+            self.ensemble.now = self.now
+
+    def is_over(self) -> int:
+        """Return whether the simulation cannot go on."""
+        return self.ensemble.stop.ended or self.now >= self.end_ns
+
+    def step(self, since: int) -> None:
+        """Advance by a heartbeat, or by more if much time has passed since `since`."""
+        self.advance(self.now + max(self.heartbeat_ns, (self.now - since) >> 3))
+
+    def add(self, field: int, value: int) -> None:
+        """Add a value to one of the current episode's numbers."""
+        self.episodes[self.row + field] += value
+
+    def rest(self) -> int:
+        """Let the cluster run without a fault. Return whether it has a leader afterwards."""
+        begin = self.now
+        end = begin + self.episodes[self.row + EPISODE_QUIET]
+        skipped_ns = self.episodes[self.row + EPISODE_AT] - end
+        self.ensemble.strategy.skipped_ns = max(self.ensemble.strategy.skipped_ns, skipped_ns)
+        self.add(EPISODE_QUIET_CHANGES, -self.counters.leaders_elected)
+        self.add(EPISODE_QUIET_OUTAGE, -self.availability.unavailable_until(begin))
+        self.advance(end)
+        limit = self.now + PATIENCE * self.timeout_ns
+        while not self.availability.available and self.now < limit and not self.is_over():
+            self.step(begin)
+        self.add(EPISODE_QUIET_CHANGES, self.counters.leaders_elected)
+        self.add(EPISODE_QUIET_OUTAGE, self.availability.unavailable_until(self.now))
+        self.episodes[self.row + EPISODE_QUIET] = self.now - begin
+        return self.availability.available and not self.is_over()
+
+    def play(self) -> None:
+        """Simulate the episode's fault, and the recovery from it."""
+        kind = self.episodes[self.row + EPISODE_KIND]
+        leader = self.availability.find_leader()
+        begin = self.now
+        self.count(-1)
+        self.counters.detect_ns = -1
+        self.episodes[self.row + EPISODE_LEADER] = leader
+        self.episodes[self.row + EPISODE_FAILOVER] = -1
+        if kind == FAULT_CRASH:
+            self.crash(leader)
+        elif kind in (LOST_REQUESTS, LOST_RESPONSES):
+            self.lose_messages(kind, leader)
+        else:
+            self.stall(kind, leader)
+        self.settle()
+        self.advance(self.now + self.recovery_ns)
+        self.availability.update(self.now)  # This counts a lease that was lost.
+        self.count(1)
+        detected_at = self.counters.detect_ns
+        self.episodes[self.row + EPISODE_DETECT] = detected_at - begin if detected_at >= 0 else -1
+
+    def count(self, sign: int) -> None:
+        """Add the cluster's totals to the episode's, or subtract them if `sign` is -1."""
+        self.add(EPISODE_DURATION, sign * self.now)
+        self.add(EPISODE_CHANGES, sign * self.counters.leaders_elected)
+        self.add(EPISODE_CAMPAIGNS, sign * (self.counters.campaigns + self.counters.pre_campaigns))
+        self.add(EPISODE_OUTAGE, sign * self.availability.unavailable_until(self.now))
+        self.add(EPISODE_LOST_LEASES, sign * self.lease_holder.lost_leases)
+        self.add(EPISODE_LEASELESS, sign * self.lease_holder.leaseless_ns)
+
+    def apply(self, do: int, server: int) -> None:
+        """Begin or end a fault now."""
+        self.faults.apply(0, do, server, NONE, self.now)
+        self.availability.update(self.now)
+        self.ensemble.last_server = server
+        self.ensemble.finish_event()
+
+    def crash(self, leader: int) -> None:
+        """Crash the leader, and restart it once it has been replaced."""
+        begin = self.now
+        self.apply(FAULT_CRASH, leader)
+        if self.settle():
+            self.episodes[self.row + EPISODE_FAILOVER] = self.counters.elected_at - begin
+        self.apply(FAULT_RESTART, leader)
+
+    def stall(self, kind: int, leader: int) -> None:
+        """Stall the leader. A stall ends early once a longer one would have the same effect."""
+        begin = self.now
+        length = self.episodes[self.row + EPISODE_LENGTH]
+        if kind == FAULT_DISK_STALL:
+            length = min(length, PATIENCE * self.timeout_ns + self.recovery_ns)
+            self.ensemble.disks.stall_next_write(leader, length, begin)
+            while self.ensemble.disks.stall_ns[leader] > 0 and not self.is_over():
+                self.step(begin)
+            self.advance(max(self.now, self.ensemble.server_queue.writing_until[leader]))
+            return
+        self.apply(kind, leader)
+        end = begin + length
+        while self.now < end and not self.is_over():
+            self.advance(min(end, self.now + self.timeout_ns + ((self.now - begin) >> 1)))
+            if self.availability.available:
+                # A lease that the stalled server holds is lost for as long as the stall lasts.
+                linger_ns = self.recovery_ns * (self.lease_holder.holder != HOLDER_CLIENT)
+                self.advance(min(end, self.now + 3 * self.timeout_ns + linger_ns))
+                break
+            end = min(end, self.abandoned_at(begin))
+        self.apply(self.faults.reverse(kind), leader)
+
+    def abandoned_at(self, begin: int) -> int:
+        """Return the time at which an election counts as failed, after a fault at `begin`."""
+        if self.counters.detect_ns < 0:
+            return begin + max(DURATION_MAX_NS // PATIENCE, PATIENCE * self.timeout_ns)
+        return begin + PATIENCE * max(self.timeout_ns, self.counters.detect_ns - begin)
+
+    def lose_messages(self, kind: int, leader: int) -> None:
+        """Make some links of the leader lose exactly a given number of messages in a row."""
+        begin = self.now
+        # Skipped heartbeats would not count towards the burst.
+        has_quiet_time = self.ensemble.has_quiet_time
+        self.ensemble.has_quiet_time = 0
+        for before in range(
+            EXTRA_MAX + 1 if self.episodes[self.row + EPISODE_EXTRAS] else 1, 0, -1
+        ):
+            self.begin_bursts(kind, leader, before)
+            self.advance(self.now + self.heartbeat_ns)
+        self.begin_bursts(kind, leader, 0)
+        left = 1
+        limit = begin + PATIENCE * self.timeout_ns
+        while left and self.now < limit and not self.is_over():
+            self.step(begin)
+            left = 0
+            for i in range(self.nodes):
+                pair = self.pair(kind, leader, i)
+                loses = self.network.loss_of(pair // self.nodes, pair % self.nodes) > 0.0
+                if loses and self.network.alive[i] and self.network.burst[pair] > 0:
+                    left = self.raft.role[leader] == ROLE_LEADER
+        for i in range(self.nodes):
+            self.network.burst[self.pair(kind, leader, i)] = 0
+        self.ensemble.has_quiet_time = has_quiet_time
+
+    def begin_bursts(self, kind: int, leader: int, before: int) -> None:
+        """Begin the bursts of the links that lose `before` messages more at the beginning."""
+        first = self.episodes[self.row + EPISODE_FIRST_LINK]
+        extras = self.episodes[self.row + EPISODE_EXTRAS]
+        for i in range(first, first + self.episodes[self.row + EPISODE_LINKS]):
+            other = (leader + 1 + i % (self.nodes - 1)) % self.nodes
+            length = self.episodes[self.row + EPISODE_LENGTH] + (extras >> EXTRA_BITS & EXTRA_MAX)
+            if extras & EXTRA_MAX == before:
+                self.network.burst[self.pair(kind, leader, other)] = before + length + 1
+            elif extras & EXTRA_MAX == before - 1:
+                # A chance loss just before the burst would count a longer burst a second time.
+                self.network.burst[self.pair(kind, leader, other)] = 1
+            extras >>= 2 * EXTRA_BITS
+
+    def pair(self, kind: int, leader: int, other: int) -> int:
+        """Return the link that carries the leader's requests to `other`, or the responses."""
+        if kind == LOST_REQUESTS:
+            return leader * self.nodes + other
+        return other * self.nodes + leader
+
+    def settle(self) -> int:
+        """Simulate until a leader lasts, and return whether that happens in time.
+
+        A leader lasts once every server that it can reach has heard from it, and that is still so
+        a heartbeat later.
+        """
+        begin = self.now
+        elected = NONE
+        while self.now < self.abandoned_at(begin) and not self.is_over():
+            self.step(begin)
+            if not self.is_followed(begin):
+                elected = NONE
+            elif elected == self.counters.leaders_elected:
+                return 1
+            else:
+                elected = self.counters.leaders_elected
+            # Without a campaign, only a server that hears nothing is missing.
+            if self.availability.available and self.now - begin > PATIENCE * self.timeout_ns:
+                return 1
+        return 0
+
+    def is_followed(self, since: int) -> int:
+        """Return whether every reachable server has heard from one working leader after `since`."""
+        leader = self.availability.find_leader()
+        if leader == NONE:
+            return 0
+        for i in range(self.nodes):
+            if i == leader or not self.network.can_reach(leader, i):
+                continue
+            if (
+                self.raft.leader[i] != leader
+                or self.raft.term[i] != self.raft.term[leader]
+                or self.raft.contact[i] < since
+            ):
+                return 0
+            back = i * self.nodes + leader
+            if self.network.tcp and self.network.connections.has_failed[back]:
+                return 0
+        return 1

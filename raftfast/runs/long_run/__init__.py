@@ -1,0 +1,1 @@
+"""Measures failover and needless elections in a cluster that stalls and crashes for years."""

@@ -1,0 +1,131 @@
+"""Estimates the needless elections that lost messages cause without any stall.
+
+Only a *burst*, in which a link loses many messages in a row, can cause an election. Such bursts are
+too rare to wait for, but their rate is known. The simulator therefore forces bursts of each length,
+and each outcome is weighted by the rate of its burst.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import NamedTuple
+
+import numpy as np
+
+from ..._util.array_types import Floats
+from ..._util.limits import NS_PER_MS
+from ...core import constants as c
+from ...core.config import EngineConfig
+from .player import Episodes, episodes
+from .stalls import MONTH_MS
+
+_NEGLIGIBLE = 1e-3
+"""Bursts are left out if they are rarer than this per month, or by this factor than the shortest
+harmful burst."""
+_PROTECTING = (c.PRE_VOTE_BY_LEASE, c.PRE_VOTE_HEARTBEAT_DEAD)
+_LONGEST = 100
+_TRIED = 60
+_EXTRAS = np.array([0.5, 0.3, 0.14, 0.06])
+"""How often a link is given 0, 1, 2 or 3 extra losses. That is far more often than in reality."""
+_LINKS_WITH_EXTRAS = 8
+_SHIFTS = c.EXTRA_BITS * np.arange(2 * _LINKS_WITH_EXTRAS).reshape(-1, 2)
+_SHORT, _LONG = 150, 40
+"""The number of bursts in a trial, for each of the two shortest lengths and for each longer one."""
+
+
+class Burst(NamedTuple):
+    """A run of `length` requests or responses that several links lose at once.
+
+    Some of the links may begin earlier or end later, but not all of them.
+    """
+
+    kind: int
+    links: int
+    length: int
+
+
+class Bursts:
+    """The bursts that matter for a cluster.
+
+    `play` simulates episodes on a new cluster. An unstable cluster needs no bursts, because its
+    elections are frequent enough to be counted.
+    """
+
+    def __init__(
+        self, config: EngineConfig, play: Callable[[Episodes], Episodes], is_unstable: bool
+    ) -> None:
+        nodes, voting = config.nodes, config.voting
+        self._nodes = nodes
+        self._heartbeats = MONTH_MS * NS_PER_MS / config.heartbeat_ns
+        losses = np.array(config.link_losses or config.probabilities[:1] * nodes**2)
+        requests = losses.reshape(nodes, nodes) * (1 - np.eye(nodes))
+        # A link that loses everything has no bursts, and its effect shows in every rest.
+        self._losses = {c.LOST_REQUESTS: requests % 1, c.LOST_RESPONSES: requests.T % 1}
+        self.is_lossy = bool(self._losses[c.LOST_REQUESTS].any()) and not is_unstable
+        self._counts: dict[Burst, int] = {}
+        if not self.is_lossy:
+            return
+        # One follower can depose a leader, unless voters protect it. Then it takes a quorum.
+        is_protected = voting.pre_vote in _PROTECTING or (voting.sticky and voting.pre_vote)
+        self._choose(c.LOST_REQUESTS, min(voting.quorum, nodes - 1) if is_protected else 1, play)
+        if is_protected and voting.checks_quorum:
+            links = min(sum(voting.voters) - voting.quorum + 1, nodes - 1)
+            self._choose(c.LOST_RESPONSES, links, play)
+
+    def _choose(self, kind: int, links: int, play: Callable[[Episodes], Episodes]) -> None:
+        """Add the lengths that matter for one way of losing messages."""
+        chance = float(self._losses[kind].max()) ** links
+        starts = self._heartbeats * math.comb(self._nodes - 1, links)
+        lengths = [n for n in range(1, _LONGEST) if starts * chance**n >= _NEGLIGIBLE]
+        for length in lengths:
+            tried = play(self._episodes({Burst(kind, links, length): _TRIED}, 0))
+            if tried[:, c.EPISODE_CHANGES].any():
+                # A burst that is one message shorter is seldom harmful, but far more frequent.
+                for n in lengths[max(length - 2, 0) :]:
+                    if chance ** (n - length) >= _NEGLIGIBLE:
+                        self._counts[Burst(kind, links, n)] = _SHORT if n <= length else _LONG
+                return
+        self._counts |= {Burst(kind, links, n): _LONG for n in lengths[-1:]}
+
+    def episodes(self, at_ns: int, trial: int) -> Episodes:
+        """Return the bursts of one trial."""
+        return self._episodes(self._counts, at_ns, trial)
+
+    def _episodes(self, counts: dict[Burst, int], at_ns: int, trial: int = 0) -> Episodes:
+        kinds, links, lengths = np.repeat(np.reshape([*counts], (-1, 3)), [*counts.values()], 0).T
+        rows = episodes(kinds, np.full(kinds.size, at_ns), lengths)
+        rows[:, c.EPISODE_LINKS] = links
+        # With timers that keep their timeouts, each election must meet all lengths alike.
+        rng = np.random.default_rng(trial)
+        rows[:, c.EPISODE_FIRST_LINK] = rng.integers(max(self._nodes - 1, 1), size=kinds.size)
+        for count in {*links[links > 1].tolist()}:
+            own = np.flatnonzero(links == count)
+            shifts = _SHIFTS[:count]
+            extras = rng.choice(_EXTRAS.size, (4 * own.size + 20, *shifts.shape), p=_EXTRAS)
+            exact = extras[~extras.min(axis=1).any(axis=1)]
+            rows[own, c.EPISODE_EXTRAS] = np.resize((exact << shifts).sum(axis=(1, 2)), own.size)
+        return rng.permutation(rows)
+
+    def weights(self, rows: Episodes) -> Floats:
+        """Return how many bursts a month each of the played episodes stands for."""
+        weights = np.zeros(len(rows))
+        described = rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS, c.EPISODE_LENGTH]]
+        for burst in self._counts:
+            own = (described == burst).all(axis=1)
+            leader, first = rows[own][:, [c.EPISODE_LEADER, c.EPISODE_FIRST_LINK]].T[..., None]
+            others = (
+                leader + 1 + (first + np.arange(burst.links)) % (self._nodes - 1)
+            ) % self._nodes
+            losses = self._losses[burst.kind][leader, others]
+            # A burst has exactly its length, so a message gets through before it and after it.
+            chances = (losses**burst.length * (1 - losses) ** 2).prod(axis=1)
+            if burst.links > 1:
+                shifts = _SHIFTS[: burst.links]
+                extras = rows[own, c.EPISODE_EXTRAS, None, None] >> shifts & c.EXTRA_MAX
+                ratios = losses[:, : len(shifts), None] ** extras / _EXTRAS[extras]
+                chances *= ratios.prod(axis=(1, 2)) * (1 - (1 - _EXTRAS[0]) ** len(shifts)) ** 2
+            starts = self._heartbeats * math.comb(self._nodes - 1, burst.links)
+            weights[own] = starts * chances / max(own.sum(), 1)
+        # Chance losses also cause elections during an episode, which would be weighted alike.
+        return weights / (1 + float(weights @ rows[:, c.EPISODE_DURATION]) / NS_PER_MS / MONTH_MS)

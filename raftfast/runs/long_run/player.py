@@ -1,0 +1,91 @@
+"""Lets the simulator play episodes, each of which is one fault of a leader (core/long_run.py)."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+from msgspec.structs import replace
+from numpy.typing import ArrayLike, NDArray
+
+from ... import engine
+from ..._util.limits import ns
+from ...core import constants as c
+from ...errors import RunError
+from ...scenarios.scenario import Scenario
+from ..engine_config import engine_config
+from ..worker import Worker
+from .stalls import steady
+
+Episodes = NDArray[np.int64]
+"""A row for each episode, with a column for each of the EPISODE_ constants."""
+
+_DURATION_MS = 1e11
+_MEMORY = 12
+"""The number of heartbeats before and after each fault that are simulated in any case. Strategies
+that watch the heartbeats forget a fault in that time."""
+
+
+def episodes(kinds: ArrayLike, at_ns: ArrayLike, lengths: ArrayLike = 0) -> Episodes:
+    """Return episodes at the given true times."""
+    rows = np.zeros((np.size(at_ns), c.EPISODE_SIZE), dtype=np.int64)
+    rows[:, c.EPISODE_KIND], rows[:, c.EPISODE_AT], rows[:, c.EPISODE_LENGTH] = (
+        kinds, at_ns, lengths,
+    )  # fmt: skip
+    return rows
+
+
+class Player:
+    """Simulates a scenario's cluster, without the scenario's own events.
+
+    Attributes:
+        timeout_ns: The longest timeout that the strategy is known to return.
+    """
+
+    def __init__(self, scenario: Scenario, has_writes: bool) -> None:
+        # The simulator prepares for faults only if the scenario has one. This one never begins.
+        do = "disk-stall" if has_writes else "pause"
+        never = {"do": do, "who": "leader", "at_ms": 2 * _DURATION_MS, "for_ms": 1}
+        self.config = engine_config(steady(scenario, [never], _DURATION_MS))
+        if scenario.cluster.log != "equal":
+            # Logs do not grow under this stop rule, so a follower that is behind stays behind.
+            self.config = replace(self.config, stop_on=c.STOP_ON_STABLE, stable_ns=ns(_DURATION_MS))
+        self.timeout_ns = max(ns(scenario.timeouts.scaled_ms[1]), 2 * self.config.heartbeat_ns)
+        self._lease_ns = ns(sum(scenario.clients.times_ms))
+        self._worker = Worker(self.config, engine.name())
+        self._make = engine.load().LongRun
+        self._driver: Any = None
+        self._is_slow = self._worker.ensemble.quiet_time.obstacle is not None
+
+    def expect_timeouts(self, longest_ns: int) -> None:
+        """Replace the longest timeout of the scenario's range by the longest that was observed."""
+        self.timeout_ns, self._driver = longest_ns, None
+        self._worker.build()
+
+    def play(self, seed: int, trial: int, planned: Episodes) -> tuple[Episodes, int]:
+        """Simulate a new cluster, and return the episodes with their results and how many count.
+
+        If the cluster stays without a leader, the next episode has only its rest, and later ones
+        have nothing. Raises RunError if safety is violated or a limit of the simulator is exceeded.
+        """
+        heartbeat_ns = self.config.heartbeat_ns
+        memory_ns = _MEMORY * heartbeat_ns
+        # Timers that heartbeats do not restart need time to forget when they began.
+        is_short = self._is_slow and not self.config.timers.free_running
+        span_ns = math.ceil(self.timeout_ns / heartbeat_ns) * heartbeat_ns
+        phases = np.random.default_rng([seed, trial, 0]).random(len(planned))
+        while True:
+            if self._driver is None:
+                recovery_ns = (memory_ns if is_short else self.timeout_ns) + self._lease_ns
+                self._driver = self._make(self._worker.ensemble, self.timeout_ns, recovery_ns)
+            rows = planned.copy()
+            rows[:, c.EPISODE_QUIET] = memory_ns + span_ns * (phases + (0 if is_short else 2))
+            played = self._driver.run(seed, trial, rows.reshape(-1).data, len(rows))
+            if self._worker.ensemble.status == c.STATUS_RUNNING:
+                break
+            self._worker.grow(trial)
+            self._driver = None
+        if self._worker.ensemble.safety.violations:
+            raise RunError("safety violated in a cluster that stalls and crashes")
+        return rows, played

@@ -1,0 +1,174 @@
+"""Describes how often and how long leaders stall, and builds scenarios with such stalls."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+from pathlib import Path
+from typing import Any, Literal
+
+import numpy as np
+
+from ..._util.array_types import Floats
+from ..._util.error_messages import Origin
+from ..._util.units import DAY_MS, MONTH_DAYS, MS_MAX
+from ..._util.wording import joined
+from ...errors import InputError
+from ...scenarios.distributions import Distribution, parse
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import EVENTS, Event
+from ..distribution_table import share_above
+
+MONTH_MS = MONTH_DAYS * DAY_MS
+_STALLS = ("pause", "disk-stall", "isolate")
+_SOME_MS = 1e-6
+"""A tiny length in ms that every stall exceeds."""
+_GROUPS = 50
+_GRID = 500
+_BENT = 0.004
+_NEVER_PER_DAY = 1e-8
+
+Lengths = float | tuple[float, float] | Mapping[str, Any]
+"""The lengths of stalls in ms: one length, a range in which all lengths are equally likely, or a
+distribution as in a scenario, such as {"lognormal": [150, 0.8]}."""
+Stalls = tuple[float, Lengths]
+"""The number of stalls per day, and their lengths."""
+
+
+@dataclass(frozen=True)
+class StallRate:
+    """The rate of one kind of stall.
+
+    Attributes:
+        do: The scenario event that simulates this kind of stall, such as "pause".
+        per_day: A function that returns how many stalls per day last longer than a given time in
+            ms.
+    """
+
+    do: str
+    per_day: Callable[[float], float]
+
+    def lengths_at(self, rates_per_day: Floats) -> Floats:
+        """Return, for each rate, the length in ms that stalls exceed at that rate."""
+        lengths_ms, rates = self._table
+        return np.interp(-rates_per_day, -rates, lengths_ms)
+
+    @cached_property
+    def _table(self) -> tuple[Floats, Floats]:
+        """Ascending lengths and their rates, so close together that a line can connect them."""
+        lengths_ms = [0.0, *np.geomspace(1e-3, MS_MAX, 41).tolist()]
+        ahead = [(ms, self.per_day(ms)) for ms in reversed(lengths_ms)]
+        table = [ahead.pop()]
+        while ahead:
+            (low_ms, most), (high_ms, least) = table[-1], ahead[-1]
+            ms = (low_ms + high_ms) / 2
+            rate = self.per_day(ms)
+            is_straight = abs(most + least - 2 * rate) <= _BENT * most and least >= most / 2
+            if is_straight or high_ms - low_ms < 1e-5 * high_ms + 1e-6 or most < _NEVER_PER_DAY:
+                table.append(ahead.pop())
+            else:
+                ahead.append((ms, rate))
+        lengths, rates = np.array(table).T
+        return lengths, np.minimum.accumulate(rates)
+
+    def total_below(self, ms: float) -> float:
+        """Return the total duration of the stalls that are shorter than `ms`, in ms per day."""
+        grid = np.linspace(0.0, ms, _GRID)
+        rates = np.array([self.per_day(x) for x in grid]) - self.per_day(ms)
+        return float((rates[1:] + rates[:-1]).sum() / 2 * (grid[1] - grid[0]))
+
+    def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
+        """Return a scenario event for the stalls longer than `low_ms`, capped at `high_ms`."""
+        every_ms = round(DAY_MS / self.per_day(low_ms), 3)
+        lengths = self.lengths(low_ms, high_ms, groups)
+        return {"do": self.do, "who": "leader", "every_ms": every_ms, "for_ms": lengths}
+
+    def lengths(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
+        """Return the length distribution of the stalls longer than `low_ms`, in scenario format.
+
+        Stalls that are longer than `high_ms` are shortened to `high_ms`.
+        """
+        grid = np.geomspace(max(low_ms, 1.0), high_ms, groups + 1)[1:].tolist()
+        ends = [low_ms, *(float(f"{ms:.4g}") for ms in grid)]
+        rates = [self.per_day(low_ms), *(self.per_day(ms) for ms in ends[1:])]
+        shares = -np.diff([*rates, 0.0]) / rates[0]
+        parts = zip(shares.tolist(), ends, [*ends[1:], high_ms], strict=True)
+        mixture = [[round(share, 12), {"uniform": [a, b]}] for share, a, b in parts if share > 0]
+        return {"mixture": mixture}
+
+
+@lru_cache(maxsize=16)  # Many scenarios share their stalls, and with them the table of lengths.
+def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
+    """Return the `StallRate` for a known number of stalls per day and a length distribution."""
+    return StallRate(do, lambda ms: per_day * share_above(length, max(ms, _SOME_MS)))
+
+
+def is_stall(event: Event) -> bool:
+    """Return whether a scenario event is a repeated stall of the leader."""
+    is_repeated = event.every_ms is not None and event.for_ms is not None
+    return is_repeated and event.do in _STALLS and event.who == "leader"
+
+
+def of_scenario(scenario: Scenario) -> list[StallRate]:
+    """Return the rate of each repeated leader stall in a scenario.
+
+    Raises InputError if the scenario has no such stall.
+    """
+    rates = [
+        of_distribution(event.do, DAY_MS / event.every_ms, event.for_ms)
+        for event in scenario.scenario.event
+        if is_stall(event) and event.every_ms and event.for_ms
+    ]
+    if not rates:
+        problem = 'has no stalls of the leader; add an event with every_ms, for_ms, who = "leader" '
+        raise InputError(f"{problem}and do = {joined(_STALLS, 'or')}", key="scenario.event")
+    return rates
+
+
+def stall_event(stalls: Stalls) -> dict[str, Any]:
+    """Return the scenario event in which the leader pauses. Raises InputError for bad values."""
+    per_day, lengths = stalls
+    if not 0 < per_day < math.inf:
+        raise Origin("stalls").wrong(per_day, "must be a finite number of stalls a day, above 0")
+    if isinstance(lengths, int | float):
+        lengths = (lengths, lengths)
+    for_ms = dict(lengths) if isinstance(lengths, Mapping) else {"uniform": [*lengths]}
+    parse(for_ms, Origin("stall_ms"), Path())
+    return {"do": "pause", "who": "leader", "every_ms": DAY_MS / per_day, "for_ms": for_ms}
+
+
+def own_stalls(scenario: Scenario) -> list[dict[str, Any]]:
+    """Return a scenario's repeated leader stalls as tables. Raises InputError if it has none."""
+    of_scenario(scenario)
+    written = zip(scenario.value(EVENTS), scenario.scenario.event, strict=True)
+    return [table for table, event in written if is_stall(event)]
+
+
+def with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario:
+    """Return a month of a running cluster whose only events are the given stalls."""
+    events = own_stalls(scenario) if stalls == "own" else [stall_event(stalls)]
+    return steady(scenario, events, MONTH_MS)
+
+
+def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: float) -> Scenario:
+    """Return a steady-state scenario with the given events and duration.
+
+    If an event stalls a disk, the scenario includes writes, because the stall would otherwise have
+    no effect.
+    """
+    writes = any(event["do"] == "disk-stall" for event in events)
+    running = scenario.replace(
+        **({"stop.on": "duration"} if "stop.on" in scenario.stated_keys else {}),
+        **{
+            "scenario.kind": "steady",
+            "scenario.event": events,
+            "scenario.writes_per_s": (scenario.scenario.writes_per_s or 1.0) if writes else 0.0,
+            "stop.duration_ms": duration_ms,
+            "stop.limit_ms": duration_ms,
+        },
+    )
+    # Set stop.on only if necessary, so that a saved cluster also works with other kinds of
+    # scenario.
+    return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})

@@ -1,0 +1,57 @@
+"""Finds out which timeouts a strategy really gives to followers."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+from msgspec.structs import replace
+
+from .. import engine
+from .._util.limits import NS_PER_MS
+from ..core import constants
+from ..scenarios.scenario import Scenario
+from .engine_config import engine_config
+from .worker import Worker
+
+_TRIALS = 100
+
+
+class FollowerTimeouts(NamedTuple):
+    """A sample of the followers' first timeouts, and the times that they should exceed, in ms.
+
+    `lease_ms` is how long voters protect a leader after they last heard from it, or 0.
+    """
+
+    shortest_ms: float
+    median_ms: float
+    heartbeat_ms: float
+    lease_ms: float
+
+
+def follower_timeouts(scenario: Scenario) -> FollowerTimeouts:
+    """Start some clusters without simulating any event, and read their timers."""
+    config = engine_config(scenario)
+    timers = replace(
+        config.timers, free_running=0, first_ranges=[], fast_forward=0, start_factor=1.0
+    )
+    cold = replace(
+        config, timers=timers, crash=0, steady=0, limit_ns=1, drift_ppm=0.0, every_event=1
+    )
+    ensemble = Worker(cold, engine.name()).ensemble
+    times_ns = []
+    for trial in range(_TRIALS):
+        ensemble.run_trial(scenario.seed, trial)
+        times_ns += [
+            ensemble.timeouts.deadline(i) for i in np.flatnonzero(config.eligible).tolist()
+        ]
+    tick_ns, voting = max(config.tick_ns, 1), config.voting
+    times_ms = np.ceil(np.array(times_ns) / tick_ns) * tick_ns / NS_PER_MS
+    lease_ns = max(
+        min(voting.lease_ns) * (voting.pre_vote == constants.PRE_VOTE_BY_LEASE),
+        min(voting.sticky_ns) * (voting.sticky == constants.STICKY_BY_AGE),
+    )
+    shortest_ms, median_ms = np.quantile(times_ms, (0, 0.5)).tolist()
+    return FollowerTimeouts(
+        shortest_ms, median_ms, config.heartbeat_ns / NS_PER_MS, lease_ns / NS_PER_MS
+    )

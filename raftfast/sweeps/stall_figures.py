@@ -1,0 +1,60 @@
+"""Adds failover and needless elections to the finished points of a sweep (`sweep --stalls`)."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable
+from contextlib import closing
+from functools import partial
+from typing import Any, Literal
+
+from ..errors import Notice, RaftfastError
+from ..runs.long_run.pool import each_result, workers_for
+from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
+from ..runs.long_run.trials import LongTrials, check_crashes
+from .specs.spec import Spec
+from .storage.store import FIGURES, Store
+
+
+def declare(store: Store, spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> None:
+    """Store the stalls and crashes. Raises InputError if they are invalid or have changed."""
+    check_crashes(crashes)
+    if stalls == "own":
+        of_scenario(spec.scenario(0))
+    lengths = None if stalls == "own" else stall_event(stalls)["for_ms"]
+    store.set_stalls({"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes})
+
+
+def complete(
+    store: Store, spec: Spec, jobs: int | None, report: Callable[[int, int], None]
+) -> None:
+    """Measure the finished points that have no figures yet, if the sweep has stalls."""
+    if (settings := store.stalls()) is None:
+        return
+    known = store.figures()
+    points = [point for point in store.columns(["point"])[0] if point not in known]
+    workers = workers_for(map(spec.scenario, spec.strategy_points()), jobs)
+    problems = []
+    report(0, len(points))
+    with closing(each_result(partial(_figures, spec, settings), points, workers)) as results:
+        for done, (point, figures) in enumerate(results, 1):
+            if isinstance(figures, str):
+                problems.append((point, figures))
+            else:
+                store.keep_figures({point: figures})
+            report(done, len(points))
+    if problems:
+        point, problem = min(problems)
+        what = f"{len(problems):,} of the points cannot be simulated with stalls"
+        warnings.warn(f"{what}; point {point}: {problem}", Notice, stacklevel=2)
+
+
+def _figures(spec: Spec, settings: dict[str, Any], point: int) -> list[float] | str:
+    """Return the values of FIGURES and the ends of their intervals, or an error message."""
+    stalls = settings["for_ms"] and (settings["per_day"], settings["for_ms"])
+    try:
+        scenario = with_stalls(spec.scenario(point), stalls or "own")
+        found = LongTrials(scenario, of_scenario(scenario), settings["crashes"]).expectation()
+    except RaftfastError as error:
+        return str(error)
+    return [x for name in FIGURES for x in (getattr(found, name), *found.interval(name))]

@@ -1,0 +1,265 @@
+"""`raftfast rank`: strategies at an equal rate of needless elections."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import math
+import random
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Scenario
+from raftfast.comparisons.leaderboard import entrants, fit, search
+from raftfast.runs.long_run.stalls import with_stalls
+from raftfast.scenarios.named_strategies import named
+
+from ..conftest import HAS_COMPILED
+from ..support.command import raftfast as command
+from ..support.examples import seeds
+
+pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
+
+STEP = "timeouts.parameters.step"
+QUICK = {"fixed_parameters": True, "trials": 300, "jobs": 1}
+
+
+def by_name(board):
+    return {standing.strategy: standing for standing in board.standings}
+
+
+def only_fit(standing):
+    (fitted,) = standing.fits.values()
+    return fitted
+
+
+def test_the_figures_are_those_of_an_independent_method():
+    """The expected means and p99s come from plain runs with a factor that was fitted by hand."""
+    cluster = {
+        "preset": "paper", "network.latency_ms": {"uniform": [5, 25]},
+        "timeouts.heartbeat_ms": 50, "timeouts.election_ms": [300, 600],
+    }  # fmt: skip
+    expected = {"slots": (710, 800), "quick-retry": (719, 1018), "priority": (881, 1288)}
+    stalls = 1, {"lognormal": [150, 0.8]}
+    board = raftfast.rank(
+        cluster, expected, stalls=stalls, fixed_parameters=True, trials=2000, jobs=1
+    )
+    assert [(x.strategy, x.place) for x in board.standings] == [
+        *zip(expected, (1, 2, 3), strict=True)
+    ]
+    for row in board.rows():
+        found = row["failover_ms"], row["failover_p99_ms"]
+        assert found == pytest.approx(expected[row["strategy"]], rel=0.04)
+        assert row["needless_per_month"] == 1
+
+
+@pytest.mark.parametrize("seed", seeds(2))
+def test_no_strategy_wins_by_being_shorter(seed):
+    rng = random.Random(seed)
+    k, nodes = round(10 ** rng.uniform(-1, 1), 3), rng.choice([3, 4, 5, 7])
+    lengths = rng.choice(
+        [(100, rng.uniform(300, 2000)), {"lognormal": [rng.uniform(40, 300), 0.8]}]
+    )
+    same = ["uniform", f"{k} * uniform_ms", f"{150 * k:g} + {150 * k:g} * u"]
+    board = raftfast.rank(
+        {"preset": "paper", "cluster.nodes": nodes}, same, stalls=(rng.uniform(0.5, 2), lengths),
+        fixed_parameters=True, by="mean", trials=1500, seed=seed, jobs=1,
+    )  # fmt: skip
+    means = [standing.figure("failover_ms") for standing in board.standings]
+    assert max(means) < 1.03 * min(means)
+    assert [standing.place for standing in board.standings] == [1, 1, 1]
+    scales = [only_fit(by_name(board)[name]).scale for name in same]
+    assert [scales[0] / k] * 2 == pytest.approx(scales[1:], rel=0.03)
+
+
+def test_a_class_is_scaled_like_a_formula():
+    class Absolute:
+        def timeout_ms(self, draw):
+            return 1500 + 1500 * draw.u
+
+    found = by_name(raftfast.rank("paper", [Absolute, "uniform"], **{**QUICK, "trials": 100}))
+    assert only_fit(found["Absolute"]).scale == pytest.approx(
+        only_fit(found["uniform"]).scale / 10, rel=0.05
+    )
+
+
+def test_copies_with_other_seeds_are_seldom_called_different():
+    boards = [raftfast.rank("paper", ["uniform"], **QUICK, seed=2 * i) for i in range(12)]
+    pairs = zip(boards[::2], boards[1::2], strict=True)
+    assert sum(a.differ(a.standings[0], b.standings[0]) for a, b in pairs) <= 1
+
+
+def test_strategies_with_a_problem_come_last_with_the_reason():
+    board = raftfast.rank("paper", ["fixed", "dynatune", "slots"], **{**QUICK, "trials": 100})
+    found = by_name(board)
+    assert [x.place for x in board.standings] == [1, None, None]
+    assert "elects no leader after 100 % of crashes" in found["fixed"].problem
+    assert "no factor fits" in found["dynatune"].problem
+    assert only_fit(found["dynatune"]).scale == 1
+    text = " ".join(str(board).split())
+    assert "fixed is not ranked" in text and "dynatune is not ranked" in text
+
+
+def test_a_limit_that_no_factor_meets_is_reported():
+    lengths = {"pareto": [100, 0.02]}
+    board = raftfast.rank("paper", ["uniform"], stalls=(0.05, lengths), **{**QUICK, "trials": 20})
+    assert board.standings[0].problem.startswith("has too many needless elections at any factor")
+    assert "No strategy works" in str(board)
+
+
+def test_without_long_stalls_the_heartbeat_limits_the_factor():
+    board = raftfast.rank("paper", ["uniform"], stalls=(0.001, (1, 2)), **QUICK)
+    assert 75 < 150 * only_fit(board.standings[0]).scale < 78
+
+
+def test_ticks_are_interpolated_and_saved_in_whole_steps():
+    board = raftfast.rank("etcd-3.5", ["uniform"], stalls=(1, {"lognormal": [400, 0.8]}), **QUICK)
+    fitted = only_fit(board.standings[0])
+    assert fitted.saved_scale == pytest.approx(math.ceil(10 * fitted.scale) / 10)
+    assert fitted.scale < fitted.saved_scale == board.scenario().timeouts.scale
+    assert "interpolated between two steps" in " ".join(str(board).split())
+
+
+def test_loss_alone_can_decide_the_factor():
+    lossy = {"preset": "paper", "network.loss": 0.01, "network.latency_ms": {"uniform": [1, 5]}}
+    # Three lost heartbeats in a row leave a follower without any for 300 ms.
+    assert 150 * only_fit(
+        raftfast.rank(lossy, ["uniform"], **QUICK).standings[0]
+    ).scale == pytest.approx(303, rel=0.03)
+
+
+@pytest.mark.parametrize("best", [(130, 0.2), (340, 0.9), (100, 0.55)])
+def test_the_search_ends_near_the_best_setting(monkeypatch, best):
+    seeds_seen = []
+
+    def bowl(scenario, limit, crashes, size, guess):
+        seeds_seen.append(scenario.seed)
+        step, share = scenario.parameters["step"], scenario.parameters["share"]
+        cost = 100 * (1 + math.log(step / best[0]) ** 2 + (share - best[1]) ** 2)
+        return fit.Fitted(1, 1, raftfast.Expectation(cost, cost, 1, 0, failover_tail_ms=cost), 1)
+
+    monkeypatch.setattr(search, "fit", bowl)
+    bounds = {STEP: (100, 400), "timeouts.parameters.share": (0, 1)}
+    (found,) = raftfast.rank("paper", ["a=step + share*u"], bounds=bounds, jobs=1).standings
+    assert found.figure("failover_tail_ms") < 101
+    assert found.on_bounds == ((STEP,) if best[0] == 100 else ())
+    assert len({*seeds_seen[:-1]}) == 1 and seeds_seen[-1] != seeds_seen[0]
+
+
+def test_bounds_concern_only_the_strategies_that_use_them():
+    base = with_stalls(Scenario.preset("paper"), (1, 100))
+    wanted = {STEP: (1, 2), "timeouts.parameters.share": (0.05, 0.2)}
+    strategies = ["uniform", "slots", "escape", "low_ms + step * server", "dynatune"]
+    assert [x.bounds for x in entrants.entrants(strategies, [base], wanted, True)] == [
+        {entrants.RATIO: (1.5, 3)},
+        {entrants.RATIO: (1.5, 3), "timeouts.parameters.share": (0.05, 0.7)},
+        {entrants.RATIO: (1.1, 3)},
+        {STEP: (1, 2)},
+        {},
+    ]
+    given = base.replace(**{"timeouts.parameters.share": 0.3, entrants.RATIO: 2})
+    assert entrants.entrants(["slots"], [given], {}, True)[0].bounds == {}
+
+
+def test_declared_bounds_belong_to_parameters():
+    for strategy in named().values():
+        assert strategy.bounds.keys() <= {"ratio", *strategy.parameters}
+
+
+def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
+    saved = str(tmp_path / "a.toml")
+    done = command(
+        "rank", "paper", "--suite", "--strategy", "slots", "--fixed-parameters", "-n", "100",
+        "--strategy", "mine=low_ms + step*server + jitter*u", "-p", f"{STEP}=1",
+        "-p", "timeouts.parameters.jitter=50", "--save", saved,
+    )  # fmt: skip
+    text = " ".join(done.stdout.split())
+    assert done.returncode == 0
+    assert "slots is the best" in text and "slots does worst in" in text and "an assumption" in text
+    assert all(name in text for name in entrants.suite())
+    assert max(map(len, done.stdout.splitlines())) <= 80
+    winner = Scenario.load(saved)
+    assert (winner.strategy, winner.cluster.nodes) == ("slots", 3)
+    assert [event.do for event in winner.scenario.event] == ["pause", "crash"]
+
+
+def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
+    words = ["--strategy", "slots", "--strategy", "mine=2*uniform_ms", "--strategy", "fixed"]
+    files = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
+    command("rank", "paper", *words, "--fixed-parameters", "-n", "50", *files)
+    for name in ("a.svg", "a.html"):
+        text = " ".join((tmp_path / name).read_text("utf-8").split())
+        assert "1. slots" in text and "2. mine" in text and ". fixed</" not in text
+    axes = raftfast.rank("paper", ["slots"], **QUICK).plot()
+    rates, times_ms = axes.get_lines()[-1].get_data()
+    assert [*rates] == [0.25, 1, 4] and [*times_ms] == sorted(times_ms, reverse=True)
+
+
+def test_json_and_csv_have_a_row_for_each_strategy_and_environment():
+    words = ["rank", "paper", "--strategy", "slots", "--strategy", "a=low_ms + step*u", "-n", "50"]
+    words += ["-L", "cluster.nodes=3,5", "-p", f"{STEP}=50", "--fixed-parameters", "--by", "p99"]
+    data = json.loads(command(*words, "--json", "-j", "2").stdout)
+    assert data == json.loads(command(*words, "--json", "-j", "1").stdout)
+    assert {(row["strategy"], row["environment"]) for row in data["rows"]} == {
+        (name, f"nodes={nodes}") for name in ("slots", "a") for nodes in (3, 5)
+    }
+    for row in data["rows"]:
+        assert row["failover_ms_ci95_low"] < row["failover_ms"] < row["failover_ms_ci95_high"]
+        assert row["failover_ms"] < row["failover_tail_ms"] and row["scale"] > 0
+        assert row["parameters"] in ({"share": 0.25}, {"step": 50})
+    rows = [*csv.DictReader(io.StringIO(command(*words, "--format", "csv", "-j", "1").stdout))]
+    assert [float(x["failover_p99_ms"]) for x in rows] == [
+        x["failover_p99_ms"] for x in data["rows"]
+    ]
+
+
+def test_ctrl_c_prints_the_finished_strategies(monkeypatch):
+    def interrupted(scenario, *arguments):
+        if scenario.strategy == "slots":
+            raise KeyboardInterrupt
+        return fit.fit(scenario, *arguments)
+
+    monkeypatch.setattr(search, "fit", interrupted)
+    words = [
+        "--strategy",
+        "uniform",
+        "--strategy",
+        "slots",
+        "--fixed-parameters",
+        "-n",
+        "50",
+        "-j1",
+    ]
+    done = command("rank", "paper", *words)
+    assert done.returncode == 130
+    assert "this ranking lacks slots" in done.stdout and " 1 uniform" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (["-P", f"{STEP}=1..2"], "none of the strategies uses it"),
+        (["-P", "cluster.nodes=3..5"], "for environments, use -L"),
+        (["-P", f"{STEP}=2..1"], "two ascending numbers"),
+        (["-P", "timeouts.parameters.share=0.1..1", "--fixed-parameters"], "parameters are fixed"),
+        (["-L", "strategy=slots,uniform"], "use --strategy"),
+        (["--by", "messages"], '--by: value "messages": must be failover_ms'),
+        (["--strategy", "a=u", "--strategy", "a=2*u"], "two strategies are called a"),
+        (["--strategy", "slots=u"], "slots is a named strategy"),
+        (["--strategy", "a=k*u"], "unknown name k"),
+        (["--stall-ms", "{lognormal=[1]}"], "--stall-ms"),
+        (["--stalls", "own"], "has no stalls of the leader"),
+        (["--save", "best.json"], ".toml"),
+    ],
+)
+def test_mistakes_are_named_at_once(words, message):
+    done = command("rank", "paper", *words)
+    assert done.returncode == 2 and message in done.stderr
+
+
+def test_bad_rates_are_refused():
+    for arguments in ({"needless_per_month": 0}, {"crashes_per_month": -1}, {"stalls": (-1, 5)}):
+        with pytest.raises(InputError):
+            raftfast.rank("paper", **arguments)

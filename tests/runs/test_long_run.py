@@ -1,0 +1,131 @@
+"""The measurement of failover and needless elections, against formulas and plain simulations."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast import Scenario, engine
+from raftfast._util.units import MONTH_DAYS
+from raftfast.core import constants
+from raftfast.runs.long_run import player
+from raftfast.runs.long_run.expectation import failover_figures
+from raftfast.runs.long_run.stalls import MONTH_MS, of_scenario, steady, with_stalls
+from raftfast.runs.long_run.trials import LongTrials
+
+from ..conftest import HAS_COMPILED
+
+pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
+
+PAPER = Scenario.preset("paper")
+
+
+def figures(scenario, stalls, crashes=1.0, size=240):
+    stalling = with_stalls(scenario, stalls)
+    return LongTrials(stalling, of_scenario(stalling), crashes).expectation(size)
+
+
+def test_stalls_outlast_the_timeouts_that_the_strategy_really_returns():
+    found = figures(PAPER.with_strategy("2000 + 2000 * u"), (1, (5000, 8000)), size=50)
+    assert found.needless_per_month == pytest.approx(MONTH_DAYS, rel=0.01)
+    assert 2000 < found.failover_ms < 3000 and found.leaderless == 0
+
+
+@pytest.mark.parametrize(("until_ms", "share"), [(3.6e6, 1), (12 * MONTH_MS, 0.75), (1e12, 0)])
+def test_strategies_see_the_true_time(until_ms, share):
+    """Every stall deposes the leader unless the strategy is patient, and a run has 48 months."""
+    patient = PAPER.with_strategy(f"uniform_ms * (10 if now_ms < {until_ms:.0f} else 1)")
+    found = figures(patient, (0.3, (500, 600)))
+    assert found.needless_per_month == pytest.approx(share * 0.3 * MONTH_DAYS, rel=0.04)
+
+
+def test_a_strategy_that_learns_pays_for_it():
+    learner = figures(PAPER.with_strategy("uniform_ms * (5 if term > 1 else 1)"), (1, (50, 600)))
+    assert learner.needless_per_month < 0.05
+    assert learner.failover_ms == pytest.approx(885, rel=0.05)
+
+
+def test_a_strategy_that_grows_impatient_meets_the_short_stalls():
+    """The preparation has fewer elections than a trial, and so sees only the long timeouts."""
+    late = PAPER.with_strategy("uniform_ms * (1 if term > 100 else 10)")
+    lengths = {"mixture": [[0.8, {"uniform": [400, 1400]}], [0.2, 5000]]}
+    found = figures(late, (0.5, lengths))
+    assert found.needless_per_month > 1.5 * 0.2 * 0.5 * MONTH_DAYS
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"preset": "paper", "strategy": "priority"},
+        {"preset": "paper", "strategy": "uniform_ms * min(0.7 + 0.01 * term, 3)"},
+        {"preset": "etcd-3.5", "timeouts.scale": 0.3},
+    ],
+)
+def test_a_plain_run_has_the_same_elections_and_outages(keys):
+    stalling = with_stalls(Scenario.from_dict(keys), (0.3, {"lognormal": [200, 0.8]}))
+    trials = LongTrials(stalling, of_scenario(stalling), 1.0)
+    expected = trials.expectation(1000)
+    crash = {"do": "crash", "who": "leader", "every_ms": MONTH_MS, "for_ms": 10_000}
+    plain = steady(stalling, [*stalling.value("scenario.event"), crash], trials.months * MONTH_MS)
+    samples = raftfast.run(plain, 30, jobs=1).samples
+    for column, value in (
+        ("leader_changes", expected.needless_per_month + 1),
+        ("unavailable_ms", expected.outage_ms_per_month),
+    ):
+        monthly = samples[column] / trials.months
+        assert abs(monthly.mean() - value) < 3.5 * monthly.std() / math.sqrt(monthly.size)
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"network.loss": 0.02},
+        {"network.loss": 0.02, "network.transport": "tcp"},
+        {"network.link": [{"from": 0, "to": 1, "loss": 0.03}]},
+        {"network.loss": 0.09, "protocol.pre_vote": "on", "cluster.nodes": 3},
+        {"network.loss": 0.2},
+    ],
+)
+def test_loss_alone_causes_as_many_elections_as_in_a_plain_run(keys, monkeypatch):
+    if keys != {"network.loss": 0.2}:  # Rely on the bursts, although elections could be counted.
+        monkeypatch.setattr("raftfast.runs.long_run.trials._SPONTANEOUS_LOSSY_MIN", math.inf)
+    lossy = PAPER.replace(**{"network.latency_ms": {"uniform": [1, 5]}, **keys})
+    expected = figures(lossy, (1, (1, 2)), size=1000).needless_per_month
+    duration_ms = 15 * MONTH_MS / expected
+    counted = raftfast.run(steady(lossy, [], duration_ms), 20, jobs=1).samples["leader_changes"]
+    assert counted.mean() == pytest.approx(15, rel=0.3)
+
+
+def test_a_follower_with_a_shorter_log_stays_behind():
+    lagging = PAPER.replace(**{"cluster.log": [1, 2, 2, 2, 2]})
+    rows, played = player.Player(lagging, False).play(
+        1, 0, player.episodes(constants.FAULT_CRASH, range(100))
+    )
+    assert played == 100 and {*rows[:, constants.EPISODE_LEADER]} == {1, 2, 3, 4}
+
+
+def test_both_backends_play_the_same_episodes(monkeypatch):
+    kinds = [constants.FAULT_CRASH, constants.FAULT_PAUSE, constants.FAULT_ISOLATE]
+    planned = player.episodes([*kinds, constants.FAULT_DISK_STALL] * 3, np.arange(12) * 1e15, 3e9)
+    scenario = Scenario.preset("etcd-3.5", ["clients.lease=pd"])
+    found = []
+    for backend in ("compiled", "python"):
+        monkeypatch.setattr(engine, "name", lambda backend=backend: backend)
+        found.append(player.Player(scenario, True).play(1, 0, planned)[0].tolist())
+    assert found[0] == found[1]
+    assert all(row[constants.EPISODE_CHANGES] for row in found[0])
+
+
+def test_the_intervals_cover_the_truth_although_a_trial_remembers():
+    rng = np.random.default_rng(1)
+    population = rng.exponential(size=10**6) + rng.uniform(0, 2, 10**6)
+    truth = failover_figures(np.split(population, 10))
+    covered = dict.fromkeys(("failover_ms", "failover_tail_ms", "failover_p99_ms"), 0)
+    for _ in range(200):
+        found = failover_figures([rng.exponential(size=50) + rng.uniform(0, 2) for _ in range(40)])
+        for name in covered:
+            covered[name] += found[f"{name}_ci95_low"] <= truth[name] <= found[f"{name}_ci95_high"]
+    assert all(178 <= count <= 199 for count in covered.values()), covered

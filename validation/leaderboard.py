@@ -1,0 +1,34 @@
+"""Ranks all named strategies, and writes the results into docs/background/leaderboard.md.
+
+    python validation/leaderboard.py
+
+The page holds the unchanged output and plot of `raftfast rank PRESET --suite` for two presets. This
+takes about ten minutes on two cores. Afterwards, check that the text around them still holds.
+"""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+DOCS = Path(__file__).parents[1] / "docs"
+PRESETS = {"paper": "leaderboard-paper.svg", "etcd-3.5": "leaderboard-etcd.svg"}
+
+
+def main() -> None:
+    """Replace the block of each preset."""
+    page = DOCS / "background/leaderboard.md"
+    for preset, picture in PRESETS.items():
+        command = ["raftfast", "rank", preset, "--suite"]
+        arguments = [sys.executable, "-m", *command, "--plot", str(DOCS / "images" / picture)]
+        output = subprocess.run(arguments, check=True, stdout=subprocess.PIPE, text=True).stdout
+        start = f"```text\n$ {' '.join(command)}\n"
+        result = output.partition("\nTo repeat:")[0]
+        before, after = re.split(f"{re.escape(start)}.*?```", page.read_text("utf-8"), flags=re.S)
+        page.write_text(f"{before}{start}{result}```{after}", "utf-8")
+
+
+if __name__ == "__main__":
+    main()

@@ -30,6 +30,7 @@ _NEAR = 0.3
 """Two rates are close enough to interpolate between if their logarithms are this near the limit."""
 _FAR = math.exp(3 * _NEAR)
 """Beyond this ratio to the limit, a rate lies on the other side of a cliff."""
+_ALMOST = 0.025
 _NARROW = 1.012
 _TICKS_MIN = 4
 
@@ -59,8 +60,11 @@ def fit(scenario: Scenario, limit: float, crashes: float, size: int, guess: floa
     if scenario.timeouts.detector != "none":
         trials = LongTrials(scenario, of_scenario(scenario), crashes)
         scale = scenario.timeouts.scale or 1.0
+        # Detectors are slow to simulate, and these figures decide no place.
         problem = "learns its timeouts, so no factor fits it"
-        return Fitted(scale, scale, trials.expectation(size), trials.months, problem)
+        return Fitted(
+            scale, scale, trials.expectation(min(size, 2 * ROUGH)), trials.months, problem
+        )
     search = _Bracket(scenario, limit, crashes)
     start = guess or search.first_guess()
     if guess is None and size > 2 * ROUGH:
@@ -143,7 +147,12 @@ class _Bracket:
         below = above = None
         haste = 1.0
         while low < (scale := self._allowed(scale, low, high)) < high:
-            point = self._at(scale, size)
+            # Beside a point that almost meets the limit, the other one has little weight.
+            is_minor = (
+                not self._step
+                and min(self._excess(below), -self._excess(above) if above else 1) < _ALMOST
+            )
+            point = self._at(scale, max(size // 4, min(size, ROUGH)) if is_minor else size)
             excess = self._excess(point)
             is_hopeless = point is not None and point.expectation.leaderless > _HOPELESS
             if point and is_hopeless and excess <= 0 and above is None:

@@ -33,6 +33,9 @@ _GROUPS_MAX = 12
 """The maximum number of groups of points to show individually. If there are more, only their
 averages are shown. This is also the maximum number of comparisons in an HTML report."""
 
+_NAME_BESIDE_PRICES = 15
+"""With longer names, the table of prices needs a shorter heading to fit 80 columns."""
+
 _CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
 
 Pairs = Sequence["PairwiseResult"]
@@ -385,7 +388,8 @@ def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item
             cells = [time(what.failover_ms), time(what.failover_p99_ms)]
             cells += [often(what.needless_per_month), without_leader(what.outage_ms_per_month)]
         rows.append([label(price.name), *cells, "beaten" if price.beaten_by else ""])
-    header = ["", "failover", "99 % within", "needless elections", "no leader", ""]
+    has_room = max(len(row[0]) for row in rows) <= _NAME_BESIDE_PRICES
+    header = ["", "failover", "99 % within", "needless" + " elections" * has_room, "no leader", ""]
     note = (
         '"Beaten" means that an unbeaten scenario is better in failover or in needless elections, '
         "and at most 3 % slower with at most 10 % more needless elections."

@@ -112,7 +112,7 @@ class LeaderboardReport(Report):
         board, by = self.board, self.board.by
         rivals = {
             name: min(
-                (x for x in board.standings if x is not best and not x.fits[name].problem),
+                self.ranked[1:],
                 key=lambda x: x.figure(by, name),
             )
             for name in board.environments

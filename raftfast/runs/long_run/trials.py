@@ -28,13 +28,16 @@ from .stalls import MONTH_MS, StallRate
 ROUGH, EXACT = 240, 4000
 """The numbers of crashes and of months for rough figures, and for figures within about 2 %."""
 MONTHS = 48
-"""The length of a trial, unless that would take more than `_EPISODES_MAX` episodes."""
+"""The length of a trial, unless it would have more than `_FAULTS_MAX` crashes and stalls of over
+`_LONG` heartbeats, or more than `_EPISODES_MAX` episodes."""
 
-_EPISODES_MAX = 600
+_FAULTS_MAX, _LONG, _EPISODES_MAX = 600, 3, 3000
 _TRIALS_MIN = 5
-_PER_CRASH, _PER_ADDED_CRASH = 12, 5
-"""The most episodes to simulate for each crash that is asked for. If crashes are rarer than that,
-failover is measured in further trials, which have one crash for every few stalls."""
+_PER_CRASH = 30
+"""The most episodes to simulate for each crash that is asked for."""
+_PER_ADDED_CRASH, _CRASHES_MIN = 7, 0.05
+"""If crashes are rarer than one in this many elections, or than this a month, failover is measured
+in further trials with more crashes. Only then do added crashes hardly change the cluster."""
 _UNSTABLE = 10
 """A cluster that keeps no leader is slow to simulate, so it gets this many times fewer crashes."""
 _PILOT_TRIALS, _PILOT_CRASHES, _PROBES = 4, 30, 50
@@ -120,11 +123,16 @@ class LongTrials:
 
     def _crash_trials(self, size: int) -> tuple[float, float]:
         """Return the rate of crashes and the number of trials with which to measure failover."""
-        crashes, harmful = self._crashes, self._harmful_per_month()
-        if crashes * _PER_CRASH < harmful + crashes or crashes * MONTHS < 1:
-            crashes = max(harmful / _PER_ADDED_CRASH, 1.0)
+        while not (first := self._run(self._crashes, _TRIALS_MIN)):
+            pass
+        deposed = float(np.mean([outcome.faults[0] for outcome in first]))
+        harmful = self._harmful_per_month()
+        crashes = max(
+            self._crashes, deposed / _PER_ADDED_CRASH, harmful / (10 * _PER_CRASH), _CRASHES_MIN
+        )
         wanted = size / _UNSTABLE if self._is_unstable else size
-        return crashes, max(self._least_trials(size), wanted / (crashes * self._months(crashes)))
+        months = min(wanted / crashes, _PER_CRASH * wanted / (harmful + crashes))
+        return crashes, max(self._least_trials(size), months / self._months(crashes))
 
     def _rates(self, size: int) -> list[_Outcome]:
         """Return enough outcomes for the rates to suit `size`, or [] as `_run` does."""
@@ -135,7 +143,7 @@ class LongTrials:
         if not outcomes or self._is_unstable:
             return outcomes
         episodes_each = max((self._harmful_per_month() + self._crashes) * self.months, 1.0)
-        most = min(size / self.months, _PER_CRASH * size / episodes_each)
+        most = min(size / self.months, _PER_CRASH / 3 * size / episodes_each)
         rates = self._totals(outcomes)[:, 0]
         needed = size * (rates.std() / rates.mean()) ** 2 if rates.any() else 0.0
         if self._has_lease or not rates.any():  # A rare event may not have happened yet.
@@ -185,7 +193,11 @@ class LongTrials:
         return MONTH_DAYS * sum(stall.per_day(length_ms) for stall, length_ms in pairs)
 
     def _months(self, crashes: float) -> float:
-        return min(MONTHS, _EPISODES_MAX / max(self._harmful_per_month() + crashes, 1.0))
+        # What a strategy learns depends on this length, so the timeouts should not influence it.
+        long_ms = _LONG * self._player.config.heartbeat_ns / NS_PER_MS
+        long = MONTH_DAYS * sum(stall.per_day(long_ms) for stall in self._stalls)
+        simulated = (self._harmful_per_month() + crashes) / _EPISODES_MAX
+        return 1 / max(1 / MONTHS, (long + crashes) / _FAULTS_MAX, simulated)
 
     def _run(self, crashes: float, trials: float) -> list[_Outcome]:
         """Return the outcomes of the first trials, or [] if too many stalls had been left out."""

@@ -15,6 +15,7 @@ from raftfast.runs.long_run import player
 from raftfast.runs.long_run.expectation import failover_figures
 from raftfast.runs.long_run.stalls import MONTH_MS, of_scenario, steady, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
+from raftfast.scenarios import preset
 
 from ..conftest import HAS_COMPILED
 
@@ -97,6 +98,15 @@ def test_loss_alone_causes_as_many_elections_as_in_a_plain_run(keys, monkeypatch
     duration_ms = 15 * MONTH_MS / expected
     counted = raftfast.run(steady(lossy, [], duration_ms), 20, jobs=1).samples["leader_changes"]
     assert counted.mean() == pytest.approx(15, rel=0.3)
+
+
+def test_every_preset_replaces_its_leaders():
+    """Some presets lose their state in a crash, or have an unsafe quorum."""
+    kinds = [constants.FAULT_CRASH, constants.FAULT_PAUSE, constants.FAULT_ISOLATE] * 3
+    for name in preset.names():
+        cluster = player.Player(Scenario.preset(name), False)
+        rows, played = cluster.play(1, 0, player.episodes(kinds, range(9), 50 * cluster.timeout_ns))
+        assert played == 9 and rows[:, constants.EPISODE_CHANGES].all(), name
 
 
 def test_a_follower_with_a_shorter_log_stays_behind():

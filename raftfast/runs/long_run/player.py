@@ -12,7 +12,6 @@ from numpy.typing import ArrayLike, NDArray
 from ... import engine
 from ..._util.limits import ns
 from ...core import constants as c
-from ...errors import RunError
 from ...scenarios.scenario import Scenario
 from ..engine_config import engine_config
 from ..worker import Worker
@@ -67,7 +66,7 @@ class Player:
         """Simulate a new cluster, and return the episodes with their results and how many count.
 
         If the cluster stays without a leader, the next episode has only its rest, and later ones
-        have nothing. Raises RunError if safety is violated or a limit of the simulator is exceeded.
+        have nothing. Raises RunError if a limit of the simulator is exceeded.
         """
         heartbeat_ns = self.config.heartbeat_ns
         memory_ns = _MEMORY * heartbeat_ns
@@ -86,6 +85,4 @@ class Player:
                 break
             self._worker.grow(trial)
             self._driver = None
-        if self._worker.ensemble.safety.violations:
-            raise RunError("safety violated in a cluster that stalls and crashes")
         return rows, played

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+from collections import deque
 from typing import NamedTuple
 
 import numpy as np
@@ -9,12 +11,14 @@ from msgspec.structs import replace
 
 from .. import engine
 from .._util.limits import NS_PER_MS
+from .._util.units import DAY_MS, MONTH_DAYS
 from ..core import constants
 from ..scenarios.scenario import Scenario
 from .engine_config import engine_config
 from .worker import Worker
 
 _TRIALS = 100
+_HALVINGS = 400
 
 
 class FollowerTimeouts(NamedTuple):
@@ -55,3 +59,34 @@ def follower_timeouts(scenario: Scenario) -> FollowerTimeouts:
     return FollowerTimeouts(
         shortest_ms, median_ms, config.heartbeat_ns / NS_PER_MS, lease_ns / NS_PER_MS
     )
+
+
+def early_timeouts_per_month(scenario: Scenario) -> float:
+    """Return a bound on how often a formula's timeout ends before the next heartbeat arrives.
+
+    A formula that is drawn at every heartbeat can do that too seldom for a simulation to notice,
+    and still hundreds of times a month. The result is 0 if the timeouts cannot be bounded.
+    """
+    config = engine_config(scenario)
+    strategy, timers = config.strategy, config.timers
+    is_bounded = strategy.kind == constants.STRATEGY_FORMULA and not strategy.has_history
+    if not (is_bounded and timers.redraw_on & constants.ON_CONTACT):
+        return 0.0
+    bounds = engine.load().FormulaBounds(strategy.formula, config.nodes)
+    bounds.set_range(constants.INPUT_LOST, 0, 0)
+    share = 0.0
+    for server in np.flatnonzero(config.eligible).tolist():
+        bounds.set_range(constants.INPUT_SERVER, server, server)
+        ends = config.timeout_ranges[4 * server : 4 * server + 2]
+        low_ns, high_ns = (end * max(config.tick_ns, 1) for end in ends)
+        # Halve the ranges of the random number for which the timeout may be too short.
+        doubtful = deque([(0.0, 1.0)])
+        for _ in range(_HALVINGS):
+            if not doubtful:
+                break
+            start, end = doubtful.popleft()
+            bounds.set_range(constants.INPUT_U, start, math.nextafter(end, 0))
+            if bounds.shortest_ns(0, low_ns, high_ns) < config.heartbeat_ns:
+                doubtful += (start, (start + end) / 2), ((start + end) / 2, end)
+        share += sum(end - start for start, end in doubtful)
+    return share * MONTH_DAYS * DAY_MS * NS_PER_MS / config.heartbeat_ns

@@ -109,6 +109,15 @@ def test_a_limit_that_no_factor_meets_is_reported():
     assert "No strategy works" in str(board)
 
 
+@pytest.mark.parametrize(
+    "formula", ["uniform_ms if u > 1e-7 else 30", "uniform_ms if u < 1 - 1e-7 else 30"]
+)
+def test_timeouts_that_are_seldom_far_too_short_are_paid_for(formula):
+    """One draw in ten million is too rare to be simulated, but comes 14 times a month."""
+    board = raftfast.rank("paper", [formula], **QUICK)
+    assert 30 * only_fit(board.standings[0]).scale == pytest.approx(76, rel=0.02)
+
+
 def test_without_long_stalls_the_heartbeat_limits_the_factor():
     board = raftfast.rank("paper", ["uniform"], stalls=(0.001, (1, 2)), **QUICK)
     assert 75 < 150 * only_fit(board.standings[0]).scale < 78
@@ -161,6 +170,12 @@ def test_bounds_concern_only_the_strategies_that_use_them():
     ]
     given = base.replace(**{"timeouts.parameters.share": 0.3, entrants.RATIO: 2})
     assert entrants.entrants(["slots"], [given], {}, True)[0].bounds == {}
+
+
+def test_a_parameter_that_nothing_uses_gets_a_warning():
+    base = Scenario.preset("paper", ["timeouts.parameters.shares=0.3"])
+    with pytest.warns(raftfast.Notice, match="shares: has no effect"):
+        entrants.entrants(["slots"], [base], {}, True)
 
 
 def test_declared_bounds_belong_to_parameters():

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import tomllib
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
 from typing import Any
 
 from ..._util.error_messages import Origin
-from ...errors import InputError
+from ...errors import InputError, Notice
 from ...scenarios import named_strategies
 from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
@@ -79,6 +80,11 @@ def entrants(
         found[name] = Entrant(name, scenarios, own)
     for key in bounds.keys() - {key for entrant in found.values() for key in entrant.bounds}:
         raise InputError("has no effect, because none of the strategies uses it", key=key)
+    used = {name for entrant in found.values() for name in entrant.scenarios[0].parameters}
+    for name in sorted(dict(environments[0].timeouts.parameters or ()).keys() - used):
+        if name not in environments[0].parameters:
+            problem = "has no effect, because none of the strategies uses it"
+            warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=3)
     return [*found.values()]
 
 

@@ -13,6 +13,7 @@ from ...errors import InputError
 from ...runs.long_run.expectation import FAILOVERS, Expectation, with_interval
 from ...runs.long_run.stalls import of_scenario
 from ...runs.long_run.trials import ROUGH, LongTrials
+from ...runs.timeout_samples import early_timeouts_per_month
 from ...scenarios.scenario import Scenario
 
 SCALE = "timeouts.scale"
@@ -30,6 +31,8 @@ _NEAR = 0.3
 """Two rates are close enough to interpolate between if their logarithms are this near the limit."""
 _FAR = math.exp(3 * _NEAR)
 """Beyond this ratio to the limit, a rate lies on the other side of a cliff."""
+_EARLY = 0.1
+"""The share of the limit that may go to timeouts which end between two heartbeats."""
 _ALMOST = 0.025
 _NARROW = 1.012
 _TICKS_MIN = 4
@@ -80,6 +83,7 @@ class _Bracket:
         self._scenario, self._limit, self._crashes = scenario, limit, crashes
         self._stalls = of_scenario(scenario)
         self._trials: dict[float, LongTrials | None] = {}
+        self._too_early: set[float] = set()
         self._step = scenario.timeouts.tick_ms / scenario.timeouts.election_ms[0]
         self.highest = 0.0
 
@@ -111,16 +115,23 @@ class _Bracket:
                 self._trials[scale] = None
             else:
                 self._trials[scale] = LongTrials(scaled, self._stalls, self._crashes)
+                if early_timeouts_per_month(scaled) > _EARLY * self._limit:
+                    self._too_early.add(scale)
         return self._trials[scale]
 
     def _at(self, scale: float, size: int) -> Fitted | None:
-        if (trials := self._trials_at(scale)) is None:
+        if (trials := self._trials_at(scale)) is None or scale in self._too_early:
             return None
         point = Fitted(scale, scale, trials.expectation(min(size, ROUGH)), trials.months)
         # Frequent elections are slow to simulate, and such a point is not interpolated anyway.
         if point.expectation.needless_per_month_ci95_low > _FAR * self._limit and not self._step:
             return point
         return point._replace(expectation=trials.expectation(size))
+
+    def _as_given(self) -> Fitted:
+        scale = self._scenario.timeouts.scale or 1.0
+        trials = LongTrials(self._scenario, self._stalls, self._crashes)
+        return Fitted(scale, scale, trials.expectation(ROUGH), trials.months)
 
     def _excess(self, point: Fitted | None) -> float:
         """Return the logarithm of a rate's ratio to the limit, kept within a sensible range."""
@@ -178,10 +189,8 @@ class _Bracket:
             margin = 0.15 if max(too_many, too_few) < math.log(_FAR) else 0.4
             scale = low * (high / low) ** min(max(aim / (too_many + too_few), margin), 1 - margin)
         if above is None:
-            last = point or self._at(self._scenario.timeouts.scale or 1.0, size)
-            assert last is not None
             problem = f"has too many needless elections at any factor up to {self.highest:g}"
-            return last._replace(problem=problem)
+            return (point or self._as_given())._replace(problem=problem)
         is_smooth = max(self._excess(below), -self._excess(above)) <= math.log(_FAR)
         if below and (is_smooth or self._is_stepped(low)):
             return _judged(self._between(below, above))

@@ -9,6 +9,7 @@ import math
 import random
 
 import pytest
+from matplotlib import pyplot
 
 import raftfast
 from raftfast import InputError, Scenario
@@ -208,6 +209,7 @@ def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
         text = " ".join((tmp_path / name).read_text("utf-8").split())
         assert "1. slots" in text and "2. mine" in text and ". fixed</" not in text
     axes = raftfast.rank("paper", ["slots"], **QUICK).plot()
+    pyplot.close(axes.figure)
     rates, times_ms = axes.get_lines()[-1].get_data()
     assert [*rates] == [0.25, 1, 4] and [*times_ms] == sorted(times_ms, reverse=True)
 

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import FIRST_COMPLETED, wait
 
 import pytest
@@ -66,6 +67,8 @@ def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
     try:
         futures = [workers.submit([Piece(point, 0, 100_000)]) for point in range(12)]
         wait(futures, return_when=FIRST_COMPLETED)
+        while workers._board._taken.value < 2:  # A worker that is still starting would be killed.
+            time.sleep(0.01)
         workers.stop()
         assert not wait(futures, timeout=PATIENCE_S).not_done
         finished = [part.point for future in futures for part in future.result().parts]

@@ -291,8 +291,10 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         if record.trials > max(scenario.trials, _TRIALS_MAX):
             problem = f"has {record.trials:,} trials in the baseline; run at least as many"
             raise BaselineError(f"{where} {problem} with -n {record.trials}")
-        what = {True: "strategy", False: "preset"}
-        others = [f"{x} (raftfast corrected the {what[x.startswith(FORMULA)]})" for x in corrected]
+        others = [
+            f"{x} (raftfast corrected the {'strategy' if x.startswith(FORMULA) else 'preset'})"
+            for x in corrected
+        ]
         code = scenario.timeouts.code
         if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:
             others.append(f"the source of {code.name} has changed")

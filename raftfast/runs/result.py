@@ -198,8 +198,10 @@ class Result(Displayed):
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state)
-        if "_exact" not in state:  # A 0.2.0 pickle, whose configuration has different fields.
-            self._config, self._summary_s = engine_config(self.scenario), 0.0
+        # The fields of the configuration change from release to release.
+        self._config = engine_config(self.scenario)
+        if "_exact" not in state:  # 0.2.0 pickles lack these fields.
+            self._summary_s = 0.0
             self._exact = ExactSummary(self._columns, None)
 
     def __repr__(self) -> str:

@@ -161,10 +161,10 @@ def sweep(
         with closing(workers):
             session = _Sweep(spec, store, workers, points, fail_fast, progress)
             session.run()
-        if store.stalls() is not None:
+        if (settings := store.stalls()) is not None:
             from .stall_figures import complete
 
-            complete(store, spec, jobs, session.report_stalls)
+            complete(store, spec, settings, jobs, session.report_stalls)
     # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from typing import Any, Literal
 
+from .._util.aliases import Progress
 from ..errors import Notice, RaftfastError
 from ..runs.long_run.pool import each_result, workers_for
 from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
@@ -26,11 +26,9 @@ def declare(store: Store, spec: Spec, stalls: Stalls | Literal["own"], crashes: 
 
 
 def complete(
-    store: Store, spec: Spec, jobs: int | None, report: Callable[[int, int], None]
+    store: Store, spec: Spec, settings: dict[str, Any], jobs: int | None, report: Progress
 ) -> None:
-    """Measure the finished points that have no figures yet, if the sweep has stalls."""
-    if (settings := store.stalls()) is None:
-        return
+    """Measure the finished points that have no figures yet, with the stored `settings`."""
     known = store.figures()
     points = [point for point in store.columns(["point"])[0] if point not in known]
     workers = workers_for(map(spec.scenario, spec.strategy_points()), jobs)

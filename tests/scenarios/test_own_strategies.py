@@ -200,6 +200,14 @@ def test_prints_do_not_break_json_or_csv(mine):
     assert "drawn" in command("run", "--strategy", "mine.py:Mine", "-n", "1").stdout
 
 
+def test_a_pickled_result_does_not_depend_on_the_configuration_of_its_release(mine):
+    for strategy in ("mine.py:Mine", "uniform_ms + 40 * lost"):
+        result = raftfast.run("paper", 5, strategy=strategy, jobs=1)
+        expected = result.extended(10, 1).digest
+        result._config = "the fields of an earlier release"
+        assert pickle.loads(pickle.dumps(result)).extended(10, 1).digest == expected
+
+
 def test_a_sweep_notices_a_changed_import(mine):
     assert command(*SWEEP, "-n", "5", "-o", "r.db").returncode == 0
     mine.write_text("LOW = 1000\n")

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from .checks.evaluate import CheckResult as CheckResult
     from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
+    from .comparisons.failovers import Failovers as Failovers
     from .comparisons.leaderboard.api import RankingInterrupted as RankingInterrupted, rank as rank
     from .comparisons.leaderboard.result import Leaderboard as Leaderboard, Standing as Standing
     from .comparisons.metric_rows import Comparison as Comparison
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
         RaftfastError as RaftfastError,
         RunError as RunError,
     )
+    from .harness.api import measure as measure
     from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
     from .runs.live.messages import (
         AppendRequest as AppendRequest,
@@ -76,6 +78,8 @@ _NAMES = {
     "checks.api": "Verdict check",
     "checks.evaluate": "CheckResult",
     "comparisons.api": "ComparisonInterrupted compare",
+    "comparisons.failovers": "Failovers",
+    "harness.api": "measure",
     "comparisons.leaderboard.api": "RankingInterrupted rank",
     "comparisons.leaderboard.result": "Leaderboard Standing",
     "comparisons.metric_rows": "Comparison",

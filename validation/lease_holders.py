@@ -7,8 +7,7 @@ With --lease kubernetes, controllers elect their leader as client-go does: a lea
 renewed every 2 s, and given up when a renewal takes 10 s. With --lease pd, a lease of etcd is last
 renewed shortly before the crash, as if its holder had crashed with the leader.
 
-The program needs Linux, etcd, the programs `unshare` and `ip`, and root. It prints what happened
-beside what is simulated.
+The program needs etcd. It prints what happened beside what is simulated.
 """
 
 from __future__ import annotations
@@ -18,25 +17,26 @@ import base64
 import csv
 import json
 import math
-import os
 import random
-import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import closing
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 
-if __package__ in (None, ""):
-    sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from validation.members import LOOPBACK, MEMBERS, Etcd, call as ask, wait
+from raftfast.harness.cluster import RealCluster
+from raftfast.harness.processes import ProcessGroups, send
+from raftfast.harness.system import System
 
+MEMBERS = range(1, 4)
+PORTS: dict[int, int] = {}
+"""The port on which each member answers clients."""
 LEASE_S, RETRY_S, REQUEST_S = 15.0, 2.0, 5.0
 PD_LEASE_S = 5
 PROBE_S = 0.1
@@ -141,7 +141,7 @@ def call(
         left_s = until - time.monotonic()
         if left_s <= 0:  # A request after the deadline would save a lease that client-go gives up.
             return None
-        link = HTTPConnection(LOOPBACK, Etcd.port(i), timeout=left_s)
+        link = HTTPConnection("127.0.0.1", PORTS[i], timeout=left_s)
         try:
             link.request("POST", f"/v3/{what}", json.dumps(body))
             answer = link.getresponse()
@@ -156,40 +156,59 @@ def call(
     return None
 
 
-def restart_all(cluster: Etcd) -> float:
+def metrics(i: int) -> bytes:
+    """Return the /metrics page of a member."""
+    with closing(HTTPConnection("127.0.0.1", PORTS[i], timeout=REQUEST_S)) as link:
+        link.request("GET", "/metrics")
+        return link.getresponse().read()
+
+
+def wait(condition: Callable[[], Any], limit_s: float, what: str) -> Any:
+    """Wait until `condition` returns something true, and return it. Raises TimeoutError."""
+    end = time.monotonic() + limit_s
+    while time.monotonic() < end:
+        if answer := condition():
+            return answer
+        time.sleep(0.1)
+    raise TimeoutError(f"no {what} within {limit_s:g} s")
+
+
+def restart_all(cluster: RealCluster) -> float:
     """Restart the members one after the other, the leader last, as an upgrade does.
 
-    Returns the ms from when the leader began to hand over until there was the next one.
+    Returns the ms from when the leader was told to end until there was the next one.
     """
-    since = time.time()
-    leader = cluster.elected()[-1][1]
+    leader = cluster.leader
     for i in sorted(MEMBERS, key=lambda i: i == leader):
-        cluster.processes[i].terminate()
-        cluster.processes[i].wait()
+        server, began_s = cluster.servers.pop(i), time.monotonic()
+        send(server.process, signal.SIGTERM)
+        server.process.wait()
+        cluster.wait(lambda i=i: cluster.leader != i, 120)
+        cluster.sleep(1)  # A wrapper script may end before the server does.
+        server.kill()
         cluster.start(i)
-        wait(lambda i=i: is_healthy(i), 120, "healthy member")
-        time.sleep(1)
-    began, _ = next(cluster.lines(leader, since, "starts to transfer leadership"))
-    return cluster.next_leader(leader, began)
+        cluster.restore()
+        cluster.sleep(1)
+    return 1000 * (cluster.elected_s - began_s)
 
 
-def crash_with_lease(cluster: Etcd) -> tuple[float, float]:
+def crash(cluster: RealCluster) -> tuple[float, float]:
+    """Kill and restart the leader. Returns the ms until the next leader, and the Unix time."""
+    row = cluster.crash("kill")
+    cluster.restore()
+    return row.election_ms, row.at_s
+
+
+def crash_with_lease(cluster: RealCluster) -> tuple[float, float]:
     """Kill the leader soon after a renewal of PD's lease.
 
     Returns the ms until there was another leader, and the s until the lease was free.
     """
     lease = wait(lambda: call("lease/grant", {"TTL": PD_LEASE_S}), 20, "lease")["ID"]
     wait(lambda: call("kv/put", {"key": KEY, "value": KEY, "lease": lease}), 20, "key")
-    time.sleep(random.uniform(0, PD_LEASE_S / 3))
-    since = time.time()
-    failover_ms = cluster.crash()
+    failover_ms, since = crash(cluster)
     wait(lambda: "kvs" not in (call("kv/range", {"key": KEY}) or ["kvs"]), 120, "end of the lease")
     return failover_ms, time.time() - since
-
-
-def is_healthy(i: int) -> bool:
-    """Whether a member has a leader."""
-    return ask(Etcd.port(i), "GET", "/health")[0] == 200
 
 
 def outcome(log: list[tuple[float, str, str]], since: float) -> tuple[int, float]:
@@ -200,11 +219,13 @@ def outcome(log: list[tuple[float, str, str]], since: float) -> tuple[int, float
     return len(losses), sum(gains) - sum(losses) if losses else 0.0
 
 
-def measure(folder: Path, options: argparse.Namespace) -> None:
+def measure(folder: Path, processes: ProcessGroups, options: argparse.Namespace) -> None:
     """Run the cluster, and write a line for each crash and each restart of all members."""
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    cluster = Etcd(folder, tables(options)["settings"])
-    cluster.run()
+    # PD renews its lease after a third of the lease's time.
+    variables = {**tables(options)["settings"], "settle_s": (0, PD_LEASE_S / 3)}
+    cluster = RealCluster(System.load("etcd", variables), len(MEMBERS), processes, "etcd")
+    cluster.restore()
+    PORTS.update({i: cluster.ports[i, "port.client"] for i in MEMBERS})
     log: list[tuple[float, str, str]] = []
     if options.lease == "kubernetes":
         for number in range(options.contenders):
@@ -213,7 +234,7 @@ def measure(folder: Path, options: argparse.Namespace) -> None:
     probe = Probe()
     time.sleep(WARM_UP_S)
     for i in MEMBERS:
-        (folder / f"m{i}.txt").write_text(ask(Etcd.port(i), "GET", "/metrics")[1])
+        (folder / f"m{i}.txt").write_bytes(metrics(i))
     kinds = ["crash"] * options.crashes + ["restart"] * options.restarts
     with (folder / "measured.csv").open("w", buffering=1) as file:
         print("what,new_leader_ms,longest_gap_s,lost_leases,away_s", file=file)
@@ -227,7 +248,7 @@ def measure(folder: Path, options: argparse.Namespace) -> None:
             if options.lease == "pd":
                 lost, (failover_ms, away_s) = 1, crash_with_lease(cluster)
             else:
-                failover_ms = cluster.crash() if kind == "crash" else restart_all(cluster)
+                failover_ms = crash(cluster)[0] if kind == "crash" else restart_all(cluster)
                 # Whether the lease is lost is known when the next renewal has ended.
                 time.sleep(RETRY_S + REQUEST_S)
                 wait(lambda: log[-1][1] == "taken", 120, "holder of the lease")
@@ -251,7 +272,7 @@ def tables(options: argparse.Namespace) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Measure in namespaces of its own, and print a table."""
+    """Measure, and print a table."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -264,26 +285,13 @@ def main() -> None:
     add("--crashes", type=int, default=40, metavar="N", help="of the leader (%(default)s)")
     add("--restarts", type=int, metavar="N", help="of all members (5; none with pd)")
     add("--csv", type=Path, metavar="FILE", help="keep what was measured")
-    add("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.lease == "pd" and options.restarts:
         parser.error("--restarts needs --lease kubernetes")
     if options.restarts is None:
         options.restarts = 0 if options.lease == "pd" else 5
-    if options.inside:
-        measure(options.inside, options)
-        os._exit(0)  # The controllers never end.
-    if not shutil.which(Etcd.program):
-        parser.error("not installed: etcd")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with tempfile.TemporaryDirectory() as name:
-        spaces = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
-        command = [*spaces, sys.executable, __file__, "--inside", name, *sys.argv[1:]]
-        with subprocess.Popen(command) as process:
-            try:
-                process.wait()
-            finally:
-                process.kill()
+    with tempfile.TemporaryDirectory() as name, closing(ProcessGroups()) as processes:
+        measure(Path(name), processes, options)
         text = (Path(name) / "measured.csv").read_text()
         scenario = {**tables(options), **network_and_disks(Path(name))}
     if options.csv:

@@ -73,12 +73,12 @@ def between(interval: Interval, places: int, unit: str = "") -> str:
     return f"{low} to {high}{unit}"
 
 
-def percent(rate: dict[str, Any]) -> tuple[str, str]:
+def percent(rate: dict[str, Any], least: int = 2) -> tuple[str, str]:
     """Format a rate and its interval as percentages, to a precision that suits the interval."""
     if rate["value"] is None:
         return "-", ""
     ends = [100 * end for end in rate["ci95"]]
-    places = max(2, decimals([ends]))
+    places = max(least, decimals([ends], least=least))
     return f"{100 * rate['value']:.{places}f} %", between(ends, places, " %")
 
 

@@ -7,7 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._util.aliases import FilePath
-from ..comparisons.measured import Elections, joined_elections, read_files, sample_of
+from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
+from ..comparisons.failovers import Failovers
 from ..errors import InputError
 from . import runner
 from .baseline import Baseline
@@ -74,8 +75,8 @@ class Verdict:
 def check(
     checks: FilePath | None = None,
     *,
-    against: FilePath | None = None,
-    measured: FilePath | Sequence[float] | Mapping[str, Sequence[float]] | None = None,
+    against: FilePath | Failovers | None = None,
+    measured: FilePath | Failovers | Sequence[float] | Mapping[str, Sequence[float]] | None = None,
     thresholds: Mapping[str, Any] | None = None,
     save: FilePath | None = None,
     allow_changed: bool = False,
@@ -86,10 +87,11 @@ def check(
 
     Args:
         checks: The path of a TOML file with scenarios and their thresholds.
-        against: The path of a baseline, or "REVISION:PATH" for a baseline in git.
-        measured: The path of a file of measured elections, a list of election times in ms, or a
-            dict of such lists keyed by benchmark name. Use inf for an election that produced no
-            leader.
+        against: The path of a baseline, or "REVISION:PATH" for a baseline in git. A result of
+            `measure` can serve as the baseline, too.
+        measured: The path of a file of measured elections, a result of `measure`, a list of
+            election times in ms, or a dict of such lists keyed by benchmark name. Use inf for an
+            election that produced no leader.
         thresholds: The thresholds for the measured elections, in the same form as the
             [measured.thresholds] table.
         save: The path to which the results are written as a new baseline.
@@ -122,9 +124,13 @@ def check(
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
         problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"
         raise InputError(problem, key="against")
+    if isinstance(against, Failovers):
+        baseline: Baseline | None = Baseline.of(_elections(against), against.name)
+    else:
+        baseline = None if against is None else Baseline.load(against)
     report = runner.check(
         checklist,
-        None if against is None else Baseline.load(against),
+        baseline,
         elections={} if measured is None else _elections(measured),
         allow_changed=allow_changed,
         jobs=jobs,
@@ -137,8 +143,7 @@ def check(
 def _elections(measured: Any) -> dict[str, Elections]:
     if isinstance(measured, str | os.PathLike):
         return joined_elections(read_files([os.fspath(measured)], "measured").values())
+    if isinstance(measured, Failovers):
+        return {measured.benchmark: measured.elections}
     named = measured if isinstance(measured, Mapping) else {"": measured}
-    return {
-        name: Elections(sample_of(times, name or "times", "measured"))
-        for name, times in named.items()
-    }
+    return {name: elections_of(times, name or "times", "measured") for name, times in named.items()}

@@ -26,11 +26,12 @@ from .._util.aliases import FilePath
 from .._util.error_messages import show
 from .._util.files import read_text, whole_file
 from .._util.units import MS_MAX
-from ..comparisons.measured import Elections, elections
+from ..comparisons.elections import Elections, elections
 from ..comparisons.metrics import OF_LEASES
 from ..comparisons.sides import Trials
 from ..errors import BaselineError, InputError
 from ..readers.elections import default_name
+from ..readers.method import Method
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import FORMULA, STRATEGY, Stop
@@ -181,6 +182,7 @@ class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
 
     times_ms: _Times = []
     are_means: bool = False
+    method: Method = Method()
 
 
 class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -197,19 +199,7 @@ def save(
     path: FilePath, records: dict[str, Record], backend: str, measured: Mapping[str, Elections]
 ) -> None:
     """Write a baseline atomically. Raises InputError if the file cannot be written."""
-    times = {
-        name: [ms if math.isfinite(ms) else None for ms in times.sample.by_trial.tolist()]
-        for name, times in measured.items()
-    }
-    main = default_name([*measured])
-    benchmarks = {
-        name: _Benchmark([] if name == main else times[name], series.are_means)
-        for name, series in measured.items()
-        if name or series.are_means or name != main
-    }
-    measured_ms = [] if main is None else times[main]
-    origin = _Origin(VERSION, backend)
-    file = _BaselineFile(FORMAT, origin, Machine.here(), records, measured_ms, benchmarks)
+    file = _file_of(records, backend, measured)
     text = json.dumps(msgspec.to_builtins(file), indent=1, sort_keys=True, allow_nan=False)
     if len(text) >= _MIB_MAX * 2**20:
         raise InputError(
@@ -217,6 +207,24 @@ def save(
         )
     with whole_file(path, "--save") as out:
         out.write(f"{text}\n".encode())
+
+
+def _file_of(
+    records: dict[str, Record], backend: str, measured: Mapping[str, Elections]
+) -> _BaselineFile:
+    times = {
+        name: [ms if math.isfinite(ms) else None for ms in times.sample.by_trial.tolist()]
+        for name, times in measured.items()
+    }
+    main = main_name(measured)
+    benchmarks = {
+        name: _Benchmark([] if name == main else times[name], series.are_means, series.method)
+        for name, series in measured.items()
+        if name or series.are_means or name != main or series.method != Method()
+    }
+    measured_ms = [] if main is None else times[main]
+    origin = _Origin(VERSION, backend)
+    return _BaselineFile(FORMAT, origin, Machine.here(), records, measured_ms, benchmarks)
 
 
 class Baseline(_BaselineFile, frozen=True, kw_only=True):
@@ -249,6 +257,11 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)
         return cls.parse(read_text(path, "a baseline", most_mib=_MIB_MAX), source)
+
+    @classmethod
+    def of(cls, measured: Mapping[str, Elections], source: str) -> Baseline:
+        """Return a baseline that holds only these elections."""
+        return cls(**msgspec.structs.asdict(_file_of({}, "", measured)), source=source)
 
     @classmethod
     def parse(cls, data: str | bytes, source: str, *, whole: bool = True) -> Baseline:
@@ -308,33 +321,53 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         for name, benchmark in (self.benchmarks or {"": _Benchmark()}).items():
             times_ms = np.array(benchmark.times_ms or self.measured_ms, dtype=np.float64)
             if not np.isnan(times_ms).all():
-                by_name[name] = Elections(elections(times_ms), benchmark.are_means)
+                by_name[name] = Elections(
+                    elections(times_ms), benchmark.are_means, benchmark.method
+                )
         return by_name
 
-    def measured(self, names: Sequence[str], *, changed: bool) -> dict[str, Elections]:
-        """Return the baseline's elections for the benchmarks in `names`, keyed by those names.
+    def measured(self, now: Mapping[str, Elections], *, changed: bool) -> dict[str, str]:
+        """Return, for each benchmark of `now` that has one, the name of its counterpart.
 
-        If `changed` is True, the baseline's main benchmark is used even if it has a different name.
-        Raises BaselineError if the baseline has no matching elections.
+        If `changed` is True, the baseline's main benchmark is used even if it has a different name,
+        and the experiments may differ. Raises BaselineError if the baseline has no matching
+        elections.
         """
         known = self.elections()
         if not known:
             problem = f"{self.source}: has no measured elections; {self.renew} and --measured"
             raise BaselineError(problem)
-        if common := {name: known[name] for name in names if name in known}:
-            return common
-        now, then = default_name(names), default_name([*known])
-        if now is not None and then is not None and (changed or not (now and then)):
-            return {now: known[then]}
-        lists = [", ".join(x)[:100] or "elections without a name" for x in (known, names)]
-        remedy = "add --allow-changed" if None not in (now, then) else "choose one with --column"
-        problem = f"has {lists[0]}, not {lists[1]}; {remedy}, or {self.renew}"
-        raise BaselineError(f"{self.source}: {problem}")
+        pairs = {name: name for name in now if name in known}
+        new, old = main_name(now), main_name(known)
+        is_free = new not in pairs and old not in pairs
+        if new is not None and old is not None and is_free and (changed or not (new and old)):
+            pairs[new] = old
+        if not pairs:
+            lists = [", ".join(x)[:100] or "elections without a name" for x in (known, now)]
+            remedy = "add --allow-changed" if None not in (new, old) else "choose one with --column"
+            problem = f"has {lists[0]}, not {lists[1]}; {remedy}, or {self.renew}"
+            raise BaselineError(f"{self.source}: {problem}")
+        for new, old in pairs.items():
+            if known[old].are_stalls != now[new].are_stalls:
+                raise BaselineError(f"{self.source}: only one side has stalls; {self.renew}")
+            if not changed and (conflict := known[old].method.conflict(now[new].method)):
+                problem = "the experiment differs in {}: {} in the baseline, {} now".format(
+                    *conflict
+                )
+                raise BaselineError(
+                    f"{self.source}: {problem}; add --allow-changed, or {self.renew}"
+                )
+        return pairs
 
     @property
     def renew(self) -> str:
         """The advice to show if the baseline no longer matches the scenarios."""
         return f"save a new baseline with --save {shlex.quote(self.path)}"
+
+
+def main_name(measured: Mapping[str, Elections]) -> str | None:
+    """Return the name of the main benchmark, if there is one. Stalls are never the main one."""
+    return default_name([name for name, series in measured.items() if not series.are_stalls])
 
 
 def identity(scenario: Scenario) -> Identity:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from importlib import resources
 from pathlib import Path
 from typing import Any
 
 from .._util.error_messages import Origin, show, unknown_key
+from ..comparisons.elections import CHANGES
 from ..errors import InputError
 from ..scenarios.given import Layer
 from ..scenarios.layers import from_keys, read_toml
@@ -20,7 +21,7 @@ from ..statistics.columns import stop_rule_of
 from ..sweeps.specs.axes import BASE_KEYS
 from ..sweeps.specs.base import Base, BaseSources
 from . import thresholds
-from .thresholds import DEFAULTS_MEASURED, Threshold
+from .thresholds import ByMetric, Threshold
 
 _TOP = ("trials", "seed", "thresholds", "scenario", "measured")
 _OWN = ("name", "trials", "seed", "thresholds")
@@ -44,12 +45,12 @@ class Checklist:
     Attributes:
         source: The path of the file, as the user wrote it.
         entries: The scenarios, in file order.
-        measured: The thresholds for measured elections.
+        measured: The user's thresholds for measured elections, without the defaults.
     """
 
     source: str
     entries: tuple[ChecklistEntry, ...]
-    measured: tuple[Threshold, ...] = DEFAULTS_MEASURED
+    measured: ByMetric = field(default_factory=dict)
 
     @classmethod
     def load(
@@ -87,7 +88,7 @@ class Checklist:
     def needs_baseline(self, *, is_measured: bool) -> bool:
         """Return whether every threshold is relative and therefore needs a baseline."""
         every = [threshold for entry in self.entries for threshold in entry.thresholds]
-        every += self.measured if is_measured else ()
+        every += (x for own in self.measured.values() for x in own if is_measured)
         return all(threshold.is_relative for threshold in every)
 
     def with_strategy(self, strategy: object) -> Checklist:
@@ -115,7 +116,7 @@ class _ChecklistReader:
         self.numbers = _numbers(tables, source)
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
-    def measured(self) -> tuple[Threshold, ...]:
+    def measured(self) -> ByMetric:
         """Return the thresholds for measured elections."""
         table, at = self.tables.get("measured", {}), Origin("measured", self.source)
         if not isinstance(table, Mapping):
@@ -185,10 +186,12 @@ def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
 
 def _has(scenario: Scenario, metric: str) -> bool:
     """Return whether the scenario's stop rule allows the metric to be measured."""
-    return stop_rule_of(metric) in (None, scenario.stop.on)
+    return metric != CHANGES and stop_rule_of(metric) in (None, scenario.stop.on)
 
 
 def _missing(metric: str) -> str:
+    if metric == CHANGES:
+        return "it applies to measured stalls, and belongs in [measured.thresholds]"
     return f'it needs stop.on = "{stop_rule_of(metric)}"'
 
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from .._util.wording import number_text, signed
-from ..comparisons.measured import Elections, election_difference, election_estimate, is_known
+from ..comparisons.elections import Elections, election_difference, election_estimate, is_known
 from ..comparisons.metric_rows import Comparison, compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, plain
 from ..comparisons.sides import SideColumn, Trials, TwoSides
@@ -40,8 +40,10 @@ from .thresholds import (
     THROUGHPUT,
     UNCHECKED,
     UNDECIDED,
+    ByMetric,
     Threshold,
     ThresholdEvidence,
+    for_measured,
     more_trials,
     status_of,
 )
@@ -392,11 +394,12 @@ class MeasuredEvaluation(_Evaluation):
     def __init__(
         self,
         name: str,
-        thresholds: Sequence[Threshold],
+        own: ByMetric,
         measured: Elections,
         reference: Elections | None,
     ) -> None:
         self._sides = [measured] if reference is None else [reference, measured]
+        thresholds = for_measured(own, *self._sides)
         self._unknown = [x for x in thresholds if not is_known(x.metric, *self._sides)]
         known = [threshold for threshold in thresholds if threshold not in self._unknown]
         super().__init__(name, known, measured.sample.size, is_compared=reference is not None)
@@ -408,7 +411,8 @@ class MeasuredEvaluation(_Evaluation):
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
     def _find(self, metric: str) -> Difference | None:
-        return election_difference(metric, *(side.sample for side in self._sides))
+        before, after = self._sides
+        return election_difference(metric, before.sample, after.sample)
 
     def _estimate(self, metric: str) -> MetricEstimate:
         return MetricEstimate(*election_estimate(metric, self._sides[-1].sample))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._util.wording import number_text
-from ..comparisons.measured import election_estimate
+from ..comparisons.elections import CHANGES, election_estimate
 from ..readers.reading import readings
 from ..statistics.summary import RATES
 from .evaluate import unit_of
@@ -46,6 +46,9 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
 
 
 def _of_elections(checked: CheckedElections) -> _Values:
+    if checked.elections.are_stalls:
+        yield CHANGES, "of stalls", *election_estimate(CHANGES, checked.sample)
+        return
     for name in ("mean",) if checked.elections.are_means else ("p50", "p99"):
         metric = f"election_ms.{name}"
         yield metric, "ms", *election_estimate(metric, checked.sample)

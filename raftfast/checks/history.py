@@ -14,7 +14,14 @@ import numpy as np
 
 from .._util.array_types import Floats
 from .._util.wording import counted
-from ..comparisons.measured import CENSORED, Elections, election_difference, election_estimate
+from ..comparisons.elections import (
+    CENSORED,
+    CHANGES,
+    Elections,
+    election_difference,
+    election_estimate,
+    is_known,
+)
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
@@ -25,7 +32,7 @@ from ..statistics.steps import find_steps, with_noise
 from . import git
 from .baseline import Baseline, Record
 from .checklist import Checklist
-from .thresholds import ALL, DIGEST, MEASURED_METRICS, THROUGHPUT, part_name
+from .thresholds import ALL, DIGEST, MEASURED_METRICS, THROUGHPUT, for_measured, part_name
 
 _ALPHA = 0.05
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
@@ -38,7 +45,7 @@ _BODY = 0.7
 """The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
-_OF_MEASURED = ("election_ms.p50", "election_ms.mean", CENSORED)
+_OF_MEASURED = ("election_ms.p50", "election_ms.mean", CHANGES, CENSORED)
 
 
 @dataclass(frozen=True)
@@ -191,13 +198,16 @@ def trends(
         all_trends += _of_scenario(name, versions, records, chosen)
 
     measured = [version.measured for version in versions]
-    if all(len(series) < 2 for series in measured):  # A single benchmark may have been renamed.
+    are_stalls = {run.are_stalls for series in measured for run in series.values()}
+    # A single benchmark may have been renamed.
+    if all(len(series) < 2 for series in measured) and len(are_stalls) < 2:
         measured = [dict.fromkeys([""], *series.values()) if series else {} for series in measured]
-    own = [threshold.metric for threshold in checklist.measured] if checklist else []
-    chosen = [x for x in dict.fromkeys(metrics or own or _OF_MEASURED) if x in MEASURED_METRICS]
     for name in dict.fromkeys(name for series in measured for name in series):
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
-        all_trends += _of_measured(part_name(name), runs, chosen)
+        limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
+        chosen = [*dict.fromkeys(metrics or [x.metric for x in limits] or _OF_MEASURED)]
+        known = [x for x in chosen if x in MEASURED_METRICS and is_known(x, *runs.values())]
+        all_trends += _of_measured(part_name(name), runs, known)
     return all_trends
 
 
@@ -275,7 +285,6 @@ def _of_measured(
     versions = [min(runs)]
     times = {i: run.sample.by_trial for i, run in runs.items()}
     versions += (i for before, i in pairwise(runs) if not np.array_equal(times[before], times[i]))
-    are_means = any(run.are_means for run in runs.values())
     has_failures = any(run.sample.seen < run.sample.size for run in runs.values())
 
     # All time metrics share the same steps. Steps show most clearly in the fastest elections, so
@@ -287,8 +296,8 @@ def _of_measured(
         places = find_steps(values, variances, alpha, degrees, places)
 
     for metric in metrics:
-        is_rate = metric == CENSORED
-        if (is_rate and not has_failures) or (are_means and ".p" in metric):
+        is_rate = metric in (CENSORED, CHANGES)
+        if metric == CENSORED and not has_failures:
             continue
         estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
         points = [HistoryPoint(i, x, ends) for i, (x, ends) in estimates.items() if x is not None]

@@ -11,13 +11,12 @@ import msgspec
 from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
-from ..comparisons.measured import Elections
+from ..comparisons.elections import Elections
 from ..errors import RunError
-from ..readers.elections import default_name
 from ..runs.result import run
 from ..statistics.quantiles import Sample
 from . import evaluate
-from .baseline import Baseline, Record, Reference, save
+from .baseline import Baseline, Record, Reference, main_name, save
 from .checklist import Checklist, ChecklistEntry
 from .evaluate import CheckResult, Evaluation, MeasuredEvaluation
 from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_name
@@ -198,8 +197,9 @@ def check(
     ]
     before = {}
     if baseline and elections:
-        before = baseline.measured([*elections], changed=allow_changed)
-    main = default_name([*elections])
+        known, pairs = baseline.elections(), baseline.measured(elections, changed=allow_changed)
+        before = {new: known[old] for new, old in pairs.items()}
+    main = main_name(elections)
     measured = []
     for benchmark, now in elections.items():
         # Report the main benchmark under a fixed name, regardless of the file's other benchmarks.
@@ -221,7 +221,8 @@ def check(
         checked.measure()
     report = CheckRun(checklist, baseline, engines.name(), runs, measured)
     speeds = sum(len(checked.limits) for checked in runs)
-    factor = interval_factor(evaluate.comparisons(report.results) + speeds)
+    looks = max((part.method.looks for part in elections.values()), default=1)
+    factor = interval_factor(looks * (evaluate.comparisons(report.results) + speeds))
     for part in report.parts:
         part.results = [result.settled(factor) for result in part.results]
     for checked in runs:

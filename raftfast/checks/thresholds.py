@@ -17,7 +17,7 @@ from statistics import NormalDist
 
 from .._util.error_messages import Origin, hint
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
-from ..comparisons.measured import CENSORED
+from ..comparisons.elections import CENSORED, CHANGES, Elections, applies_to, is_known
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER
 from ..errors import InputError
@@ -39,10 +39,11 @@ ALONE = ("count", "sd", "min", "max")
 MEASURED = "measured elections"
 """The name that reports show for measured elections, in place of a scenario name."""
 
-MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED)
+MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED, CHANGES)
 """The metrics that can have a threshold for measured elections.
 
-They are the election-time statistics and the fraction of elections that produced no leader.
+They are the election-time statistics, the fraction of elections that produced no leader, and the
+fraction of stalls that cost the leadership.
 """
 
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
@@ -56,7 +57,8 @@ _FORMS = (
 def metrics() -> list[str]:
     """Return the name of every metric that can have a threshold."""
     columns = [f"{name}.{statistic}" for name in (*TIMES, *COUNTS) for statistic in _STATISTICS]
-    return [*columns, *AGAINST, *(f"rate.{name}" for name in RATES), THROUGHPUT, DIGEST, ALL]
+    rates = [*(f"rate.{name}" for name in RATES), CHANGES]
+    return [*columns, *AGAINST, *rates, THROUGHPUT, DIGEST, ALL]
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,9 +106,8 @@ DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
 """The threshold that applies to every metric if a scenario has no relative threshold."""
 
 
-_NO_MORE_FAILURES = Threshold(CENSORED, "<= +0", "change", None, 0.0)
 DEFAULTS_MEASURED = (
-    _NO_MORE_FAILURES,
+    *(Threshold(metric, "<= +0", "change", None, 0.0) for metric in (CENSORED, CHANGES)),
     *(Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")),
 )
 """The default thresholds for measured elections, which fail on any slowdown.
@@ -116,19 +117,37 @@ exceed it. The mean is more sensitive to slowdowns than the median, unless there
 """
 
 
-def read_measured(table: object, source: str | None) -> tuple[Threshold, ...]:
-    """Parse the thresholds for measured elections. An empty table gives DEFAULTS_MEASURED.
+ByMetric = Mapping[str, tuple[Threshold, ...]]
+"""The thresholds of a table. A metric that is set to "off" has an empty tuple."""
 
-    The default threshold for rate.censored applies unless the table names that metric. Raises
-    InputError for an invalid threshold.
-    """
+
+def read_measured(table: object, source: str | None) -> ByMetric:
+    """Parse the thresholds for measured elections. Raises InputError if one is invalid."""
     by_metric = read(table, source)
     for metric in by_metric:
         if metric not in MEASURED_METRICS:
             problem = f"is not measured; use {', '.join(MEASURED_METRICS)}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
-    own = tuple(chain.from_iterable(by_metric.values())) or DEFAULTS_MEASURED[1:]
-    return own if CENSORED in by_metric else (_NO_MORE_FAILURES, *own)
+    return by_metric
+
+
+def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
+    """Return the user's thresholds that apply to these elections, and the defaults.
+
+    The default for a rate applies unless the user names that rate. The defaults for the times apply
+    unless they are "off", or one of the user's thresholds limits a slowdown from the baseline.
+    """
+    given = [x for x in chain(*own.values()) if applies_to(x.metric, sides[0])]
+    has_relative = any(limits_slowdown(x) and is_known(x.metric, *sides) for x in given)
+    defaults = [x for x in DEFAULTS_MEASURED if applies_to(x.metric, sides[0])]
+    rates = [x for x in defaults if is_rate(x.metric) and x.metric not in own]
+    times = [x for x in defaults if not is_rate(x.metric) and own.get(x.metric) != ()]
+    return [*rates, *given, *([] if has_relative else times)]
+
+
+def limits_slowdown(threshold: Threshold) -> bool:
+    """Return whether a threshold limits how much longer a time may be than in the baseline."""
+    return threshold.is_relative and threshold.high is not None and not is_rate(threshold.metric)
 
 
 def part_name(benchmark: str) -> str:

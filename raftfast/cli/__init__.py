@@ -20,8 +20,8 @@ from ..version import VERSION
 from . import options
 
 _COMMANDS = (
-    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "check",
-    "history", "init", "trace", "live", "strategies", "presets", "info",
+    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "measure",
+    "check", "history", "init", "trace", "live", "strategies", "presets", "info",
 )  # fmt: skip
 """The subcommands, in the order in which --help lists them. Most of them have a module of the same
 name, and the rest are in results.py."""
@@ -172,6 +172,8 @@ def _exit_codes() -> Iterator[None]:
         return
     except RaftfastError as error:
         code = _fail(str(error), error.exit_code)
+        for line in "\n".join(getattr(error, "__notes__", ())).splitlines():
+            _write_error(without_commands(in_line(line)), code)
     except KeyboardInterrupt as interrupt:
         # If a sweep was interrupted, the exception's message says what was saved.
         code = _fail("; ".join(["interrupted", *map(str, interrupt.args)]), _INTERRUPTED)

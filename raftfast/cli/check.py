@@ -31,7 +31,7 @@ from .output import picture_options, show
 if TYPE_CHECKING:
     from ..checks.checklist import Checklist
     from ..checks.runner import CheckRun
-    from ..comparisons.measured import Elections
+    from ..comparisons.elections import Elections
     from ..output.reports.check import CheckReport
 
 _DEFAULT = "raftfast.toml"
@@ -207,7 +207,7 @@ def _annotate(commands: Iterable[str]) -> None:
 
 def _elections(paths: Sequence[str]) -> dict[str, Elections]:
     """Read the measured elections from all files, and pool them by benchmark."""
-    from ..comparisons.measured import joined_elections
+    from ..comparisons.elections import joined_elections
     from .measured import read_series
 
     return joined_elections(read_series(paths, "--measured").values())

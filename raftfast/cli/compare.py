@@ -17,6 +17,7 @@ from .options import (
     ScenarioSource,
     advise,
     asked,
+    band_option,
     builtin_option,
     column_options,
     complete_preset,
@@ -50,19 +51,6 @@ _ALLOWED = {
 }
 """The parameters that each special mode allows. The modes compare the points of a sweep (--by),
 measured times with a scenario (--measured), and files of measured times with each other."""
-
-
-def _percent(text: str) -> float:
-    """Parse the value of --band, which is a percentage of the reference."""
-    try:
-        percent = float(text.strip().removesuffix("%"))
-    except ValueError:
-        percent = -1.0
-    if not 0 <= percent <= 1000:
-        raise click.BadParameter(
-            f"{text!r} must be a percentage of the reference, such as 1 or 0.5"
-        )
-    return percent
 
 
 def _complete_side(
@@ -122,10 +110,7 @@ def _complete_side(
     "--metrics", metavar="A,B,...",
     help="The metrics to compare, such as election_ms.p99,messages,rate, or all.",
 )  # fmt: skip
-@click.option(
-    "--band", type=_percent, metavar="PERCENT", default="1", show_default=True,
-    help="Ignore differences below this percentage of the reference value.",
-)  # fmt: skip
+@band_option
 @click.option(
     "--correction", type=click.Choice(["holm", "bh", "none"]), default="holm", show_default=True,
     help="How to correct p-values for the number of metrics; bh is Benjamini-Hochberg.",
@@ -181,16 +166,16 @@ def command(
     elif where:
         raise InputError("needs --by and the results file of a sweep", key="--where")
     else:
-        from .measured import compare_files, compare_with_measured, is_measured
+        from .measured import compare_files, compare_with_measured, has_variants, is_measured
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)
         alone = not (words or lists or ranges or strategy) and common == ScenarioSource()
-        if alone and len(files) == 1 and not measured:
+        if alone and len(files) == 1 and not measured and not has_variants(files[0]):
             problem = f"{files[0]}: add another file of measured times, or a scenario"
             raise InputError(problem, key="compare")
         measured += files
-        if alone and len(measured) > 1:
+        if alone and (len(measured) > 1 or files == measured != ()):
             _refuse_others("files of measured times")
             compare_files(measured, band / 100)
             return

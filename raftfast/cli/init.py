@@ -1,4 +1,4 @@
-"""`raftfast init`: write an example sweep file, check file or GitHub workflow."""
+"""`raftfast init`: write an example sweep file, check file, system file or GitHub workflow."""
 
 from __future__ import annotations
 
@@ -13,29 +13,33 @@ from ..output import formats
 from ..output.reports.document import Lines
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
+_SYSTEM = "system.toml"
 
 
-@click.command("init", short_help="Write an example file for `sweep` or `check`.")
+@click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
 @click.argument("path", required=False, metavar="[FILE]")
 @click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
     "--workflow", is_flag=True,
     help=f"Write {_WORKFLOW} instead, which runs the check on every pull request.",
 )  # fmt: skip
+@click.option("--measure", is_flag=True, help=f"Write {_SYSTEM} for `raftfast measure` instead.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
-def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
+def command(path: str | None, check: bool, workflow: bool, measure: bool, force: bool) -> None:
     """Write a commented example file that you can edit.
 
     By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
     the example check both run in a few seconds.
     """
     from ..checks import checklist
+    from ..harness import system
     from ..sweeps.specs import spec
 
-    if check and workflow:
-        raise InputError("cannot be combined", key="--check, --workflow")
+    kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
+    if sum(kinds.values()) > 1:
+        raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
     if path is None:
-        path = _CHECK if check else _WORKFLOW if workflow else _SWEEP
+        path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else _SWEEP
         if workflow:
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
@@ -55,6 +59,9 @@ def command(path: str | None, check: bool, workflow: bool, force: bool) -> None:
         text = checklist.template()
         named = "" if path == _CHECK else f" {quoted}"
         lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
+    elif measure:
+        text = system.template()
+        lines.append(f"  raftfast measure {quoted} -n 5")
     else:
         text = spec.template()
         lines.append(f"  raftfast sweep {quoted}")

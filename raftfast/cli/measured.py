@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import tomllib
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,22 +13,23 @@ import click
 import numpy as np
 
 from .._util.files import is_special
-from ..comparisons.measured import (
-    Elections,
-    compare_benchmarks,
-    compare_measured,
-    joined_elections,
-    read_files,
-    single_times,
-)
+from .._util.units import MS_MAX, TIMES_MS
+from ..comparisons.elections import Elections, compare_benchmarks, joined_elections, read_files
+from ..comparisons.measured import compare_measured, single_times
+from ..comparisons.misfit import DELAY, delayed, explain
+from ..comparisons.verdicts import SIGNIFICANT
 from ..errors import InputError
 from ..output.reports.benchmarks import BenchmarksReport
-from ..output.reports.measured import FilesReport, Fit, FitReport
+from ..output.reports.fit import Fit, FitReport
+from ..output.reports.measured import FilesReport
 from ..readers.elections import ElectionTimes, default_name
+from ..readers.method import Method
 from ..scenarios.preset import names
 from ..sweeps.storage.database import is_database
+from .option_types import quantity
 from .options import RunOptions, ScenarioSource, advise, asked
 from .output import show
+from .progress import reporting
 from .run import report_violations, simulate
 from .variants import Variant, sides_of, variants
 
@@ -71,6 +73,15 @@ def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
     }
 
 
+def has_variants(path: str) -> bool:
+    """Return whether a file holds several variants that `raftfast measure` measured."""
+    return _are_variants(read_series([path], "compare")[path])
+
+
+def _are_variants(series: dict[str, ElectionTimes]) -> bool:
+    return len(series) > 1 and all(part.method.fault for part in series.values())
+
+
 def compare_files(paths: Sequence[str], band: float) -> None:
     """Compare the elections in the first file with those in every other file, and write the result.
 
@@ -78,6 +89,10 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     shares no benchmark with any other file.
     """
     every = read_series(paths, "compare")
+    if len(paths) == 1:
+        sides = joined_elections(every.values())
+        show(_reports([sides], next(iter(sides)), band)[0])
+        return
     files = {
         path: joined_elections(
             [{name: elections for name, elections in series.items() if elections.has_times}]
@@ -117,8 +132,7 @@ def _reports(
 ) -> list[FilesReport]:
     """Compare the files of each benchmark with the reference file."""
     comparisons = compare_benchmarks(benchmarks, [reference] * len(benchmarks), band)
-    are_means = (any(side.are_means for side in sides.values()) for sides in benchmarks)
-    return [*map(FilesReport, comparisons, are_means)]
+    return [*map(FilesReport, comparisons)]
 
 
 def compare_with_measured(
@@ -134,37 +148,94 @@ def compare_with_measured(
     scenario is enough. A safety violation ends the command with exit code 1. Raises InputError if a
     scenario has no failover or a file cannot be read.
     """
+    common, delay_ms = _without_delay(common)
     sides = variants(words, common, axes) if axes else sides_of(words, common)
-    measured = {path: _with_time(path) for path in paths}
-    results = [(side, _simulate(side, settings)) for side in sides]
+    measured = [part for path in paths for part in _with_time(path)]
+    results: dict[Variant, Result] = {}
     fits = []
-    for path, times in measured.items():
-        by_scenario = [
-            (side.name, result, compare_measured(
-                times, result.samples["election_ms"], limit_ms=result.scenario.stop.limit_ms
-            ))
-            for side, result in results
-        ]  # fmt: skip
-        fits.append(Fit(path, sorted(by_scenario, key=lambda fit: fit[2].statistic)))
+    for path, times, method in measured:
+        by_scenario = []
+        for side in (_as_measured(side, method) for side in sides):
+            if side not in results:
+                results[side] = _simulate(side, settings)
+            result, limit_ms = results[side], results[side].scenario.stop.limit_ms
+            fit = compare_measured(times, delayed(result, delay_ms), limit_ms=limit_ms)
+            by_scenario.append((side.name, result, fit))
+        by_scenario.sort(key=lambda fit: fit[2].statistic)
+        _, result, fit = by_scenario[0]
+        medians = fit.quantiles[1].measured, fit.quantiles[1].simulated
+        if fit.p >= SIGNIFICANT or None in medians:
+            fits.append(Fit(path, by_scenario))
+            continue
+        with reporting(0, "kinds of change") as progress:
+            explanation = explain(
+                times, result, delay_ms=delay_ms, is_size_known=method.servers is not None,
+                jobs=settings.jobs, progress=progress,
+            )  # fmt: skip
+        fits.append(Fit(path, by_scenario, explanation, was_searched=True))
     best = fits[0].fits[0][1]
     show(FitReport(fits), best.trials, best.seed)
-    unsafe = [(side, result) for side, result in results if result.violations]
+    unsafe = [(side, result) for side, result in results.items() if result.violations]
     for side, result in unsafe:
         report_violations(result, side.source)
     if unsafe:
         raise click.exceptions.Exit(1)
 
 
-def _with_time(path: str) -> Floats:
-    """Return the times in a file. Empty cells are skipped, and a note on stderr says how many there
-    were."""
-    times = single_times(path, "--measured", read_series([path], "--measured")[path])
-    empty = np.isnan(times)
-    if empty.any():
-        count = f"{empty.sum():,} of {times.size:,} elections"
-        words = 'have no time and are left out; write "timeout" if no leader was elected'
-        advise(f"{path}: {count} {words}")
-    return times[~empty]
+def _without_delay(common: ScenarioSource) -> tuple[ScenarioSource, float]:
+    """Take the constant delay out of the values of -p, because it is no key of a scenario."""
+    delay_ms, others = 0.0, []
+    for override in common.overrides:
+        key, _, text = override.partition("=")
+        if key.strip() != DELAY:
+            others.append(override)
+        elif (value := quantity(text, TIMES_MS)) is not None and abs(value) <= MS_MAX:
+            delay_ms = value
+        else:
+            raise InputError(f"{text}: must be a time, such as 120", key=DELAY, source="-p")
+    return replace(common, overrides=tuple(others)), delay_ms
+
+
+def _as_measured(side: Variant, method: Method) -> Variant:
+    """Give a scenario the size and the start that a file states, unless the user chose others."""
+    scenario, source = side.load(), side.source
+    if method.servers not in (None, scenario.cluster.nodes):
+        if scenario.is_given("cluster.nodes"):
+            advise(
+                f"{side.name} has {scenario.cluster.nodes} servers, but {method.servers} were "
+                "measured"
+            )
+        else:
+            source = replace(
+                source, overrides=(f"cluster.nodes={method.servers}", *source.overrides)
+            )
+    if method.fault and source.builtin is None and not scenario.is_given("scenario.kind"):
+        kind = "cold-start" if method.fault == "start" else "leader-crash"
+        if scenario.scenario.kind != kind:
+            source = replace(source, overrides=(f"scenario.kind={kind}", *source.overrides))
+    if method.fault != "start" and source.load(warns=False).scenario.kind == "cold-start":
+        advise(f"{side.name} is a cold start; to simulate a failover, add --scenario leader-crash")
+    return replace(side, source=source)
+
+
+def _with_time(path: str) -> list[tuple[str, Floats, Method]]:
+    """Return the name, the times and the method of a file, or of each of its variants.
+
+    Empty cells are skipped, and a note on stderr says how many there were.
+    """
+    series = read_series([path], "--measured")[path]
+    parts = {path: series}
+    if _are_variants(series):
+        parts = {f"{path} ({name})": {name: part} for name, part in series.items()}
+    measured = []
+    for name, part in parts.items():
+        times = single_times(name, "--measured", part)
+        if (empty := np.isnan(times)).any():
+            count = f"{empty.sum():,} of {times.size:,} elections"
+            words = 'have no time and are left out; write "timeout" if no leader was elected'
+            advise(f"{name}: {count} {words}")
+        measured.append((name, times[~empty], next(iter(part.values())).method))
+    return measured
 
 
 def _simulate(side: Variant, settings: RunOptions) -> Result:
@@ -172,7 +243,4 @@ def _simulate(side: Variant, settings: RunOptions) -> Result:
     if scenario.stop.on == "duration":
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
         raise InputError(problem, key="--measured")
-    if scenario.scenario.kind == "cold-start":
-        cure = "to simulate a failover, add --scenario leader-crash"
-        advise(f"{side.name} is a cold start; {cure}")
     return simulate(scenario, settings)

@@ -63,6 +63,19 @@ def lengths_ms(text: str) -> tuple[float, float]:
     return low, high
 
 
+def percentage(text: str) -> float:
+    """Parse the value of --band, which is a percentage of the reference."""
+    try:
+        percent = float(text.strip().removesuffix("%"))
+    except ValueError:
+        percent = -1.0
+    if not 0 <= percent <= 1000:
+        raise click.BadParameter(
+            f"{text!r} must be a percentage of the reference, such as 1 or 0.5"
+        )
+    return percent
+
+
 def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
     """Parse a range of times, or a distribution such as {lognormal=[150,0.8]}."""
     if not text.lstrip().startswith("{"):

@@ -19,7 +19,7 @@ from ..errors import InputError
 from ..output.formats import FORMATS
 from ..readers.reading import readings
 from ..scenarios import builtin
-from .option_types import quantity, rate_or_zero, stall_lengths, stall_rate, unit_ms
+from .option_types import percentage, quantity, rate_or_zero, stall_lengths, stall_rate, unit_ms
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -409,6 +409,14 @@ where_option = click.option(
     "Repeatable.",
 )  # fmt: skip
 quiet_option = kept_option("-q", "--quiet", is_flag=True, help=_QUIET)
+progress_option = kept_option(
+    "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
+    help="How to show progress on stderr; auto uses a bar on a terminal and lines elsewhere.",
+)  # fmt: skip
+band_option = click.option(
+    "--band", type=percentage, metavar="PERCENT", default="1", show_default=True,
+    help="Ignore differences below this percentage of the reference value.",
+)  # fmt: skip
 seed_option = click.option(
     "-s", "--seed", type=whole(0, SEED_MAX), metavar="S",
     help="Random seed.  [default: from the scenario]",
@@ -430,11 +438,7 @@ def run_options(
         "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
         help="Number of workers. It does not affect the result.  [default: all cores]",
     )  # fmt: skip
-    progress = kept_option(
-        "--progress", "mode", type=click.Choice(MODES), default=MODES[0], show_default=True,
-        help="How to show progress on stderr; auto uses a bar on a terminal and lines elsewhere.",
-    )  # fmt: skip
-    options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress)
+    options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress_option)
     return combined("settings", RunOptions, *options)(command)
 
 

@@ -42,7 +42,7 @@ class Variant:
 
     name: str
     source: ScenarioSource
-    keys: Mapping[str, str | None] = field(default_factory=dict)
+    keys: Mapping[str, str | None] = field(default_factory=dict, hash=False)
     label: str = ""
 
     def load(self) -> Scenario:

@@ -20,7 +20,8 @@ from ..runs.result import Result, check_memory, run
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from . import metrics as known
-from .measured import Elections, compare_benchmarks, sample_of
+from .elections import compare_benchmarks, elections_of
+from .failovers import Failovers
 from .metric_rows import BAND, Trials, find
 from .result import DECIDED, Compared, Side, Unjudged, check_options, check_stops, judged
 
@@ -36,7 +37,7 @@ _TRIAL_BYTES = 190
 
 
 def compare(
-    *sides: Scenario | FilePath | dict[str, Any] | Result | SweepResult | MeasuredTimes,
+    *sides: Scenario | FilePath | dict[str, Any] | Result | SweepResult | MeasuredTimes | Failovers,
     names: Sequence[str] = (),
     reference: str | None = None,
     trials: int | None = None,
@@ -60,9 +61,9 @@ def compare(
 
     Args:
         *sides: Scenarios in any form that `run` accepts, or results of `run`. Alternatively, pass
-            arrays of measured times in ms, with inf for an election that produced no leader. Only
-            `names`, `reference` and `band` apply to measured times. To compare the points of a
-            sweep, pass one `SweepResult` together with `by`.
+            results of `measure`, or arrays of measured times in ms, with inf for an election that
+            produced no leader. Only `names`, `reference` and `band` apply to measured times. To
+            compare the points of a sweep, pass one `SweepResult` together with `by`.
         names: The names of the sides. By default, each side is named after its preset, file or
             strategy.
         reference: The name of the side that the others are compared with. The default is the first
@@ -106,13 +107,14 @@ def compare(
     if band >= 1:
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 2)
     metrics = [metrics] if isinstance(metrics, str) else metrics
-    if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple)]:
+    if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple | Failovers)]:
         if len(times) < len(sides):
             raise InputError("measured times can only be compared with each other", key="compare")
-        labels = _labels([f"times {i}" for i in range(1, len(times) + 1)], names)
+        numbered = enumerate(times, 1)
+        labels = _labels([getattr(x, "name", f"times {i}") for i, x in numbered], names)
         reference = labels[_reference_index(labels, reference)]
         samples = {
-            name: Elections(sample_of(sample, name, "compare"))
+            name: elections_of(sample, name, "compare")
             for name, sample in zip(labels, times, strict=True)
         }
         return compare_benchmarks([samples], [reference], band)[0]

@@ -39,6 +39,7 @@ class Side:
         result: The result of the run, if the side is a scenario.
         point: The number of the point, if the side is a point of a sweep.
         times: The election times, if the side consists of measured elections.
+        measured: The same elections, with what is known about their measurement.
 
     Example:
         >>> side = compare("etcd-3.4", "etcd-3.5", trials=100).sides[0]
@@ -55,6 +56,7 @@ class Side:
     result: Result | None = field(default=None, repr=False)
     point: int | None = None
     times: Sample | None = field(default=None, repr=False, compare=False)
+    measured: Any = field(default=None, repr=False, compare=False)
 
     def to_dict(self) -> dict[str, Any]:
         """Convert the side to plain data.

@@ -83,6 +83,11 @@ def more_trials(
     return max(1, math.ceil(trials * min(known) ** 2) - trials) if known else None
 
 
+def rounded(trials: int) -> int:
+    """Round an estimated number of trials to two significant digits."""
+    return int(float(f"{trials:.1e}"))
+
+
 def _to_differ(difference: Difference, p_needed: float) -> float | None:
     """Return the factor by which the interval must narrow for p to fall below `p_needed`."""
     if not 0 < difference.p < 1:
@@ -147,7 +152,7 @@ _SPECIAL = {"faster": _faster, "hazard_ratio": _likelier, "availability": _avail
 
 def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     if more is not None:
-        return f"undecided: about {int(float(f'{more:.1e}')):,} more trials would settle it"
+        return f"undecided: about {rounded(more):,} more trials would settle it"
     if is_rate(metric) and difference.value == difference.reference == 0:
         return f"undecided: none on either side, at most {_percent(difference.ci95[1])} apart"
     statistic = metric.partition(".")[2]

@@ -37,6 +37,10 @@ STATISTIC_OR_NAME = re.compile(
 ROUND_TRIP = re.compile(r"rtt|round.?trip|\bping", re.IGNORECASE)
 ONE_WAY = re.compile(r"one.?way", re.IGNORECASE)
 
+_TRUTHS = {
+    **dict.fromkeys(("true", "t", "yes", "y", "1", "1.0", "wahr", "ja", "vrai", "oui"), True),
+    **dict.fromkeys(("false", "f", "no", "n", "0", "0.0", "falsch", "nein", "faux", "non"), False),
+}
 _LATENCY_MAX_MS = 5000
 """It is implausible for every latency in a network to exceed this many milliseconds."""
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
@@ -164,6 +168,11 @@ def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
         value = units.value_of(number, mark)
         parsed.append(None if value is None else (value, len(number.partition(mark)[2])))
     return parsed
+
+
+def truth_of(cell: str) -> bool | None:
+    """Return the value of a cell such as "true", "no" or "1", or None for any other cell."""
+    return _TRUTHS.get(cell.lower())
 
 
 def has_unit(cell: str) -> bool:

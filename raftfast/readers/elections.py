@@ -5,19 +5,24 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from .._util.error_messages import Origin
 from .._util.units import MS_MAX, time_symbol
 from .._util.wording import counted, joined
 from .benchmarks import Benchmark, Output
+from .cells import NEVER, truth_of
 from .headings import ELECTIONS, Wanted
+from .method import LEADER_CHANGED, STALL_MS, STALLS, UNSTATED, VARIANT, Method, methods_in
 from .reading import Reading, announce
 from .recognition import contents_of
 from .samples import Samples, samples_in
+from .tables import TextTable
 
 POOLED = "none"
 """The value of --per that puts all rows into one group."""
@@ -42,10 +47,15 @@ class ElectionTimes(NamedTuple):
         times_ms: The time of each election in ms. It is inf if no leader was elected, and nan if
             the cell was empty.
         are_means: Whether each time is the mean of several elections.
+        method: How the times were measured and written down.
+        stalls_ms: The length of each stall, if the rows are stalls of the leader. `times_ms` then
+            holds each row's `outcome_of_stall`.
     """
 
     times_ms: Sequence[float]
     are_means: bool = False
+    method: Method = Method()
+    stalls_ms: Sequence[float] = ()
 
     @property
     def has_times(self) -> bool:
@@ -76,12 +86,66 @@ def read_elections(
         if per not in (None, POOLED):
             raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")
         return _of_benchmarks(contents, wanted)
-    samples = samples_in(contents, wanted)
+    method = _method(contents[0])
+    has_stalls = wanted.column is None and any(map(_has_stalls, contents))
+    samples = samples_in(contents, wanted._replace(column=STALL_MS) if has_stalls else wanted)
+    # The other columns of `raftfast measure` are known to be no settings.
+    if per is None and (method.fault or has_stalls):
+        per = VARIANT if VARIANT in samples.names else POOLED
     groups = _groups(samples, per)
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
-    announce(samples.reading._replace(notes=(*samples.reading.notes, *notes)))
-    return {name: ElectionTimes(times_ms) for name, times_ms in groups.items()}
+    reading = samples.reading._replace(notes=(*samples.reading.notes, *notes))
+    if method.fault:
+        groups = {name.removeprefix(f"{VARIANT}="): rows for name, rows in groups.items()}
+        facts = f"measured by raftfast, with {method.servers} servers and the fault {method.fault}"
+        reading = reading._replace(notes=(facts, *reading.notes), left_out={})
+    if has_stalls:
+        used = {"stall": len(samples.rows)}
+        announce(reading._replace(used=used, column=LEADER_CHANGED, unit=None, left_out={}))
+        return {
+            f"{STALLS} {name}".strip(): _stalls(samples, x, method) for name, x in groups.items()
+        }
+    announce(reading)
+    method = replace(method, column=reading.column or "", unit=reading.unit or "", stall_ms=None)
+    return {
+        name: ElectionTimes([samples.times_ms[i] for i in rows], method=method)
+        for name, rows in groups.items()
+    }
+
+
+def outcome_of_stall(leader_changed: bool, election_ms: float | None) -> float:
+    """Return 0 if the leader survived a stall, 1 if it was replaced, or inf if nobody led."""
+    return math.inf if election_ms == math.inf else float(leader_changed)
+
+
+def _method(table: TextTable) -> Method:
+    first, *others = methods_in([*table.left_out["comment"], *table.titles]) or [Method()]
+    for other in others:
+        if conflict := first.conflict(other):
+            raise table.file.fail(
+                "joins measurements that differ in {}: {} and {}".format(*conflict)
+            )
+    return first
+
+
+def _has_stalls(table: TextTable) -> bool:
+    return any({STALL_MS, LEADER_CHANGED} <= {*row.cells} for row in table.rows[:20])
+
+
+def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> ElectionTimes:
+    outcomes, lengths_ms = [], [samples.times_ms[i] for i in indices]
+    for i, length_ms in zip(indices, lengths_ms, strict=True):
+        cells = dict(zip(samples.names, samples.rows[i].cells, strict=False))
+        changed = truth_of(cells.get(LEADER_CHANGED, ""))
+        if changed is None or not math.isfinite(length_ms):
+            problem = f"must have a time in {STALL_MS}, and 0 or 1 in {LEADER_CHANGED}"
+            raise samples.file.fail(problem, samples.rows[i].line)
+        has_failed = NEVER.fullmatch(cells.get("election_ms", ""))
+        outcomes.append(outcome_of_stall(changed, math.inf if has_failed else None))
+    if method.stall_ms is None:  # Without comments, only the stalls themselves show the range.
+        method = replace(method, stall_ms=UNSTATED)
+    return ElectionTimes(outcomes, method=method, stalls_ms=lengths_ms)
 
 
 def default_name(names: Sequence[str]) -> str | None:
@@ -91,9 +155,10 @@ def default_name(names: Sequence[str]) -> str | None:
     return fitting[0] if len(fitting) == 1 else None
 
 
-def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
+def _groups(samples: Samples, per: str | None) -> Mapping[str, Sequence[int]]:
+    """Return the indices of the rows in each group."""
     if per is None or per == POOLED:
-        return {"": [*samples.times_ms]}
+        return {"": range(len(samples.rows))}
     names = [name.lower() for name in samples.names]
     columns = []
     for heading in map(str.strip, per.split(",")):
@@ -103,8 +168,8 @@ def _groups(samples: Samples, per: str | None) -> dict[str, list[float]]:
             raise samples.file.fail(problem)
         columns.append(known.index(heading.lower()) % len(names))
     groups = defaultdict(list)
-    for row, time_ms in zip(samples.rows, samples.times_ms, strict=True):
-        groups[", ".join(f"{samples.names[i]}={row.cell(i)}" for i in columns)].append(time_ms)
+    for index, row in enumerate(samples.rows):
+        groups[", ".join(f"{samples.names[i]}={row.cell(i)}" for i in columns)].append(index)
     return groups
 
 
@@ -164,7 +229,9 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
         if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
-        series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means)
+        series[benchmark.name] = ElectionTimes(
+            times_ms, benchmark.are_means, Method(column=name, unit=time_symbol(unit_ms))
+        )
         units.add(unit_ms)
         others |= dict.fromkeys(other for other in benchmark.values if other != name)
 

@@ -95,6 +95,8 @@ def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
     assert done.code == 3
     assert {metric: row["status"] for metric, row in rows.items()} == {
         "election_ms.p90": "breached",
+        "election_ms.mean": "breached",  # An absolute limit does not replace the defaults.
+        "election_ms.p50": "undecided",
         "rate.censored": "breached",
     }
     assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)

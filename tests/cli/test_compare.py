@@ -273,7 +273,7 @@ def test_measured_failovers(failovers, capsys):
     assert [row["name"] for row in found["quantiles"]] == ["p10", "p50", "p90", "p99"]
     assert 0 < found["p"] < 0.05
     out = compare(capsys, *words)
-    assert "later by" in out
+    assert "ms later" in " ".join(out.split())
     assert "Kolmogorov-Smirnov distance" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     rows = list(csv.DictReader(io.StringIO(compare(capsys, *words, "--format", "csv"))))
@@ -309,7 +309,7 @@ def test_two_files_of_measured_elections(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
     assert re.search(r"after.csv is \d+ % slower than before.csv \(95 % interval: \d+ to", words)
-    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. The files contain enough", words)
+    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. An interval for p99", words)
     assert "█" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     assert compare(capsys, "--measured", *two_files).partition("To repeat")[0] in out

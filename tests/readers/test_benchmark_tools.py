@@ -8,7 +8,7 @@ import math
 import pytest
 
 from raftfast import InputError
-from raftfast.comparisons.measured import read_files
+from raftfast.comparisons.elections import read_files
 
 from ..support.command import raftfast
 

@@ -8,10 +8,11 @@ from functools import cache
 import numpy as np
 
 from raftfast import Scenario, run
+from raftfast.checks.baseline import Baseline
 from raftfast.checks.checklist import Checklist
 from raftfast.checks.history import Version, trends
 from raftfast.checks.runner import check
-from raftfast.comparisons.measured import Elections, elections
+from raftfast.comparisons.elections import Elections, elections
 
 
 @cache
@@ -29,19 +30,12 @@ def measure(rng, preset, size, poll_ms=0, factor=1.0):
     return {"": Elections(elections(times_ms))}
 
 
-class _Before(dict):
-    """Stands for a baseline with these elections."""
-
-    def measured(self, names, *, changed):
-        return self
-
-
 def breaches(preset, size, poll_ms, factor, pairs):
     """The share of pairs that breach each default threshold, and "any" of them."""
     rng, counts = np.random.default_rng([size, poll_ms]), Counter(any=0)
     for _ in range(pairs):
         before, after = (measure(rng, preset, size, poll_ms, x) for x in (1.0, factor))
-        report = check(Checklist("", ()), _Before(before), elections=after)
+        report = check(Checklist("", ()), Baseline.of(before, ""), elections=after)
         counts.update([*(x.metric for x in report.breaches), *["any"] * bool(report.breaches)])
     return {metric: count / pairs for metric, count in counts.items()}
 

@@ -6,10 +6,7 @@
 from __future__ import annotations
 
 import csv
-import os
 import shutil
-import subprocess
-import sys
 from collections import defaultdict
 from pathlib import Path
 from typing import Any
@@ -20,11 +17,12 @@ from scipy.stats import binomtest, ks_2samp
 
 import raftfast
 from raftfast.comparisons.measured import compare_measured, read_measured
+from raftfast.harness.system import System
 from raftfast.statistics.corrections import holm
+from validation import real_systems
 from validation.simulated import LOOPBACK, after_crashes, after_pauses, preset_for
 
 from ..conftest import HAS_COMPILED
-from ..support.command import ROOT, environment
 
 MEASURED = Path(__file__).parents[1] / "data" / "measured"
 CRASHES: dict[str, dict[str, Any]] = {
@@ -112,28 +110,17 @@ def test_pauses_of_mongodb() -> None:
     check_pauses("mongodb", [one for group in pauses("mongodb").values() for one in group])
 
 
-@pytest.mark.skipif(
-    not all(shutil.which(tool) for tool in ("etcd", "unshare", "ip")) or os.getuid() != 0,
-    reason="needs root, etcd, unshare and ip",
-)
-def test_the_command_measures_an_installed_system() -> None:
-    command = [sys.executable, "validation/real_systems.py", "etcd", "--minutes=0"]
-    done = subprocess.run(
-        command, cwd=ROOT, env=environment(), capture_output=True, text=True, check=True
-    )
-    assert "crashes" in done.stdout
-    assert "distance" in done.stdout
+@pytest.mark.parametrize("name", real_systems.FILES)
+def test_a_system_file_is_valid_and_names_its_program(name, monkeypatch) -> None:
+    monkeypatch.setattr("shutil.which", lambda *_, **__: None)
+    with pytest.raises(raftfast.InputError, match="was not found; install it with: micromamba"):
+        System.load(real_systems.FILES[name], {})
 
 
-@pytest.mark.parametrize(
-    ("arguments", "problem"),
-    [(["etdc"], "etdc: must be one of consul, etcd"), (["nomad"], "not installed: nomad")],
-)
-def test_the_command_refuses(arguments: list[str], problem: str) -> None:
-    command = [sys.executable, "validation/real_systems.py", *arguments]
-    done = subprocess.run(
-        command, cwd=ROOT, env={**environment(), "PATH": ""}, capture_output=True, text=True,
-        check=False,
-    )  # fmt: skip
-    assert done.returncode == 2
-    assert problem in done.stderr
+@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
+def test_a_real_etcd_is_measured_and_compared_with_its_preset() -> None:
+    settings = {"heartbeat-interval": 20, "election-timeout": 200}
+    measured = raftfast.measure("etcd", trials=1, variables={**settings, "settle_s": (0.1, 0.2)})
+    assert measured.failovers[0].new_leader not in (None, measured.failovers[0].old_leader)
+    assert "etcd-3." in (line := real_systems.compared(measured, settings))
+    assert "1 crashes" in line

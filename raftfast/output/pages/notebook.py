@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 import numpy as np
 
+from ...comparisons.failovers import Failovers
 from ...comparisons.leaderboard.result import Leaderboard
 from ...comparisons.ranking import rank
 from ...comparisons.result import Compared
@@ -17,6 +18,7 @@ from ...runs.result import Result
 from ...sweeps.results import SweepResult
 from ..formats import table
 from ..reports.comparison import ComparisonReport
+from ..reports.failovers import FailoversReport
 from ..reports.leaderboard import LeaderboardReport
 from ..reports.measured import FilesReport
 from ..reports.ranking import RankingReport
@@ -37,6 +39,8 @@ def report(result: Any) -> Report:
         return RunReport(result)
     if isinstance(result, Compared):
         return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
+    if isinstance(result, Failovers):
+        return FailoversReport(result)
     if isinstance(result, Leaderboard):
         return LeaderboardReport(result)
     if isinstance(result, SweepResult):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -14,7 +14,7 @@ from ...runs.result import Result
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .readouts import explain
-from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_axis, shorten, style
+from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_axis, style
 
 _POSITIONS = 600
 """The number of points on a curve. They are about a hundredth of an inch apart."""
@@ -28,7 +28,6 @@ _TIMES = {
     "steady": "without a leader, per trial",
 }
 
-_NAME_MAX = 40
 _LOG_RATIO = 8
 """The axis is logarithmic if the slowest scenario takes this many times as long as the fastest."""
 
@@ -158,20 +157,4 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     if column == "unavailable_ms":
         always = 100 * float((result.samples[column] == 0).mean())
         write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
-    return figure
-
-
-@style()
-def draw_measured(samples: Mapping[str, Sample], title: str, facts: str) -> Figure:
-    """Draw the distribution and the median of the times in each file.
-
-    `title` and `facts` are passed to `new_figure`.
-    """
-    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", made="Compared")
-    axes = figure.subplots()
-    set_axes(axes, [*samples.values()])
-    for i, (name, sample) in enumerate(samples.items()):
-        draw_curve(axes, sample, **line_style(i), label=shorten(name, _NAME_MAX))
-        draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
-    axes.legend(loc="lower right")
     return figure

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, joined
-from ...comparisons.measured import CENSORED
+from ...comparisons.elections import CENSORED, CHANGES
 from ...comparisons.metric_rows import Comparison
 from ...readers.elections import default_name
 from .document import Document, Figure, Item, Report, Strong, Table
@@ -16,6 +16,7 @@ from .measured import FilesReport, Measured, change_cells
 
 _WORDS = {"higher": "slower", "lower": "faster", "same": "same", "undecided": "undecided"}
 _OF_FAILURES = {"higher": "more failures", "lower": "fewer failures"}
+_OF_STALLS = {"higher": "less stable", "lower": "more stable", "same": "same"}
 _NAMED = 5
 
 
@@ -62,7 +63,7 @@ class BenchmarksReport(Report):
             (f"{path}: {name}" if len(paths) > 1 else name, row)
             for path in paths
             for name, row in self._rows(path)
-            if row.metric != CENSORED
+            if row.metric not in (CENSORED, CHANGES)
         ]
         return draw_benchmarks(rows, " ".join(map(self._headline, paths)))
 
@@ -90,6 +91,8 @@ class BenchmarksReport(Report):
         phrases = {
             "more failures": "fails to elect a leader more often", "slower": "is slower",
             "faster": "is faster", "fewer failures": "fails to elect a leader less often",
+            "less stable": "loses its leader in more stalls",
+            "more stable": "loses its leader in fewer stalls",
         }  # fmt: skip
         parts = [f"{words} in {verdicts.count(x)}" for x, words in phrases.items() if x in verdicts]
         if not parts:
@@ -111,4 +114,6 @@ class BenchmarksReport(Report):
 def _verdict(row: Comparison) -> str:
     if row.metric == CENSORED:
         return _OF_FAILURES.get(row.verdict, "undecided")
+    if row.metric == CHANGES:
+        return _OF_STALLS.get(row.verdict, "undecided")
     return _WORDS.get(row.verdict, row.verdict)

@@ -12,7 +12,7 @@ from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
-from ...comparisons.measured import CENSORED
+from ...comparisons.elections import CENSORED
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .words import WIDTH, shell
 

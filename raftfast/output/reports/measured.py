@@ -1,36 +1,32 @@
-"""The reports that compare measured elections with another file, or with a simulation."""
+"""The reports that compare sets of measured elections with each other."""
 
 from __future__ import annotations
 
 import math
 import os
-from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import between, decimals, numbers
-from ...comparisons.measured import CENSORED, QUANTILES
-from ...readers.reading import readings
+from ..._util.wording import counted, numbers
+from ...comparisons.elections import CENSORED, CHANGES, QUANTILES
+from ...comparisons.verdicts import rounded
 from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
-from .words import describe
+from .failovers import caveats, experiment
 
 if TYPE_CHECKING:
-    from ...comparisons.measured import MeasuredComparison, MeasuredQuantile
+    from ...comparisons.failovers import Failovers
     from ...comparisons.metric_rows import Comparison
     from ...comparisons.result import Compared
-    from ...runs.result import Result
     from ...statistics.quantiles import Sample
 
 _BINS = 12
 _NAME_MAX = 24
-_QUANTILE = (
-    "quantile", "measured", "measured_low", "measured_high", "simulated", "simulated_low",
-    "simulated_high", "difference", "difference_low", "difference_high", "p",
-)  # fmt: skip
+_RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
 
 
 @dataclass(frozen=True)
@@ -40,11 +36,6 @@ class Measured:
     path: str
     sample: Sample
     rows: Sequence[Comparison] = ()
-
-    @property
-    def name(self) -> str:
-        """The name of the file, for tables."""
-        return os.path.basename(self.path)
 
     @property
     def without_leader(self) -> int:
@@ -67,8 +58,12 @@ class FilesReport(Report):
     """The report on how the elections in other files differ from the elections in the first
     file."""
 
-    def __init__(self, compared: Compared, are_means: bool = False) -> None:
-        self.are_means = are_means
+    each = "in each file"
+
+    def __init__(self, compared: Compared) -> None:
+        self.compared = compared
+        self.are_means = any(side.measured.are_means for side in compared.sides)
+        self.are_stalls: bool = compared.sides[0].measured.are_stalls
         rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
         self.first, *self.others = (
             Measured(side.name, side.times, rows.get(side.name, ()))
@@ -79,33 +74,61 @@ class FilesReport(Report):
     def document(self, width: int | None = None) -> Document:
         sections: list[Sequence[Item]] = []
         for other in self.others:
-            names = [side.name[-_NAME_MAX:] if width else side.name for side in (self.first, other)]
-            header = [CodeText("election_ms"), *names, "change", "95 % interval"]
+            names = self._names(self.first.path, other.path)
+            names = [name[-_NAME_MAX:] if width else name for name in names]
+            corner = "" if self.are_stalls else CodeText("election_ms")
+            header = [corner, *names, "change", "95 % interval"]
+            has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
             sections += [
                 [Strong(self._finding(other)), *self._advice(other)],
                 [Table(header, [_change(row) for row in other.rows])],
-                [] if self.are_means else [_histograms((self.first, other), names)],
+                [_histograms((self.first, other), names)] if has_chart else [],
             ]
+        sections.append([*self._notes()])
         return Document([*sections, self.repeat()], [self._sizes()])
 
     def json(self) -> dict[str, Any]:
         others = [other.to_dict() for other in self.others]
-        return {"reference": self.first.to_dict(), "others": others, "are_means": self.are_means}
+        sides = {"reference": self.first.to_dict(), "others": others}
+        return {**sides, "are_means": self.are_means, "looks": self.compared.looks}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = [[other.path, *row.cells().values()] for other in self.others for row in other.rows]
         return ["file", *self.others[0].rows[0].cells()], rows
 
     def figure(self) -> Figure:
-        from ..plots.cumulative import draw_measured
+        from ..plots.measured import draw_measured
 
         title = " ".join(map(self._finding, self.others))
-        samples = {side.path: side.sample for side in (self.first, *self.others)}
-        return draw_measured(samples, title, self._sizes())
+        sides = {side.name: side.measured for side in self.compared.sides}
+        return draw_measured(sides, title, self._sizes())
+
+    def _names(self, *paths: str) -> Sequence[str]:
+        """Return the headings of two sides, without folders if the files' names differ."""
+        names = [os.path.basename(path) for path in paths]
+        return names if len({*names}) == len(names) and "=" not in paths[0] else paths
+
+    def _notes(self) -> Iterator[str]:
+        if len(self.others) > 1 and self.compared.tests == len(self.others):
+            yield f"The verdicts are corrected for {len(self.others)} comparisons (Holm)."
+        if self.compared.looks > 1:
+            yield (
+                f"The intervals are widened for up to {self.compared.looks} looks at the growing "
+                "sample, so the verdict holds whichever look was the last."
+            )
+        first, *others = self.compared.sides
+        for other in others:
+            if conflict := first.measured.method.conflict(other.measured.method):
+                name, then, now = conflict
+                yield (
+                    f"The experiments differ in {name}: {then} in {first.name}, {now} in "
+                    f"{other.name}."
+                )
 
     def _sizes(self) -> str:
+        noun = "stall" if self.are_stalls else "run" if self.are_means else "election"
         return "; ".join(
-            f"{side.path}: {side.sample.size:,} {'runs' if self.are_means else 'elections'}"
+            f"{side.path}: {counted(side.sample.size, noun)}"
             + (f", {side.without_leader:,} without a leader" if side.without_leader else "")
             for side in (self.first, *self.others)
         )
@@ -113,6 +136,8 @@ class FilesReport(Report):
     def main_row(self, other: Measured) -> Comparison | None:
         """Return the comparison that decides the verdict. It compares medians, or means if the
         times are themselves averages."""
+        if self.are_stalls:
+            return other.row("leader_changed")
         return other.row("mean" if self.are_means else "p50")
 
     def _finding(self, other: Measured) -> str:
@@ -131,6 +156,8 @@ class FilesReport(Report):
     def _speed(self, other: Measured) -> str:
         """Return sentences on how much slower or faster the elections in another file are."""
         median, p99 = self.main_row(other), other.row("p99")
+        if median is not None and self.are_stalls:
+            return self._stability(other, median)
         if median is not None and median.reference == 0:
             return f"The times in {self.first.path} are mostly 0, so they give no ratio."
         if median is None or median.ratio is None:
@@ -148,15 +175,33 @@ class FilesReport(Report):
             tail = f" At p99, it is {'equally fast' if p99.ratio == 1 else _slower(p99.ratio)}."
         return f"{undecided}{words}{_range(median)}.{tail}"
 
+    def _stability(self, other: Measured, row: Comparison) -> str:
+        """Return a sentence on how often stalls cost the leadership on both sides."""
+        then, now, _, ends = change_cells(row)
+        shares = f"{now} against {then} (95 % interval of the difference: {ends} points)"
+        if row.verdict in ("lower", "higher"):
+            often = "more" if row.verdict == "higher" else "less"
+            return (
+                f"Stalls cost the leadership {often} often in {other.path} than in "
+                f"{self.first.path}: {shares}."
+            )
+        start = (
+            "The result is undecided" if row.verdict == "undecided" else "There is no difference"
+        )
+        return (
+            f"{start} for the stalls that cost the leadership in {other.path} and in "
+            f"{self.first.path}: {shares}."
+        )
+
     def _advice(self, other: Measured) -> list[str]:
         """Return notes on whether more elections are needed, and on how to read the table."""
         median, p99 = self.main_row(other), other.row("p99")
         texts = ["There are too few elections to tell."]
         if median is not None and median.verdict != "undecided":
-            texts = ["The files contain enough elections for a reliable verdict."]
+            texts = []
         elif median is not None and median.more_trials is not None:
-            more = median.words.removeprefix("undecided: about ")
-            texts = [f"About {more.replace('trials', 'elections in each file')}."]
+            more, noun = rounded(median.more_trials), "stalls" if self.are_stalls else "elections"
+            texts = [f"About {more:,} more {noun} {self.each} would settle it."]
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
@@ -167,18 +212,42 @@ class FilesReport(Report):
                 "Some values are averages of several iterations, so means are compared instead of "
                 "medians. To compare percentiles, time one iteration per run (Go: -benchtime 1x)."
             )
-        if self.first.without_leader or other.without_leader:
+        if (self.first.without_leader or other.without_leader) and not self.are_stalls:
             texts.append("Elections without a leader count as longer than all others.")
         needed = trials_for(PERCENTILES["p99"])
         fewest = min(self.first.sample.size, other.sample.size)
         if p99 is not None and None in p99.ratio_ci95 and fewest < needed:
-            texts.append(f"An interval for p99 needs {needed} elections in each file.")
+            texts.append(f"An interval for p99 needs {needed} elections {self.each}.")
         return texts
+
+
+class VariantsReport(FilesReport):
+    """The report of `raftfast measure` for several variants."""
+
+    each = "of each variant"
+
+    def __init__(self, compared: Compared, variants: Sequence[Failovers], is_partial: bool) -> None:
+        super().__init__(compared)
+        self.variants, self.is_partial = variants, is_partial
+
+    def json(self) -> dict[str, Any]:
+        partly = {"interrupted": True} if self.is_partial else {}
+        return {**super().json(), "variants": [x.summary() for x in self.variants], **partly}
+
+    def _sizes(self) -> str:
+        systems = " and ".join(dict.fromkeys(variant.system for variant in self.variants))
+        return f"{systems}: {experiment(self.variants[0])}; {super()._sizes()}"
+
+    def _notes(self) -> Iterator[str]:
+        yield from super()._notes()
+        yield from dict.fromkeys(text for variant in self.variants for text in caveats(variant))
+        if self.is_partial:
+            yield "The measurement was interrupted."
 
 
 def _order(row: Comparison) -> int:
     """Return the position of a statistic in the table."""
-    return (*QUANTILES, "mean", "censored").index(row.metric.partition(".")[2])
+    return (*QUANTILES, "mean", "leader_changed", "censored").index(row.metric.partition(".")[2])
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
@@ -197,7 +266,7 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
 
 def change_cells(row: Comparison) -> list[str]:
     """Return the cells of a row: both values, the change, and the interval of the change."""
-    if row.metric == CENSORED:
+    if row.metric in _RATES:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
         return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
@@ -216,7 +285,7 @@ def _places(*times_ms: float | None) -> int:
 
 
 def _change(row: Comparison) -> list[str]:
-    name = "no leader" if row.metric == CENSORED else CodeText(row.metric.partition(".")[2])
+    name = _RATES.get(row.metric) or CodeText(row.metric.partition(".")[2])
     return [name, *change_cells(row)]
 
 
@@ -240,97 +309,3 @@ def _range(row: Comparison) -> str:
         "?" if end is None else f"{'-' if end < 0 else ''}{_digits(abs(end))}" for end in ends
     )
     return f" (95 % interval: {low} to {high} %)"
-
-
-@dataclass(frozen=True)
-class Fit:
-    """The scenarios that were fitted to the times in one file, with their results. The best fit
-    comes first."""
-
-    path: str
-    fits: Sequence[tuple[str, Result, MeasuredComparison]]
-
-    def sections(self, width: int | None) -> list[Sequence[Item]]:
-        """Return the sections of `FitReport` for this file."""
-        (name, result, best), *others = self.fits
-        medians = numbers([fit.quantiles[1].simulated for *_, fit in self.fits], 0, 10)
-        ranking = [
-            [name, median, f"{fit.statistic:.3f}", _p(fit)]
-            for (name, _, fit), median in zip(self.fits, medians, strict=True)
-        ]
-        words = [*([f"the best fit is {name}"] if others else []), *best.words]
-        first: list[Sequence[Item]] = [
-            [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
-            [
-                f"{self.path} against {name}: {', '.join(describe(result.scenario))}; "
-                f"{result.trials:,} trials, seed {result.seed}"
-            ],
-            [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
-        ]
-        header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
-        distance = (
-            f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
-            f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
-        )
-        # An HTML report must begin with its headline.
-        return [
-            *(first if width else first[::-1]),
-            [Table(header, [*map(_quantile, best.quantiles)])],
-            [distance],
-        ]
-
-    def to_dict(self) -> dict[str, Any]:
-        """Return the fields as JSON data."""
-        name, result, best = self.fits[0]
-        return {
-            "measured_file": self.path, "scenario": name, "trials": result.trials,
-            "seed": result.seed, "digest": result.digest, **asdict(best),
-            "ranking": [
-                {"scenario": name, "statistic": fit.statistic, "p": fit.p}
-                for name, _, fit in self.fits
-            ],
-        }  # fmt: skip
-
-    def rows(self) -> list[list[Any]]:
-        """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
-        and its p-value."""
-        best = self.fits[0][2]
-        rows: list[list[Any]] = [
-            [
-                q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
-                q.difference, *q.difference_ci95, None,
-            ]
-            for q in best.quantiles
-        ]  # fmt: skip
-        return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
-
-
-@dataclass
-class FitReport(Report):
-    """The report that names the best-fitting scenario for each file of measured elections, and
-    shows how the simulated times differ from the measured times."""
-
-    fits: Sequence[Fit]
-
-    def document(self, width: int | None = None) -> Document:
-        return Document([*(x for fit in self.fits for x in fit.sections(width)), self.repeat()])
-
-    def json(self) -> object:
-        read = {reading.file: [reading.json()] for reading in readings()}
-        documents = [{**fit.to_dict(), "read": read.get(fit.path, [])} for fit in self.fits]
-        return documents if len(documents) > 1 else documents[0]
-
-    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        if len(self.fits) == 1:
-            return _QUANTILE, self.fits[0].rows()
-        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in fit.rows()]
-
-
-def _p(compared: MeasuredComparison) -> str:
-    return "below .0001" if compared.p < 1e-4 else f"{compared.p:.2g}"
-
-
-def _quantile(row: MeasuredQuantile) -> list[str]:
-    places = decimals([row.difference_ci95])
-    values = numbers([row.measured, row.simulated, row.difference], places, 10)
-    return [CodeText(row.name), *values, between(row.difference_ci95, places)]

@@ -93,17 +93,7 @@ class RunReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         """Return rows for the run itself, for each statistic of each metric, and for each rate."""
-        rows = [
-            ["run", key, self.summary[key], None, None]
-            for key in ("seed", "trials", "censored", "violations")
-        ]
-        for name, entry in self.metrics.items():
-            for key, value in entry.items():
-                if key != "ci95":
-                    rows.append([name, key, value, *(entry["ci95"].get(key) or (None, None))])
-        for name, share in self.rates.items():
-            rows.append([name, "rate", share["value"], *(share["ci95"] or (None, None))])
-        return ("metric", "statistic", "value", "ci95_low", "ci95_high"), rows
+        return statistic_rows(self.summary, ("seed", "trials", "censored", "violations"))
 
     def figure(self) -> Figure:
         from ..plots.cumulative import draw_run
@@ -224,36 +214,19 @@ class RunReport(Report):
 
     def _quantiles(self, width: int | None) -> list[Item]:
         """Return a table of quantiles, leaving out times that are always 0 or that repeat another
-        row.
-
-        On a terminal, the intervals have their own rows. In HTML, they follow the values.
-        """
-        rows: list[list[str]] = []
-        seen: list[dict[str, Any]] = []
-        size = len(_STATISTICS)
+        row."""
+        shown: dict[str, dict[str, Any]] = {}
         for name in _TIMES:
             entry = self.metrics[name]
-            if not entry["count"] or not entry["max"] or entry in seen:
-                continue
-            if name == "detect_ms" and self.is_steady:  # No failure begins at time 0.
-                continue
-            seen.append(entry)
-            intervals = [entry["ci95"].get(key) for key in _STATISTICS]
-            ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
-            every = [*(entry[key] for key in _STATISTICS), *chain(*ends)]
-            cells = numbers(every, decimals(intervals), _CELL)
-            parts = cells[:size], cells[size:-size], cells[-size:]
-            if width is None:
-                texts = zip(*parts, intervals, strict=True)
-                row = (f"{x} ({low} to {high})" if ends else x for x, low, high, ends in texts)
-                rows.append([CodeText(name), *(text.replace("-", "?") for text in row)])
-                continue
-            rows.append([name, *parts[0]])
-            for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):
-                row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
-                rows += [[label, *row]] if any(intervals) else []
-        header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in _STATISTICS)]
-        return [Table(header, rows, gap=1)] if rows else []
+            is_meaningless = name == "detect_ms" and self.is_steady  # No failure begins at time 0.
+            if (
+                entry["count"]
+                and entry["max"]
+                and entry not in shown.values()
+                and not is_meaningless
+            ):
+                shown[name] = entry
+        return quantile_table(shown, width, _STATISTICS)
 
     def _shares(self) -> Table:
         """Return a table of the rates and counts with their intervals, omitting counts that are
@@ -321,3 +294,45 @@ class RunReport(Report):
             return []
         title = f"election_ms of {counts.sum():,} elections"
         return [Chart(title, edges.tolist(), [counts.tolist()])]
+
+
+def quantile_table(
+    entries: Mapping[str, Mapping[str, Any]], width: int | None, statistics: Sequence[str]
+) -> list[Item]:
+    """Return a table with these statistics of each entry of a summary, unless there is no entry.
+
+    On a terminal, the intervals have their own rows. In HTML, they follow the values.
+    """
+    rows: list[list[str]] = []
+    size = len(statistics)
+    for name, entry in entries.items():
+        intervals = [entry["ci95"].get(key) for key in statistics]
+        ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
+        every = [*(entry[key] for key in statistics), *chain(*ends)]
+        cells = numbers(every, decimals(intervals), _CELL)
+        parts = cells[:size], cells[size:-size], cells[-size:]
+        if width is None:
+            texts = zip(*parts, intervals, strict=True)
+            row = (f"{x} ({low} to {high})" if ends else x for x, low, high, ends in texts)
+            rows.append([CodeText(name), *(text.replace("-", "?") for text in row)])
+            continue
+        rows.append([name, *parts[0]])
+        for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):
+            row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
+            rows += [[label, *row]] if any(intervals) else []
+    header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in statistics)]
+    return [Table(header, rows, gap=1)] if rows else []
+
+
+def statistic_rows(
+    summary: Mapping[str, Any], totals: Sequence[str]
+) -> tuple[Sequence[str], list[list[Any]]]:
+    """Return the CSV format of a summary. `totals` names the fields that describe the whole run."""
+    rows = [["run", key, summary[key], None, None] for key in totals]
+    for name, entry in summary["metrics"].items():
+        for key, value in entry.items():
+            if key != "ci95":
+                rows.append([name, key, value, *(entry["ci95"].get(key) or (None, None))])
+    for name, share in summary["rates"].items():
+        rows.append([name, "rate", share["value"], *(share["ci95"] or (None, None))])
+    return ("metric", "statistic", "value", "ci95_low", "ci95_high"), rows

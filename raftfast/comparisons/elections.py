@@ -1,0 +1,301 @@
+"""Measured elections: their metrics, and the differences between two sets of them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from typing import NamedTuple
+
+import msgspec
+import numpy as np
+
+from .._util.array_types import Bools, Floats
+from .._util.error_messages import Origin
+from ..errors import InputError
+from ..readers.elections import ElectionTimes, read_elections
+from ..readers.headings import ELECTIONS, Wanted
+from ..readers.method import Method
+from ..statistics.differences import ALPHA, UNKNOWN, Difference, Ends, rate_difference
+from ..statistics.intervals import PERCENTILES
+from ..statistics.means import mean_difference
+from ..statistics.quantiles import Sample, quantile_difference
+from ..statistics.summary import summarise, wilson
+from .metric_rows import Comparison, Differences, judge
+from .result import Compared, PairwiseResult, Side
+
+QUANTILES = ("p10", "p50", "p90", "p99")
+"""The quantiles that are compared."""
+
+CENSORED = "rate.censored"
+"""The name of the metric for the fraction of elections that produced no leader."""
+CHANGES = "rate.leader_changed"
+"""The name of the metric for the fraction of stalls that cost the leader its leadership."""
+
+_METRICS = (*(f"election_ms.{name}" for name in (*QUANTILES, "mean")), CHANGES, CENSORED)
+_ASKED = ("election_ms",)
+
+
+class Elections(NamedTuple):
+    """Measured elections, or measured stalls of the leader.
+
+    Attributes:
+        sample: The election times. For stalls, it holds each row's `outcome_of_stall` instead.
+        are_means: Whether each time is the mean of several elections.
+        method: How the rows were measured.
+        stalls_ms: The length of each stall. A baseline does not store the lengths.
+    """
+
+    sample: Sample
+    are_means: bool = False
+    method: Method = Method()
+    stalls_ms: Floats | None = None
+
+    @property
+    def are_stalls(self) -> bool:
+        """Whether the rows are stalls."""
+        return self.method.stall_ms is not None
+
+
+def read_files(
+    paths: Sequence[str],
+    key: str,
+    column: str | None = None,
+    unit_ms: float | None = None,
+    per: str | None = None,
+) -> dict[str, dict[str, ElectionTimes]]:
+    """Return the elections in each file, keyed by path and then by benchmark or group name.
+
+    `Wanted` and `read_elections` describe the options. Raises InputError for `key` if a file cannot
+    be read or is given twice.
+    """
+    for path in paths:
+        if paths.count(path) > 1:
+            raise InputError(f"{path} is given twice", key=key)
+    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms)
+    return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
+
+
+def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
+    """Merge the elections of several files by benchmark name.
+
+    If every file has exactly one benchmark of failovers, they are merged regardless of their names.
+    Raises InputError if the files of a benchmark describe different experiments.
+    """
+    files = [*files]
+    if all(len(series) == 1 for series in files) and not any(
+        part.stalls_ms for series in files for part in series.values()
+    ):
+        names = {name for series in files for name in series}
+        name = names.pop() if len(names) == 1 else ""
+        files = [dict.fromkeys([name], *series.values()) for series in files]
+    joined = {}
+    for name in dict.fromkeys(name for series in files for name in series):
+        parts = [series[name] for series in files if name in series]
+        times_ms = np.concatenate([part.times_ms for part in parts])
+        if not any(part.has_times for part in parts):
+            raise InputError(f"every run of {name} failed, so it has no times to compare")
+        for part in parts:
+            if conflict := parts[0].method.conflict(part.method):
+                problem = "the files cannot be pooled, as they differ in {}: {} and {}"
+                raise InputError(problem.format(*conflict), key="--measured")
+        method = msgspec.structs.replace(parts[0].method, looks=max(x.method.looks for x in parts))
+        stalls_ms = np.concatenate([part.stalls_ms for part in parts])
+        are_means = any(part.are_means for part in parts)
+        joined[name] = Elections(
+            elections(times_ms), are_means, method, stalls_ms if stalls_ms.size else None
+        )
+    return joined
+
+
+def elections(times_ms: Sequence[float] | Floats) -> Sample:
+    """Return the `Sample` for measured election times.
+
+    An election without a finite time is assumed to have taken at least as long as the longest
+    measured election.
+    """
+    times = np.asarray(times_ms, dtype=np.float64)
+    seen = np.isfinite(times)
+    return Sample.of(np.where(seen, times, np.nan), float(times[seen].max(initial=0.0)))
+
+
+def elections_of(raw: object, name: str, key: str) -> Elections:
+    """Return the elections for an argument in Python. Raises InputError if it is invalid."""
+    if isinstance(own := getattr(raw, "elections", None), Elections):
+        return own
+    try:
+        times_ms = np.asarray(raw, dtype=np.float64)
+    except (TypeError, ValueError):
+        times_ms = np.empty(0)
+    if times_ms.ndim != 1 or not np.isfinite(times_ms).any() or not (times_ms >= 0).all():
+        raise InputError(f"{name}: must be times in ms, 0 or above, or inf", key=key)
+    return Elections(elections(times_ms))
+
+
+def changes_by_length(stalls: Elections) -> list[tuple[float, float, int, int]]:
+    """Divide the stalls into ranges of length, with about ten stalls or more in each.
+
+    Return the ends of each range, its number of stalls, and its number of leader changes.
+    """
+    assert stalls.stalls_ms is not None and stalls.method.stall_ms is not None
+    low_ms, high_ms = stalls.method.stall_ms
+    if not high_ms:
+        low_ms, high_ms = math.floor(stalls.stalls_ms.min()), math.ceil(stalls.stalls_ms.max())
+    edges = [low_ms, high_ms]
+    if high_ms > low_ms:
+        least_ms = (high_ms - low_ms) / min(10, max(2, stalls.sample.size // 10))
+        decade = 10 ** math.floor(math.log10(least_ms))
+        step_ms = next(decade * x for x in (1, 2, 2.5, 5, 10) if decade * x >= least_ms)
+        inner = step_ms * np.arange(math.floor(low_ms / step_ms) + 1, math.ceil(high_ms / step_ms))
+        edges[1:1] = inner.tolist()
+    places = np.searchsorted(edges[1:-1], stalls.stalls_ms, side="right")
+    changed = _hits(CHANGES, stalls.sample)
+    return [
+        (low, high, int((places == i).sum()), int(changed[places == i].sum()))
+        for i, (low, high) in enumerate(pairwise(edges))
+    ]
+
+
+def compare_benchmarks(
+    benchmarks: Sequence[Mapping[str, Elections]], references: Sequence[str], band: float
+) -> list[Compared]:
+    """Compare the sides of each benchmark with that benchmark's reference.
+
+    The p-value of each metric is corrected for the number of pairs (Holm), and for repeated looks.
+    The first row of each pair gives the overall verdict. That row shows the rate of failed
+    elections if the rate changed significantly, and otherwise the median or the rate of leader
+    changes. Raises InputError if stalls are compared with failovers.
+    """
+    pairs = [
+        (i, name, sides[reference], elections)
+        for i, (sides, reference) in enumerate(zip(benchmarks, references, strict=True))
+        for name, elections in sides.items()
+        if name != reference
+    ]
+    for i, name, before, after in pairs:
+        if before.are_stalls != after.are_stalls:
+            problem = f"only one of {references[i]} and {name} has stalls; measure both alike"
+            raise InputError(problem, key="compare")
+    correction = "holm" if len(pairs) > 1 else "none"
+    looks = max(side.method.looks for sides in benchmarks for side in sides.values())
+    rows = _compare_pairs([pair[2:] for pair in pairs], band, correction, looks)
+    results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
+    for (i, name, before, after), own in zip(pairs, rows, strict=True):
+        size = min(before.sample.size, after.sample.size)
+        results[i].append(PairwiseResult(name, {}, size, False, tuple(sorted(own, key=_weight))))
+    compared = []
+    for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
+        listed = tuple(_side(name, sides[name]) for name in dict.fromkeys([reference, *sides]))
+        settings = (band, correction, len(pairs), 1, looks, _ASKED)
+        compared.append(Compared(reference, listed, tuple(own_pairs), *settings))
+    return compared
+
+
+def is_clear(compared: Compared) -> bool:
+    """Return whether each pair of a comparison of measured elections has an overall verdict."""
+    firsts = (pair.rows[0] if pair.rows else None for pair in compared.pairs)
+    return all(row and _weight(row) < 2 and row.verdict != "undecided" for row in firsts)
+
+
+def _side(name: str, measured: Elections) -> Side:
+    size, seen = measured.sample.size, measured.sample.seen
+    return Side(name, size, None, size - seen, 0, times=measured.sample, measured=measured)
+
+
+def _weight(row: Comparison) -> int:
+    if row.metric == CENSORED:
+        return 0 if row.verdict in ("lower", "higher") else 3
+    return 1 if row.metric in ("election_ms.p50", CHANGES) else 2
+
+
+def _compare_pairs(
+    pairs: Sequence[Sequence[Elections]], band: float, correction: str, looks: int
+) -> list[list[Comparison]]:
+    rows: list[list[Comparison]] = [[] for _ in pairs]
+    for metric in _METRICS:
+        differences = {}
+        for i, (before, after) in enumerate(pairs):
+            samples = before.sample, after.sample
+            if metric == CENSORED and all(sample.seen == sample.size for sample in samples):
+                continue
+            # If both sides consist of means, still show the median of those means.
+            is_shown = metric == "election_ms.p50" and before.are_means and after.are_means
+            is_shown = is_shown or is_known(metric, before, after)
+            if is_shown and (difference := election_difference(metric, *samples, ALPHA / looks)):
+                size = min(sample.size for sample in samples)
+                differences[i] = Differences(size, paired=False, metrics=((metric, difference),))
+        judged = judge([*differences.values()], band=band, correction=correction, looks=looks)
+        for i, row in zip(differences, judged, strict=True):
+            rows[i] += row
+    return rows
+
+
+def applies_to(metric: str, measured: Elections) -> bool:
+    """Return whether a metric belongs to this kind of rows, which are failovers or stalls."""
+    return metric == CENSORED or (metric == CHANGES) == measured.are_stalls
+
+
+def is_known(metric: str, *sides: Elections) -> bool:
+    """Return whether a metric can be computed for all sides. Quantiles need individual times."""
+    is_quantile = metric.partition(".")[2] in PERCENTILES
+    return all(applies_to(metric, x) and not (is_quantile and x.are_means) for x in sides)
+
+
+def election_difference(
+    metric: str, before: Sample, after: Sample, alpha: float = ALPHA
+) -> Difference | None:
+    """Return the difference in a metric between two samples of measured elections.
+
+    The metric is a quantile of election_ms, the mean of election_ms, or a rate. For the mean, a
+    failed election is assigned the longest time in either sample. Return None if neither sample has
+    a value.
+    """
+    statistic = metric.partition(".")[2]
+    if statistic in PERCENTILES:
+        return quantile_difference(before, after, PERCENTILES[statistic], paired=False, alpha=alpha)
+    if statistic == "mean":
+        if not before.seen or not after.seen:
+            return None
+        longest = max(before.limit, after.limit)
+        both = (np.minimum(sample.by_trial, longest) for sample in (before, after))
+        return mean_difference(*both, paired=False, alpha=alpha)
+    return _rates_difference(_hits(metric, before), _hits(metric, after), alpha)
+
+
+def _hits(metric: str, sample: Sample) -> Bools:
+    return np.isinf(sample.by_trial) if metric == CENSORED else sample.by_trial > 0
+
+
+def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
+    """Return the difference between two rates.
+
+    The difference is significant only if Fisher's exact test agrees, because Newcombe's interval
+    alone gives too much weight to a single failure in the smaller sample.
+    """
+    difference = rate_difference(before, after, paired=False, alpha=alpha)
+    if difference.p >= alpha:
+        return difference
+    from scipy import stats
+
+    hits = int(after.sum())
+    chances = stats.hypergeom(before.size + after.size, int(before.sum()) + hits, after.size)
+    p = min(1.0, 2 * float(min(chances.cdf(hits), chances.sf(hits - 1))))
+    low, high = (end or 0.0 for end in difference.ci95)
+    ends = difference.ci95 if p < alpha else (min(low, 0.0), max(high, 0.0))
+    return replace(difference, ci95=ends, p=max(p, difference.p))
+
+
+def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
+    """Return a metric's value and 95 % interval for a sample of measured elections."""
+    statistic = metric.partition(".")[2]
+    if statistic in PERCENTILES:
+        return sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
+    if statistic == "mean":
+        if not sample.seen:
+            return None, UNKNOWN
+        entry = summarise(np.minimum(sample.by_trial, sample.limit))
+        low, high = entry["ci95"]["mean"] or UNKNOWN
+        return entry["mean"], (low, high)
+    value, low, high = wilson(int(_hits(metric, sample).sum()), sample.size)
+    return float(value), (float(low), float(high))

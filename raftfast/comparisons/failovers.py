@@ -1,0 +1,131 @@
+"""The result of `raftfast.measure`."""
+
+from __future__ import annotations
+
+import datetime
+import math
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from .._util.array_types import Floats
+from .._util.displayed import Displayed
+from .._util.wording import counted
+from ..readers.elections import outcome_of_stall
+from ..readers.method import LEADER_CHANGED, STALL_MS, STALLS, Method
+from ..statistics.summary import rate, summarise
+from ..version import VERSION
+from .elections import Elections, changes_by_length, elections
+
+
+class Failover(NamedTuple):
+    """One fault and its outcome.
+
+    Attributes:
+        election_ms: The time from the fault until a server reported that it leads. It is inf if no
+            server did, and None if the leader survived a stall.
+        old_leader: The number of the server that led before, if any.
+        new_leader: The number of the server that led afterwards, if any.
+        settled_s: For how long the cluster had been whole and calm.
+        unplanned: The number of leader changes since the last row that no fault caused.
+        at_s: The Unix time of the fault.
+    """
+
+    election_ms: float | None
+    old_leader: int | None = None
+    new_leader: int | None = None
+    settled_s: float = 0.0
+    unplanned: int = 0
+    at_s: float = 0.0
+    cluster: int = 1
+    stall_ms: float = 0.0
+    leader_changed: bool = False
+
+    def cells(self, method: Method) -> dict[str, Any]:
+        """Return the row as it stands in a file, by heading."""
+        is_timeout = self.election_ms == math.inf
+        cells: dict[str, Any] = {"election_ms": "timeout" if is_timeout else self.election_ms}
+        if method.stall_ms is not None:
+            cells |= {STALL_MS: round(self.stall_ms, 1), LEADER_CHANGED: int(self.leader_changed)}
+        moment = datetime.datetime.fromtimestamp(self.at_s, datetime.UTC)
+        return cells | {
+            "cluster": self.cluster, "old_leader": self.old_leader, "new_leader": self.new_leader,
+            "settled_s": round(self.settled_s, 2), "unplanned": self.unplanned,
+            "at": moment.isoformat(timespec="milliseconds"),
+        }  # fmt: skip
+
+
+@dataclass(frozen=True, repr=False)
+class Failovers(Displayed):
+    """The failovers that `measure` timed for one variant of a real system.
+
+    Attributes:
+        name: The name of the variant, such as "election-timeout=500".
+        system: The name of the system, with its version if that is known.
+        method: The number of `servers`, the `fault` and the range `stall_ms`.
+        limit_s: The longest wait for a new leader.
+        probe_ms: The interval of the probe that detected the leaders, or None for a log.
+        failovers: The rows, in the order of their faults.
+
+    Example:
+        >>> measure("etcd", trials=5).election_ms.size  # doctest: +SKIP
+        5
+    """
+
+    name: str
+    system: str
+    method: Method
+    limit_s: float
+    probe_ms: float | None = None
+    failovers: tuple[Failover, ...] = ()
+
+    def __repr__(self) -> str:
+        return f"<Failovers of {self.name!r}: {counted(len(self), 'row')}, {self.method.fault}>"
+
+    def __len__(self) -> int:
+        return len(self.failovers)
+
+    @property
+    def election_ms(self) -> Floats:
+        """The times, with inf if no leader was elected, and nan if the leader survived a stall."""
+        return np.array([row.election_ms for row in self.failovers], dtype=np.float64)
+
+    @property
+    def benchmark(self) -> str:
+        """The name under which a baseline stores these rows."""
+        return "" if self.method.stall_ms is None else STALLS
+
+    @property
+    def elections(self) -> Elections:
+        """The rows in the form in which they are compared."""
+        if self.method.stall_ms is None:
+            return Elections(elections(self.election_ms), method=self.method)
+        outcomes = [outcome_of_stall(x.leader_changed, x.election_ms) for x in self.failovers]
+        lengths_ms = np.array([row.stall_ms for row in self.failovers])
+        return Elections(elections(outcomes), method=self.method, stalls_ms=lengths_ms)
+
+    def rows(self) -> list[dict[str, Any]]:
+        """Return a dict for each row, with the columns of `raftfast measure -o`."""
+        return [row.cells(self.method) | {"election_ms": row.election_ms} for row in self.failovers]
+
+    def summary(self) -> dict[str, Any]:
+        """Return the output of `raftfast measure --format json`, which resembles that of `run`."""
+        times_ms = self.election_ms[~np.isnan(self.election_ms)]
+        ended = np.isfinite(times_ms)
+        censored = int((~ended).sum())
+        entry = summarise(np.where(ended, times_ms, np.nan), ended, limit=1000 * self.limit_s)
+        summary: dict[str, Any] = {
+            "raftfast": {"version": VERSION}, "name": self.name, "system": self.system,
+            "servers": self.method.servers, "fault": self.method.fault, "trials": len(self),
+            "censored": censored, "unplanned": sum(row.unplanned for row in self.failovers),
+            "metrics": {"election_ms": entry}, "rates": {"censored": rate(censored, len(self))},
+        }  # fmt: skip
+        if self.method.stall_ms is not None:
+            summary["rates"][LEADER_CHANGED] = rate(times_ms.size, len(self))
+            summary["by_stall_ms"] = [
+                {"from_ms": low, "to_ms": high, "stalls": size, LEADER_CHANGED: changes}
+                | rate(changes, size)
+                for low, high, size, changes in changes_by_length(self.elections)
+            ]
+        return summary

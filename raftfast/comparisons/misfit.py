@@ -1,0 +1,193 @@
+"""Looks for one simple change to a scenario that makes it fit measured times."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import cache
+from typing import TYPE_CHECKING, Literal
+
+import numpy as np
+
+from .._util.aliases import Progress
+from .._util.array_types import Floats
+from ..errors import InputError
+from ..runs.result import run
+from .measured import compare_measured
+
+if TYPE_CHECKING:
+    from ..runs.result import Result
+
+DELAY = "measured.delay_ms"
+"""The key, for `compare -p` only, of a time that is added to every simulated election."""
+
+_SIZES = (3, 4, 5, 7, 9)
+_TRIALS_MIN = 4000
+_BINS_MAX = 40
+_FITS = 0.05
+"""The least p-value of the Kolmogorov-Smirnov test for a scenario that fits."""
+_BINS_FIT = 1e-3
+"""The least p-value of the G-test, which is more sensitive to the shortest and longest times."""
+_LEAD = 3.0
+"""The lead in the G statistic by which a change must beat every other kind."""
+_FITTED, _UNUSUAL = 2.0, 4.0
+"""What a change must gain in the G statistic for each fitted number (Akaike), and for being
+unusual, as four servers or a negative delay are."""
+_STEPS = 3
+"""The number of kinds of change that need simulations, for the progress display."""
+
+Kind = Literal["size", "delay", "disk"]
+
+
+@dataclass(frozen=True, slots=True)
+class Explanation:
+    """A change with which a scenario fits the measured times.
+
+    Attributes:
+        kind: What is changed.
+        value: The number of servers, the delay in ms, or the mean time of a disk write in ms.
+        override: The argument of -p that makes the change.
+        statistic: The Kolmogorov-Smirnov distance after the change.
+        p: The p-value of that distance.
+    """
+
+    kind: Kind
+    value: float
+    override: str
+    statistic: float
+    p: float
+
+
+def explain(
+    times_ms: Floats,
+    result: Result,
+    *,
+    delay_ms: float = 0.0,
+    is_size_known: bool = False,
+    jobs: int | None = None,
+    progress: Progress | None = None,
+) -> Explanation | None:
+    """Try another cluster size, a constant delay and another time for disk writes.
+
+    Return a change only if the changed scenario fits, and no other kind of change fits about as
+    well. `result` is the run that does not fit, to whose times `delay_ms` has been added.
+    """
+    search = _Changes(times_ms, result, delay_ms, jobs)
+    kinds = [search.sizes() if not is_size_known else iter(()), search.delays()]
+    kinds += (search.disks(varies) for varies in (False, True))
+    candidates: list[_Candidate] = []
+    for done, kind in enumerate(kinds):
+        candidates += kind
+        if progress is not None:
+            progress(done, _STEPS)
+    # A constant and a varying write time are the same kind of change, but two sizes are not.
+    best = min(candidates, key=lambda x: x.score)
+    rivals = (x for x in candidates if x.kind != best.kind or (x.kind == "size" and x is not best))
+    if any(rival.score - best.score < _LEAD for rival in rivals):
+        return None
+    from scipy import special
+
+    if special.chdtrc(search.counts.size - 1, best.deviance) < _BINS_FIT:
+        return None
+    # Repeat the comparison exactly as the suggested command will.
+    if best.kind == "delay":
+        simulated_ms = delayed(result, best.value)
+    else:
+        changed = result.scenario.overridden([best.override])
+        simulated_ms = delayed(run(changed, result.trials, result.seed, jobs), delay_ms)
+    fit = compare_measured(times_ms, simulated_ms, limit_ms=result.scenario.stop.limit_ms)
+    if fit.p < _FITS:
+        return None
+    return Explanation(best.kind, best.value, best.override, fit.statistic, fit.p)
+
+
+def delayed(result: Result, delay_ms: float) -> Floats:
+    """Return the election times of a run, plus a constant."""
+    return np.maximum(result.samples["election_ms"] + delay_ms, 0.0)
+
+
+@dataclass(frozen=True)
+class _Candidate:
+    """A change, and the G statistic of the measured times under it. Smaller is better."""
+
+    kind: Kind
+    value: float
+    override: str
+    deviance: float
+
+    @property
+    def score(self) -> float:
+        if self.kind == "size":
+            return self.deviance + (0 if self.value in (3, 5, 7) else _UNUSUAL)
+        return self.deviance + _FITTED + (_UNUSUAL if self.value < 0 else 0)
+
+
+class _Changes:
+    def __init__(self, times_ms: Floats, result: Result, delay_ms: float, jobs: int | None) -> None:
+        self.result, self.delay_ms, self.jobs = result, delay_ms, jobs
+        self.trials = min(result.trials, max(_TRIALS_MIN, 20 * times_ms.size))
+        self.ascending = np.sort(times_ms)
+        # The outer bins are narrow, because a delay shows most clearly in the shortest times.
+        bins = max(2, min(_BINS_MAX, times_ms.size // 4))
+        shares = (1 - np.cos(np.linspace(0, math.pi, bins + 1)[1:-1])) / 2
+        self.edges = np.unique(self.ascending[(shares * times_ms.size).astype(int)])
+        self.edges = self.edges[np.isfinite(self.edges)]
+        self.counts = self._counts(self.ascending)
+
+    def sizes(self) -> Iterator[_Candidate]:
+        for size in _SIZES:
+            if size != self.result.scenario.cluster.nodes:
+                yield self._simulated("size", size, f"cluster.nodes={size}")
+
+    def delays(self) -> Iterator[_Candidate]:
+        simulated = np.sort(self.result.samples["election_ms"])
+        shares = np.linspace(0.02, 0.7, 35)
+        both = (x[(shares * x.size).astype(int)] for x in (self.ascending, simulated))
+        gaps = np.subtract(*both)
+        gaps = gaps[np.isfinite(gaps)] if np.isfinite(gaps).any() else np.zeros(1)
+        values = {float(f"{x:.3g}") for x in np.linspace(gaps.min(), gaps.max(), 200)}
+        for value in sorted(values):
+            yield _Candidate(
+                "delay", value, f"{DELAY}={value:g}", self._deviance(simulated + value)
+            )
+
+    def disks(self, varies: bool) -> Iterator[_Candidate]:
+        @cache
+        def at(exponent: float) -> _Candidate:
+            ms = float(f"{self.result.scenario.timeouts.scaled_ms[0] * 2**-exponent:.2g}")
+            value = f"{{uniform=[{ms / 2:g},{1.5 * ms:g}]}}" if varies else f"{ms:g}"
+            return self._simulated("disk", ms, f"node.persist_ms={value}")
+
+        yield at(_minimum(lambda exponent: at(exponent).deviance, range(1, 11)))
+
+    def _simulated(self, kind: Kind, value: float, override: str) -> _Candidate:
+        try:
+            scenario = self.result.scenario.overridden([override])
+        except InputError:  # For example, a matrix of latencies fixes the number of servers.
+            return _Candidate(kind, value, override, math.inf)
+        # Slow disks can prevent any election, so do not simulate far beyond the measured times.
+        limit_ms = min(scenario.stop.limit_ms, 2 * self.edges.max(initial=1) + abs(self.delay_ms))
+        if scenario.stop.on == "leader":
+            scenario = scenario.replace(**{"stop.limit_ms": limit_ms})
+        result = run(scenario, self.trials, self.result.seed, self.jobs)
+        deviance = self._deviance(np.sort(delayed(result, self.delay_ms)))
+        return _Candidate(kind, value, override, deviance)
+
+    def _counts(self, ascending: Floats) -> Floats:
+        below = np.searchsorted(ascending, self.edges, side="right")
+        return np.diff(below, prepend=0, append=ascending.size).astype(np.float64)
+
+    def _deviance(self, simulated: Floats) -> float:
+        shares = (self._counts(simulated) + 0.5) / (simulated.size + 0.5 * self.counts.size)
+        seen = self.counts > 0
+        expected = shares[seen] * self.ascending.size
+        return 2 * float((self.counts[seen] * np.log(self.counts[seen] / expected)).sum())
+
+
+def _minimum(cost: Callable[[float], float], grid: range) -> float:
+    """Return the point of a grid with the least cost, refined to a sixteenth of a step."""
+    best: float = min(grid, key=cost)
+    for step in (1 / 2, 1 / 4, 1 / 8, 1 / 16):
+        best = min((best, best - step, best + step), key=cost)
+    return best

@@ -1,0 +1,1 @@
+"""Starts real Raft clusters on this machine, and measures their failovers."""

@@ -1,0 +1,180 @@
+"""One running server, and the threads that watch its log or probe it."""
+
+from __future__ import annotations
+
+import datetime
+import http.client
+import os
+import random
+import re
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from typing import Literal, NamedTuple
+from urllib.parse import urlsplit
+
+from .processes import ProcessGroups, StoppedError
+from .system import System
+
+_COLOUR = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|\r")
+_KEPT_BYTES = 2**16
+_LOG_BYTES_MAX = 2**26
+_LINES_SHOWN, _LINE_WIDTH = 8, 200
+_PROBE_LIMIT_S = 2.0
+
+
+class Sighting(NamedTuple):
+    """Something that a server showed. `at_s` is on the monotonic clock."""
+
+    server: RealServer
+    kind: Literal["leads", "follows", "ended"]
+    at_s: float
+    line: str = ""
+
+
+class RealServer:
+    """A server from its start until it is killed. It passes each `Sighting` to `report`."""
+
+    def __init__(
+        self,
+        number: int,
+        system: System,
+        processes: ProcessGroups,
+        folder: Path,
+        value_of: Callable[[str], object],
+        report: Callable[[Sighting], None],
+        log: Path | None,
+    ) -> None:
+        import pty
+        import tty
+
+        self.number = number
+        self._system, self._processes, self._report = system, processes, report
+        self._tail = b""
+        self._answer = ""
+        self._ended = threading.Event()
+        environment = environment_of(system, value_of)
+        # Programs buffer their output unless it goes to a terminal.
+        ours, theirs = pty.openpty()
+        try:
+            tty.setraw(theirs)
+            words = system.words("command", value_of)
+            self.process = processes.start(words, folder, environment, theirs)
+        except BaseException:
+            os.close(ours)
+            raise
+        finally:
+            os.close(theirs)
+        threading.Thread(target=self._read, args=(ours, log), daemon=True).start()
+        if system.probe:
+            address = system.fill(system.probe, value_of).strip()
+            probe = [address] if system.has_address else system.words("probe", value_of)
+            asked = (probe, folder, environment)
+            threading.Thread(target=self._poll, args=asked, daemon=True).start()
+
+    def kill(self) -> None:
+        """End the server and its children."""
+        self._ended.set()
+        self._processes.end(self.process)
+
+    def evidence(self) -> list[str]:
+        """Return the end of the log and of the probe's last answer, for an error message."""
+        lines = last_lines(f"the log of server {self.number}", self._tail.decode(errors="replace"))
+        return lines + last_lines("its probe's answer", self._answer) if self._answer else lines
+
+    def _read(self, terminal: int, log: Path | None) -> None:
+        rest = b""
+        with open(log, "ab", 0) if log else nullcontext() as file:
+            with suppress(OSError):  # On Linux, this error means that all writers have ended.
+                while block := os.read(terminal, _KEPT_BYTES):
+                    at_s = time.monotonic()
+                    self._tail = (self._tail + block)[-_KEPT_BYTES:]
+                    lines, _, rest = (rest[-_KEPT_BYTES:] + block).rpartition(b"\n")
+                    if not self._system.probe:
+                        self._search_lines(_COLOUR.sub("", lines.decode(errors="replace")), at_s)
+                    if file and file.tell() < _LOG_BYTES_MAX:
+                        file.write(block)
+            os.close(terminal)
+        self._report(Sighting(self, "ended", time.monotonic()))
+
+    def _search_lines(self, text: str, at_s: float) -> None:
+        # Search the whole block first, so that a flood of other lines delays no cluster.
+        if self._system.leads.search(text) or self._system.follows.search(text):
+            previous = None
+            for line in text.split("\n"):
+                if (kind := self._kind_of(line)) and kind != previous:
+                    self._report(Sighting(self, kind, at_s, line))
+                    previous = kind
+
+    def _kind_of(self, text: str) -> Literal["leads", "follows"] | None:
+        if self._system.leads.search(text):
+            return "leads"
+        return "follows" if self._system.follows.search(text) else None
+
+    def _poll(self, probe: Sequence[str], folder: Path, environment: Mapping[str, str]) -> None:
+        interval_s = self._system.probe_ms / 1000
+        while not self._ended.wait(interval_s * random.uniform(0.5, 1.5)):
+            try:
+                if self._system.has_address:
+                    answer = _get(probe[0])
+                else:
+                    _, answer = self._processes.run(probe, folder, environment, _PROBE_LIMIT_S)
+            except StoppedError:
+                return
+            except (OSError, http.client.HTTPException) as error:
+                self._answer = str(error)  # A server that does not answer does not lead.
+                continue
+            self._answer = answer
+            if kind := self._kind_of(answer):
+                self._report(Sighting(self, kind, time.monotonic()))
+
+
+def environment_of(system: System, value_of: Callable[[str], object]) -> dict[str, str]:
+    """Return the environment variables that the system file sets for one server."""
+    return {name: system.fill(text, value_of) for name, text in system.environment.items()}
+
+
+def last_lines(title: str, text: str) -> list[str]:
+    """Return a heading and the last lines of a program's output."""
+    lines = [line for line in _COLOUR.sub("", text).split("\n") if line.strip()]
+    if not lines:
+        return [f"There is nothing in {title}."]
+    return [f"The end of {title}:", *(f"  {x[:_LINE_WIDTH]}" for x in lines[-_LINES_SHOWN:])]
+
+
+def _get(address: str) -> str:
+    """Return the body of the response. Proxies and redirects could leave loopback, so neither is
+    used."""
+    parts = urlsplit(address)
+    host = "127.0.0.1" if parts.hostname == "localhost" else parts.hostname or ""
+    connection = http.client.HTTPConnection(host, parts.port, timeout=_PROBE_LIMIT_S)
+    try:
+        connection.request("GET", parts._replace(scheme="", netloc="").geturl() or "/")
+        return connection.getresponse().read(2**22).decode(errors="replace")
+    finally:
+        connection.close()
+
+
+def own_time_s(pattern: re.Pattern[str], sighting: Sighting) -> float:
+    """Return the time of a sighting by the timestamp in its line, on the monotonic clock.
+
+    Raises ValueError, with the reason, if the line has no usable timestamp.
+    """
+    match = pattern.search(sighting.line)
+    text = (match and match[1]) or ""
+    try:
+        if re.fullmatch(r"[\d.]+", text):
+            unix_s = float(text)
+        else:
+            moment = datetime.datetime.fromisoformat(text.replace("/", "-"))
+            unix_s = moment.replace(tzinfo=moment.tzinfo or datetime.UTC).timestamp()
+    except ValueError:
+        raise ValueError("finds no ISO 8601 time and no seconds since 1970") from None
+    if not re.search(r"\d[.,]\d{3}", text):
+        raise ValueError("finds a timestamp without milliseconds")
+    at_s = unix_s - time.time() + time.monotonic()
+    if abs(at_s - sighting.at_s) > 30:
+        raise ValueError("finds a time that is not the current time in UTC")
+    return at_s

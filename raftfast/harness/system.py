@@ -1,0 +1,274 @@
+"""Reads a system file, which says how to start one server and how to see that it leads."""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+import re
+import shlex
+import shutil
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, fields
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from .._util.aliases import FilePath
+from .._util.error_messages import Origin, hint, suggestion, unknown_key
+from .._util.units import TIMES_MS, parse
+from ..errors import InputError
+from ..scenarios.layers import read_toml
+from .processes import search_path
+
+BUILT_IN = Path(__file__).with_name("systems")
+
+_PLACEHOLDER = re.compile(r"(?<!\$)\{([A-Za-z][\w.-]*)\}")
+_OWN = re.compile(r"id|dir|here|python|servers|peers|others|port(?:\.[\w-]+)?")
+_COMMANDS = ("command", "setup", "after_start", "probe", "version")
+_WAITS = ("settle_s", "limit_s", "probe_ms")
+"""The keys that -p can set, besides the file's own variables."""
+_REQUIRED = {
+    "command": "the command that starts one server",
+    "leads": "a regular expression for a line that only a new leader prints",
+    "follows": "a regular expression for a line that a server prints when it has joined",
+}
+
+
+def names() -> list[str]:
+    """Return the names of the built-in systems."""
+    return sorted(path.stem for path in BUILT_IN.glob("*.toml"))
+
+
+def template() -> str:
+    """Return a commented system file."""
+    return Path(__file__).with_name("template.toml").read_text(encoding="utf-8")
+
+
+@dataclass(frozen=True, kw_only=True)
+class System:
+    """A checked system file. template.toml describes the keys.
+
+    `source` is the name or path that the user gave, and `here` is the folder of the file.
+    """
+
+    source: str
+    here: Path
+    command: str
+    leads: re.Pattern[str]
+    follows: re.Pattern[str]
+    peer: str = ""
+    separator: str = ","
+    time: re.Pattern[str] | None = None
+    probe: str = ""
+    probe_ms: float = 20.0
+    settle_s: tuple[float, float] = (1.0, 2.0)
+    limit_s: float = 60.0
+    setup: str = ""
+    after_start: str = ""
+    version: str = ""
+    install: str = ""
+    files: Mapping[str, str] = field(default_factory=dict)
+    environment: Mapping[str, str] = field(default_factory=dict)
+    variables: Mapping[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def load(cls, given: FilePath, variables: Mapping[str, object]) -> System:
+        """Read a built-in system or a file, without running anything. Raises InputError."""
+        source = os.fspath(given)
+        path = Path(source)
+        if source in names() and not path.is_file():
+            path = BUILT_IN / f"{source}.toml"
+        elif not path.exists():
+            known = f"the built-in systems are {', '.join(names())}"
+            remedy = hint(source, names(), f"{known}, and `raftfast init --measure` writes a file")
+            raise InputError(f"no such file or system; {remedy}", source=source)
+        table: dict[str, Any] = read_toml(path, what="a system to measure")
+        keys = [key.name for key in fields(cls) if key.name not in ("source", "here")]
+        for key, meaning in _REQUIRED.items():
+            if not table.get(key) and not suggestion(key, table.keys() - {*keys}):
+                raise Origin(key, source).error(f"missing; must be {meaning}")
+        values = {}
+        for key, value in table.items():
+            if key not in keys:
+                raise Origin(key, source).error(unknown_key(key, keys, "a system file"))
+            values[key] = _READERS.get(key, _string)(value, Origin(key, source))
+        texts = [values.get(key, "") for key in (*_COMMANDS, "peer")]
+        texts += (text for key in ("files", "environment") for text in values.get(key, {}).values())
+        used = {name for text in texts for name in _PLACEHOLDER.findall(text)}
+        own = values["variables"] = values.get("variables", {})
+        for name in own:
+            if _OWN.fullmatch(name) or name not in used:
+                problem = "is reserved" if _OWN.fullmatch(name) else f"no key uses {{{name}}}"
+                raise Origin("variables", source).part(name).error(problem)
+        for name, value in variables.items():
+            if name in _WAITS:
+                values[name] = _READERS[name](value, Origin(name, source))
+            elif name in used and not _OWN.fullmatch(name):
+                own[name] = _variable(value, Path())
+            else:
+                known = f"it has {', '.join([*own, *_WAITS])}"
+                raise InputError(f"has no variable {name}; {hint(name, own, known)}", source=source)
+        here = path.absolute().parent
+        values["variables"] = {name: _variable(value, here) for name, value in own.items()}
+        system = cls(source=source, here=here, **values)
+        system._check(used)
+        return system
+
+    @property
+    def name(self) -> str:
+        """The name of the system in reports."""
+        return Path(self.source).stem
+
+    @property
+    def has_address(self) -> bool:
+        """Whether the probe is an HTTP address rather than a command."""
+        return bool(re.match(r"\w+://", self.probe.lstrip()))
+
+    def fill(self, text: str, value_of: Callable[[str], object]) -> str:
+        """Replace the placeholders in a string. Other braces stay, as in JSON or in ${NAME}.
+
+        `value_of` returns the values that depend on the server, such as its id and its ports.
+        """
+        known = {**self.variables, "here": self.here, "python": sys.executable}
+
+        def value(match: re.Match[str]) -> str:
+            if match[1] in known:
+                return str(known[match[1]])
+            return str(value_of(match[1])) if _OWN.fullmatch(match[1]) else match[0]
+
+        return _PLACEHOLDER.sub(value, text)
+
+    def words(self, key: str, value_of: Callable[[str], object]) -> list[str]:
+        """Return the words of a command. A value stays one word, even if it contains spaces."""
+        pairs = ((word, self.fill(word, value_of)) for word in shlex.split(getattr(self, key)))
+        program, *arguments = [filled for word, filled in pairs if filled or not word] or [""]
+        is_beside = "/" in program and os.path.normpath(program) not in self.files
+        return [str(self.here / program) if is_beside else program, *arguments]
+
+    def missing(self, key: str, problem: str) -> InputError:
+        """Return the error for a program that is not installed."""
+        remedy = f"install it with: {self.install}" if self.install else "build or install it first"
+        return Origin(key, self.source).error(f"{problem}; {remedy}")
+
+    def _check(self, used: set[str]) -> None:
+        if used & {"peers", "others"} and not self.peer:
+            example = '"{id}=127.0.0.1:{port}"'
+            problem = f"missing; must be one item of {{peers}} and {{others}}, such as {example}"
+            raise Origin("peer", self.source).error(problem)
+        if {"peers", "others"} & {*_PLACEHOLDER.findall(self.peer)}:
+            raise Origin("peer", self.source).error("cannot contain {peers} or {others}")
+        if self.time and self.probe:
+            raise Origin("time", self.source).error("applies to logs; remove it or `probe`")
+        if self.has_address:
+            _check_address(self.fill(self.probe, lambda _: 1), Origin("probe", self.source))
+        for key in _COMMANDS:
+            if getattr(self, key) and not (key == "probe" and self.has_address):
+                self._check_command(key)
+
+    def _check_command(self, key: str) -> None:
+        at = Origin(key, self.source)
+        try:
+            program = self.words(key, lambda _: "{}")[0]
+        except ValueError:
+            raise at.error("has a quotation mark that is not closed") from None
+        known = [*self.variables, "id", "dir", "here", "servers", "peers", "others", "port"]
+        for name in _PLACEHOLDER.findall(getattr(self, key)):
+            if name in known or _OWN.fullmatch(name):
+                continue
+            # Other braces may belong to a script within the command.
+            if suggestion(name, known) or f"{{{name}}}" in program:
+                remedy = hint(name, known, f"set it with -p {name}=VALUE, or in [variables]")
+                raise at.error(f"{{{name}}} has no value; {remedy}")
+        if "{}" in program or os.path.normpath(program) in self.files:
+            return
+        if not shutil.which(program, path=self.environment.get("PATH", search_path())):
+            if "/" not in program and (self.here / program).is_file():
+                raise at.error(f"{program} is not on PATH; write ./{program}")
+            if os.path.isfile(program):
+                raise at.error(f"{program} is not executable; name its interpreter before it")
+            raise self.missing(key, f"{program} was not found")
+
+
+def _check_address(address: str, at: Origin) -> None:
+    try:
+        parts = urlsplit(address.strip())
+        host, _ = parts.hostname or "", parts.port
+        if parts.scheme == "http" and (
+            host == "localhost" or ipaddress.ip_address(host).is_loopback
+        ):
+            return
+    except ValueError:
+        pass
+    raise at.error("must be a command, or an address on loopback such as http://127.0.0.1:{port}/")
+
+
+def _variable(value: object, folder: Path) -> str:
+    """Return a value as a string. A path becomes absolute, because servers run in other folders."""
+    if isinstance(value, bool):
+        return str(value).lower()
+    is_path = isinstance(value, os.PathLike) or str(value).startswith(("./", "../"))
+    if is_path or ("/" in str(value) and os.path.isfile(folder / str(value))):
+        return os.path.abspath(folder / str(value))
+    return str(value)
+
+
+def _string(value: object, at: Origin) -> str:
+    if not isinstance(value, str) or "\0" in value:
+        raise at.mismatch(value, "a string")
+    return value
+
+
+def _pattern(value: object, at: Origin) -> re.Pattern[str]:
+    try:
+        pattern = re.compile(_string(value, at), re.MULTILINE)
+    except re.error as error:
+        raise at.wrong(value, f"must be a regular expression ({error})") from None
+    if pattern.search(""):
+        raise at.wrong(value, "matches every line")
+    if at.key == "time" and not pattern.groups:
+        raise at.wrong(value, r"must have the timestamp in parentheses, as in '^(\S+)'")
+    return pattern
+
+
+def _wait(value: object, at: Origin, *, may_be_zero: bool = False) -> float:
+    number = value
+    if isinstance(value, str):
+        unit_ms = 1.0 if at.key == "probe_ms" else 1000.0
+        with at.blamed():
+            wait_ms = parse(value, TIMES_MS, unit_ms)
+        number = None if wait_ms is None else wait_ms / unit_ms
+    if not isinstance(number, int | float) or isinstance(number, bool) or not 0 <= number <= 1e6:
+        raise at.mismatch(value, "a number from 0 to 1e6")
+    if not number and not may_be_zero:
+        raise at.wrong(value, "must be above 0")
+    return float(number)
+
+
+def _range(value: object, at: Origin) -> tuple[float, float]:
+    ends = re.split(r"\.\.|,", value.strip("[]")) if isinstance(value, str) else value
+    if not isinstance(ends, list | tuple) or len(ends) != 2:
+        raise at.wrong(value, "must be a range, such as [1, 2] in a file or 1..2 with -p")
+    low, high = (_wait(end, at, may_be_zero=True) for end in ends)
+    if low > high:
+        raise at.wrong(value, "must begin with the shorter time")
+    return low, high
+
+
+def _strings(value: object, at: Origin) -> dict[str, str]:
+    strings = {}
+    for name, item in at.table(value).items():
+        if at.key == "files" and (os.path.isabs(name) or ".." in Path(name).parts or not name):
+            raise at.part(name).error("must be a path within the server's folder")
+        if isinstance(item, Mapping | list):
+            raise at.part(name).mismatch(item, "a string or a number (quote a name that has a dot)")
+        strings[name] = str(item).lower() if isinstance(item, bool) else str(item)
+    return strings
+
+
+_READERS: Mapping[str, Callable[[object, Origin], Any]] = {
+    **dict.fromkeys(("leads", "follows", "time"), _pattern),
+    **dict.fromkeys(("files", "environment", "variables"), _strings),
+    **dict.fromkeys(("limit_s", "probe_ms"), _wait),
+    "settle_s": _range,
+}

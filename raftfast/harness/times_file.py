@@ -1,0 +1,45 @@
+"""Writes the file of `raftfast measure -o`, which `readers/method.py` recognises."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+
+from .._util.aliases import FilePath
+from .._util.csv_text import csv_text
+from .._util.printable import in_line
+from ..comparisons.failovers import Failover, Failovers
+from ..errors import InputError
+from ..readers.method import VARIANT, comments_of
+
+
+@contextmanager
+def writing(
+    path: FilePath | None, variants: Sequence[Failovers]
+) -> Iterator[Callable[[int, Failover], None]]:
+    """Write the heading, and yield a function that appends a row of the variant with an index."""
+    method = variants[0].method
+    names = [[x.name] if len(variants) > 1 else [] for x in variants]
+    systems = " | ".join(dict.fromkeys(variant.system for variant in variants))
+    comments = "".join(f"# {_plain(line)}\n" for line in comments_of(systems, method))
+    heading = [*Failover(0.0).cells(method), *([VARIANT] if len(variants) > 1 else [])]
+    try:
+        # Without a buffer, each row reaches the file whole, even if raftfast is killed next.
+        file = open(os.devnull if path is None else path, "wb", buffering=0)  # noqa: SIM115
+    except OSError as error:
+        problem = f"cannot be written: {error.strerror}"
+        raise InputError(problem, source=str(path), key="--output") from None
+
+    def record(variant: int, row: Failover) -> None:
+        cells = [*row.cells(method).values(), *map(in_line, names[variant])]
+        file.write(csv_text([cells]).encode())
+
+    with file:
+        file.write((comments + csv_text([heading])).encode())
+        yield record
+
+
+def _plain(comment: str) -> str:
+    """Return a comment in which a spreadsheet cannot find a second cell, and so no formula."""
+    return in_line(comment).translate(dict.fromkeys(map(ord, ',;"'), " "))

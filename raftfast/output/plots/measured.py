@@ -1,0 +1,50 @@
+"""Plots of measured elections and of measured stalls."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ...comparisons.elections import Elections, changes_by_length
+from ...statistics.summary import wilson
+from .cumulative import draw_curve, set_axes
+from .style import draw_interval, line_style, new_figure, shorten, style
+
+_NAME_MAX = 40
+
+
+@style()
+def draw_measured(
+    sides: Mapping[str, Elections], title: str, facts: str, made: str = "Compared"
+) -> Figure:
+    """Draw the distribution and the median of each side's times, or the effect of its stalls.
+
+    `title`, `facts` and `made` are passed to `new_figure`.
+    """
+    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", made=made)
+    axes = figure.subplots()
+    if any(side.are_stalls for side in sides.values()):
+        _draw_stalls(axes, sides)
+    else:
+        set_axes(axes, [side.sample for side in sides.values()])
+        for i, (name, (sample, *_)) in enumerate(sides.items()):
+            draw_curve(axes, sample, **line_style(i), label=shorten(name, _NAME_MAX))
+            draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
+    if len(sides) > 1:
+        axes.legend(loc="lower right")
+    return figure
+
+
+def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
+    for i, (name, side) in enumerate(sides.items()):
+        low_ms, high_ms, sizes, changes = np.array([x for x in changes_by_length(side) if x[2]]).T
+        share, least, most = (100 * part for part in wilson(changes, sizes))
+        middle_ms, look = (low_ms + high_ms) / 2, line_style(i)
+        axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
+        axes.plot(middle_ms, share, marker="o", label=shorten(name, _NAME_MAX), **look)
+    axes.set_ylim(-3, 103)
+    axes.set_xlabel("length of the stall (ms)")
+    axes.set_ylabel("stalls that cost the leadership (%)")

@@ -1,0 +1,141 @@
+"""The report of `raftfast measure` for one system."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import numpy as np
+
+from ..._util.wording import counted, decimals, duration, percent
+from ...comparisons.failovers import Failovers
+from ...readers.method import LEADER_CHANGED
+from ...statistics.intervals import PERCENTILES, trials_for
+from ...statistics.summary import histogram
+from .document import Chart, Document, Figure, Item, Report, Strong, Table
+from .run import quantile_table, statistic_rows
+
+_BARS = 10
+_FAULTS = {
+    "kill": "leader killed",
+    "freeze": "leader frozen and restarted",
+    "pause": "leader paused until it is replaced",
+    "start": "cold start",
+}
+
+
+def experiment(measured: Failovers) -> str:
+    """Describe the cluster and the fault, as in "3 servers, leader killed"."""
+    method = measured.method
+    fault = _FAULTS[method.fault]
+    if method.stall_ms is not None:
+        lengths = " to ".join(dict.fromkeys(f"{end:g}" for end in method.stall_ms))
+        fault = f"leader paused for {lengths} ms"
+    return f"{counted(method.servers or 0, 'server')}, {fault}"
+
+
+def caveats(measured: Failovers) -> Iterator[str]:
+    """Yield what a reader must know about the way in which the times were measured."""
+    if measured.probe_ms is not None:
+        yield (
+            f"A probe looked for leaders every {measured.probe_ms:g} ms, so the times are too long "
+            "by about half of that, plus the time that the probe takes."
+        )
+    if measured.method.fault == "start":
+        yield "The times include the start of the servers' processes."
+    if unplanned := sum(row.unplanned for row in measured.failovers):
+        yield (
+            f"Besides, {measured.name} had {counted(unplanned, 'leader change')} without a fault. "
+            "If the machine is overloaded, use fewer --clusters."
+        )
+
+
+class FailoversReport(Report):
+    """If the measurement was interrupted, `is_partial` is true."""
+
+    def __init__(self, measured: Failovers, is_partial: bool = False) -> None:
+        self.measured, self.is_partial = measured, is_partial
+        self.summary = measured.summary()
+        self.are_stalls = measured.method.stall_ms is not None
+        self.noun = "cold start" if measured.method.fault == "start" else "failover"
+        if self.are_stalls:
+            self.noun = "stall"
+
+    def document(self, width: int | None = None) -> Document:
+        sections = self._stalls() if self.are_stalls else self._times(width)
+        notes = [*caveats(self.measured)]
+        if not self.are_stalls and len(self.measured) < (needed := trials_for(PERCENTILES["p99"])):
+            notes.append(f"An interval for p99 needs {needed} {self.noun}s.")
+        return Document(
+            [[Strong(self._headline())], *sections, notes, self.repeat()], [self._about()]
+        )
+
+    def json(self) -> object:
+        return {**self.summary, "interrupted": True} if self.is_partial else self.summary
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        header, rows = statistic_rows(self.summary, ("trials", "censored"))
+        for part in self.summary.get("by_stall_ms", ()):
+            name = f"{part['from_ms']:g}..{part['to_ms']:g} ms"
+            rows.append([LEADER_CHANGED, name, part["value"], *(part["ci95"] or (None, None))])
+        return header, rows
+
+    def figure(self) -> Figure:
+        from ..plots.measured import draw_measured
+
+        sides = {self.measured.name: self.measured.elections}
+        return draw_measured(sides, self._headline(), self._about(), made="Measured")
+
+    def _about(self) -> str:
+        measured = self.measured
+        return f"{measured.system}: {experiment(measured)}; {counted(len(measured), self.noun)}"
+
+    def _headline(self) -> str:
+        size, censored = len(self.measured), self.summary["censored"]
+        entry, rows = self.summary["metrics"]["election_ms"], counted(size, self.noun)
+        texts = [f"Interrupted after {rows}."] if self.is_partial else []
+        if censored:
+            texts.append(
+                f"{censored:,} of {rows} had no leader within {duration(self.measured.limit_s)}."
+            )
+        if self.are_stalls:
+            changes = entry["count"] + censored
+            share, ends = percent(self.summary["rates"][LEADER_CHANGED], least=0)
+            texts.append(
+                f"{changes:,} of {rows} cost the leader its leadership: {share} (95 % interval: "
+                f"{ends})."
+            )
+        elif entry["p50"] is not None and size == 1:
+            texts.append(f"The only {self.noun} took {entry['p50']:.0f} ms.")
+        elif entry["p50"] is not None:
+            places = decimals([entry["ci95"]["p50"]], least=0)
+            slowest = "the slowest with a leader" if censored else f"the slowest of {size:,}"
+            texts.append(
+                f"The median {self.noun} takes {entry['p50']:.{places}f} ms, and {slowest} took "
+                f"{entry['max']:.{places}f} ms."
+            )
+        return " ".join(texts)
+
+    def _times(self, width: int | None) -> list[list[Item]]:
+        entry, times_ms = self.summary["metrics"]["election_ms"], self.measured.election_ms
+        # A percentile is shown only if at least one row is expected beyond it.
+        names = [
+            x for x, share in PERCENTILES.items() if len(times_ms) * min(share, 1 - share) >= 0.999
+        ]
+        sections = [quantile_table({"election_ms": entry}, width, ("mean", *names))]
+        edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
+        if (counts > 0).sum() > 1:
+            title = f"election_ms of {counted(int(counts.sum()), 'election')}"
+            sections.append([Chart(title, edges.tolist(), [counts.tolist()])])
+        return sections
+
+    def _stalls(self) -> list[list[Item]]:
+        rows = [
+            [
+                " to ".join(dict.fromkeys(f"{part[end]:g}" for end in ("from_ms", "to_ms"))),
+                f"{part[LEADER_CHANGED]:,} of {part['stalls']:,}",
+                *percent(part, least=0),
+            ]
+            for part in self.summary["by_stall_ms"]
+        ]
+        return [[Table(["stall (ms)", "leader changed", "share", "95 % interval"], rows)]]

@@ -1,0 +1,195 @@
+"""The report that compares measured elections with simulated ones."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any
+
+from ..._util.wording import between, counted, decimals, joined, number, numbers
+from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
+from ...readers.reading import readings
+from .document import CodeText, Document, Item, Report, Strong, Table
+from .words import describe
+
+if TYPE_CHECKING:
+    from ...comparisons.measured import MeasuredComparison, MeasuredQuantile
+    from ...comparisons.misfit import Explanation
+    from ...runs.result import Result
+
+_QUANTILE = (
+    "quantile", "measured", "measured_low", "measured_high", "simulated", "simulated_low",
+    "simulated_high", "difference", "difference_low", "difference_high", "p",
+)  # fmt: skip
+
+
+@dataclass(frozen=True)
+class Fit:
+    """The scenarios that were fitted to the times in one file, with their results. The best fit
+    comes first.
+
+    Attributes:
+        explanation: A change with which the best scenario fits, if it does not fit as it is.
+        was_searched: Whether such a change was sought.
+    """
+
+    path: str
+    fits: Sequence[tuple[str, Result, MeasuredComparison]]
+    explanation: Explanation | None = None
+    was_searched: bool = False
+
+    @property
+    def words(self) -> list[str]:
+        """The verdict on the best scenario, as clauses."""
+        _, result, best = self.fits[0]
+        words = [*findings(best, result.scenario.stop.limit_ms)]
+        if self.explanation is not None:
+            words.append(_explained(self.explanation))
+        elif self.was_searched:
+            words.append("these times do not show why")
+        return words
+
+    def sections(self, width: int | None) -> list[Sequence[Item]]:
+        """Return the sections of `FitReport` for this file."""
+        (name, result, best), *others = self.fits
+        medians = numbers([fit.quantiles[1].simulated for *_, fit in self.fits], 0, 10)
+        ranking = [
+            [name, median, f"{fit.statistic:.3f}", _p(fit)]
+            for (name, _, fit), median in zip(self.fits, medians, strict=True)
+        ]
+        words = self.words
+        if others:  # Elections without a leader come before everything else.
+            words.insert(int(best.measured_without_leader > 0), f"the best fit is {name}")
+        first: list[Sequence[Item]] = [
+            [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
+            [
+                f"{self.path} against {name}: {', '.join(describe(result.scenario))}; "
+                f"{result.trials:,} trials, seed {result.seed}"
+            ],
+            [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
+        ]
+        header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
+        distance = (
+            f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
+            f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
+        )
+        # An HTML report must begin with its headline.
+        return [
+            *(first if width else first[::-1]),
+            [Table(header, [*map(_quantile, best.quantiles)])],
+            [distance],
+        ]
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the fields as JSON data."""
+        name, result, best = self.fits[0]
+        return {
+            "measured_file": self.path, "scenario": name, "trials": result.trials,
+            "seed": result.seed, "digest": result.digest, **asdict(best), "words": self.words,
+            "explanation": self.explanation and asdict(self.explanation),
+            "ranking": [
+                {"scenario": name, "statistic": fit.statistic, "p": fit.p}
+                for name, _, fit in self.fits
+            ],
+        }  # fmt: skip
+
+    def rows(self) -> list[list[Any]]:
+        """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
+        and its p-value."""
+        best = self.fits[0][2]
+        rows: list[list[Any]] = [
+            [
+                q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
+                q.difference, *q.difference_ci95, None,
+            ]
+            for q in best.quantiles
+        ]  # fmt: skip
+        return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
+
+
+@dataclass
+class FitReport(Report):
+    """The report that names the best-fitting scenario for each file of measured elections, and
+    shows how the simulated times differ from the measured times."""
+
+    fits: Sequence[Fit]
+
+    def document(self, width: int | None = None) -> Document:
+        return Document([*(x for fit in self.fits for x in fit.sections(width)), self.repeat()])
+
+    def json(self) -> object:
+        read = {reading.file: [reading.json()] for reading in readings()}
+        documents = [{**fit.to_dict(), "read": read.get(fit.path, [])} for fit in self.fits]
+        return documents if len(documents) > 1 else documents[0]
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        if len(self.fits) == 1:
+            return _QUANTILE, self.fits[0].rows()
+        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in fit.rows()]
+
+
+def _p(compared: MeasuredComparison) -> str:
+    return "below .0001" if compared.p < 1e-4 else f"{compared.p:.2g}"
+
+
+def _quantile(row: MeasuredQuantile) -> list[str]:
+    places = decimals([row.difference_ci95])
+    values = numbers([row.measured, row.simulated, row.difference], places, 10)
+    return [CodeText(row.name), *values, between(row.difference_ci95, places)]
+
+
+def findings(fit: MeasuredComparison, limit_ms: float) -> Iterator[str]:
+    """Yield what the comparison shows, as clauses, without naming a cause."""
+    if fit.measured_without_leader:
+        yield (
+            f"{fit.measured_without_leader:,} of {counted(fit.measured, 'measured election')} had "
+            f"no leader, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
+            "simulation"
+        )
+    median, is_alike = fit.quantiles[1], fit.p >= SIGNIFICANT
+    needed = [median] if is_alike else fit.quantiles[:3]
+    low, high = median.difference_ci95
+    if any(row.simulated is None for row in needed):
+        cut = 100 * fit.simulated_without_leader / fit.simulated
+        yield f"{cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"
+    elif fit.beyond_limit and any(row.measured is None for row in needed):
+        late = 100 * fit.beyond_limit / fit.measured
+        yield (
+            f"{late:.3g} % of the measured times are beyond stop.limit_ms, {limit_ms:g} ms: raise "
+            "it first"
+        )
+    elif is_alike:
+        text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
+        if fit.measured_without_leader:
+            text = "the other times do not differ clearly from the simulation"
+        if low is not None and high is not None:
+            text += f"; the medians differ by at most {number(max(-low, high))} ms"
+        yield text
+    else:
+        clear = [x for x in fit.quantiles if x.difference and excludes_zero(x.difference_ci95)]
+        text = "the measured times differ from the simulation"
+        if clear:
+            text += f": {joined([*map(_moved, clear)])}"
+        elif not fit.measured_without_leader:
+            text += f", but {counted(fit.measured, 'value')} cannot show at which percentile"
+        yield text
+
+
+def _moved(row: MeasuredQuantile) -> str:
+    name, by_ms = "the median" if row.name == "p50" else row.name, row.difference or 0.0
+    return f"{name} is {number(abs(by_ms))} ms {'later' if by_ms > 0 else 'earlier'}"
+
+
+def _explained(change: Explanation) -> str:
+    way = "later" if change.value > 0 else "earlier"
+    condition = {
+        "size": f"it has {change.value:g} servers",
+        "delay": f"every election ends a constant {abs(change.value):g} ms {way}",
+        "disk": f"a disk write takes about {change.value:g} ms",
+    }[change.kind]
+    option = f"-p {shlex.quote(change.override)}"
+    return (
+        f"the scenario fits if {condition} (distance {change.statistic:.2f}); to see that, add "
+        f"{option}"
+    )

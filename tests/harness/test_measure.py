@@ -1,0 +1,222 @@
+"""`raftfast measure` with a fake server. No assertion puts an upper limit on a time."""
+
+from __future__ import annotations
+
+import csv
+import json
+import os
+import random
+import re
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+
+import raftfast
+from raftfast.harness.cluster import RealCluster
+from raftfast.harness.processes import Ports
+from raftfast.harness.server import _get
+from raftfast.harness.system import System
+
+from ..support.command import COMMAND, ROOT, environment, raftfast as command
+from ..support.examples import examples
+from ..support.fake_system import SERVER, servers_of, write_system
+from ..support.time_limits import PATIENCE_S
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the fake server reads /proc")
+
+
+def soon(condition):
+    end = time.monotonic() + PATIENCE_S
+    while not condition() and time.monotonic() < end:
+        time.sleep(0.01)
+    return condition()
+
+
+@pytest.fixture(autouse=True)
+def nothing_is_left(tmp_path, monkeypatch):
+    (tmp_path / "tmp").mkdir()
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
+    monkeypatch.setattr("tempfile.tempdir", None)
+    yield
+    assert soon(lambda: not servers_of(tmp_path))
+    assert soon(lambda: not [*(tmp_path / "tmp").glob("raftfast-measure-*")])
+
+
+def rows_of(path):
+    return [*csv.DictReader(x for x in path.read_text().splitlines() if not x.startswith("#"))]
+
+
+@pytest.mark.parametrize(
+    ("fault", "habit", "keys"),
+    [("kill", "forks", {}), ("freeze", "floods", {}), ("pause", "plain", {"time": r"^(\S+)"}),
+     ("start", "plain", {}), ("pause", "plain", {"probe": "cat role", "probe_ms": 5})],
+)  # fmt: skip
+def test_each_fault_is_timed(tmp_path, fault, habit, keys):
+    system, output = write_system(tmp_path, **keys), tmp_path / "times.csv"
+    options = {"fault": fault, "variables": {"habit": habit}, "output": output}
+    measured = raftfast.measure(system, trials=3, clusters=2, **options)
+    assert (measured.election_ms >= 20).all()
+    assert sorted(row.cluster for row in measured.failovers) == [1, 1, 2]
+    assert all(row.new_leader not in (None, row.old_leader) for row in measured.failovers)
+    assert sorted(float(x["election_ms"]) for x in rows_of(output)) == sorted(measured.election_ms)
+    assert f"# servers: 3\n# fault: {fault}\n" in output.read_text()
+    assert ("A probe looked" in str(measured)) == ("probe" in keys)
+
+
+@pytest.mark.parametrize(
+    ("keys", "habit", "said"),
+    [
+        ({"limit_s": 0.2}, "never", "leads: no server matched it within 0.2 s"),
+        ({}, "exits", r"command: server \d ended(.|\n)*\n  cannot open the port"),
+        ({"leads": "leader"}, "plain", "leads: several servers match(.|\n)*follows the leader"),
+        ({"time": r"^(\d+)"}, "plain", "time: finds a timestamp without milliseconds"),
+        ({"time": r"(server)"}, "plain", "time: finds no ISO 8601 time(.|\n)*became leader"),
+        (
+            {"setup": "sh -c 'echo no disk; exit 1'"},
+            "plain",
+            "setup: the command failed\n.*\n  no d",
+        ),
+    ],
+)
+def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
+    done = command("measure", str(write_system(tmp_path, **keys)), "-p", f"habit={habit}", "-q")
+    assert done.returncode == 1
+    assert re.search(said, done.stderr), done.stderr
+
+
+def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):
+    wait = RealCluster.wait  # Shorten only the wait that is meant to fail.
+    monkeypatch.setattr(
+        RealCluster, "wait", lambda x, done, s: wait(x, done, 0.1 if x._removed else s)
+    )
+    system = write_system(tmp_path, after_start="sh -c 'echo {id} >> {here}/starts'")
+    done = command("measure", str(system), "-n2", "-p", "habit=once", "-o", "t.csv", cwd=tmp_path)
+    assert "2 of 2 failovers had no leader" in done.stdout
+    assert [row["election_ms"] for row in rows_of(tmp_path / "t.csv")] == ["timeout"] * 2
+    assert (tmp_path / "starts").read_text() == "1\n1\n"
+
+
+def test_variants_are_compared_in_one_run_and_from_their_file(tmp_path):
+    words = ["-L", "delay_ms=10,40", "-n", "4", "--clusters", "2", "-o", "t.csv", "--json"]
+    words += ["--plot", "t.svg", "--report", "t.html", "--logs", "logs"]
+    done = command("measure", str(write_system(tmp_path)), *words, cwd=tmp_path)
+    live, later = (
+        json.loads(x.stdout) for x in (done, command("compare", "t.csv", "--json", cwd=tmp_path))
+    )
+    assert live["reference"]["file"] == later["reference"]["file"] == "delay_ms=10"
+    values = ([row["value"] for row in x["others"][0]["metrics"]] for x in (live, later))
+    assert next(values) == pytest.approx(next(values))
+    assert live["variants"][1]["metrics"]["election_ms"]["min"] >= 40
+    assert len([*(tmp_path / "logs").iterdir()]) == 12
+    # The counterparts keep in step.
+    order = [row["variant"] for row in rows_of(tmp_path / "t.csv") if row["cluster"] == "1"]
+    assert order[0] != order[1]
+
+
+def test_long_stalls_cost_the_leadership_and_short_ones_do_not(tmp_path, monkeypatch):
+    monkeypatch.setattr(RealCluster, "_spread_s", lambda _: 0.02)
+    system = write_system(tmp_path)
+    old, new = raftfast.measure(system, trials=1, stall_ms=(150, 151), vary={"delay_ms": [350, 5]})
+    for measured, delay_ms in ((old, 350), (new, 5)):
+        (row,) = measured.failovers
+        assert row.stall_ms >= 150
+        assert not row.leader_changed or row.election_ms >= delay_ms
+        assert row.leader_changed == (row.election_ms is not None)
+    assert "cost the leader its leadership" in str(new)
+    assert raftfast.compare(old, new).pairs[0].rows[0].metric == "rate.leader_changed"
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.parametrize("moment", range(examples(1)))
+def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
+    output = tmp_path / "times.csv"
+    words = [str(write_system(tmp_path)), "-n", "1e5", "--clusters", "2", "--fault", "freeze"]
+    words += ["-p", "habit=forks", "-o", str(output), "--json", "-q"]
+    with subprocess.Popen(
+        [*COMMAND, "measure", *words], env=environment(), stdout=subprocess.PIPE
+    ) as process:
+        try:
+            assert soon(lambda: output.exists() and (moment % 2 or rows_of(output)))
+            time.sleep(random.Random(moment).uniform(0, 0.3))
+            seen = len(rows_of(output))
+        finally:
+            process.send_signal(number)
+        printed, _ = process.communicate(timeout=PATIENCE_S)
+    rows = rows_of(output)
+    assert len(rows) >= seen
+    assert all(row["at"].endswith("+00:00") for row in rows)
+    if number != signal.SIGKILL:
+        assert process.returncode == 130
+        assert len(rows) == (json.loads(printed)["trials"] if printed else 0)
+
+
+def test_the_recipe_of_the_guide_gates_a_pull_request(tmp_path, monkeypatch):
+    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
+    recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n## ")[0]
+    system, test = re.findall(r"```(?:toml|py)\n(.*?)```", recipe, re.S)
+    assert (
+        len(re.findall(r"^.*\S", "".join(re.findall(r"```\w+\n(.*?)```", recipe, re.S)), re.M)) < 20
+    )
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "raft.toml").write_text(f"{system}settle_s = [0.01, 0.03]\n")
+    for name, delay_ms in (("base", 5), ("head", 50)):
+        (tmp_path / name).mkdir()
+        (path := tmp_path / name / "server").write_text(
+            f'#!/bin/sh\nexec {sys.executable} -S {SERVER} "$2" {delay_ms} plain {tmp_path}\n'
+        )
+        path.chmod(0o755)
+    measure, results = raftfast.measure, []
+
+    def briefly(*systems, **options):
+        """Measure once, and then repeat the rows with fixed times, which no load can change."""
+        from dataclasses import replace
+
+        results.extend(measure(*systems, **options | {"trials": 1, "clusters": 1}))
+        return [
+            replace(x, failovers=[x.failovers[0]._replace(election_ms=ms + i) for i in range(30)])
+            for x, ms in zip(results, (100, 150), strict=True)
+        ]
+
+    monkeypatch.setattr(raftfast, "measure", briefly)
+    exec(test, names := {})
+    with pytest.raises(AssertionError, match=r"election_ms\.p50.*breaches"):
+        names["test_failover_is_no_slower"]()
+    assert results[1].election_ms[0] >= 50
+
+
+def test_a_fixed_wait_is_widened_to_more_than_a_heartbeat(tmp_path):
+    cluster = RealCluster(System.load(write_system(tmp_path, settle_s=[2, 2]), {}), 3, None, "")
+    cluster._failovers_s = [4.0, 5.0, 6.0]
+    assert cluster._spread_s() == 5
+
+
+def test_two_measurements_never_share_a_port(monkeypatch):
+    first, second = Ports(), Ports()
+    port = first[1, "port"]
+    assert first[1, "port"] == port < 32_768
+    monkeypatch.setattr(random.SystemRandom, "sample", lambda *_: [port])
+    with pytest.raises(raftfast.RunError, match="no port"):
+        second[1, "port"]
+    first.clear()
+
+
+def test_an_http_probe_follows_no_redirect_and_no_proxy(monkeypatch):
+    import http.server
+    import threading
+
+    asked = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            asked.append(self.path)
+            self.wfile.write(b"HTTP/1.0 302 Found\r\nLocation: /elsewhere\r\n\r\nleads")
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.handle_request).start()
+        address = f"http://127.0.0.1:{server.server_port}"
+        monkeypatch.setitem(os.environ, "http_proxy", address)
+        assert _get(f"{address}/status?a=1") == "leads"
+    assert asked == ["/status?a=1"]

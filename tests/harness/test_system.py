@@ -1,0 +1,93 @@
+"""System files and the arguments of `measure`, without starting anything."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+import raftfast
+from raftfast.harness import system
+from raftfast.harness.system import System
+
+from ..support.command import raftfast as command
+from ..support.fake_system import write_system
+
+
+@pytest.mark.parametrize(
+    ("keys", "variables", "said"),
+    [
+        ({"leads": ""}, {}, "leads: missing; must be a regular expression"),
+        ({"leads": "("}, {}, "must be a regular expression"),
+        ({"follows": "x*"}, {}, "matches every line"),
+        ({"setle_s": [1, 2]}, {}, "did you mean settle_s"),
+        ({"settle_s": 2}, {}, "must be a range"),
+        ({}, {"settle_s": "3..1"}, "must begin with the shorter time"),
+        ({}, {"delay": 1}, "has no variable delay; did you mean delay_ms"),
+        ({"variables": {"unused": 1}}, {}, r"no key uses \{unused\}"),
+        ({"setup": "echo {prot}"}, {}, "did you mean port"),
+        ({"setup": "echo {peers}"}, {}, "peer: missing"),
+        ({"setup": "echo 'a"}, {}, "quotation mark"),
+        ({"setup": "no-such-raft", "install": "make"}, {}, "was not found; install it with: make"),
+        ({"files": {"../x": ""}}, {}, "within the server's folder"),
+        ({"time": r"\d+"}, {}, "in parentheses"),
+        ({"probe": "http://raft.invalid/"}, {}, "on loopback"),
+        ({"probe": "http://127.0.0.1:{port}@raft.invalid/"}, {}, "on loopback"),
+        ({"probe": "http://{host}/"}, {"host": "127.0.0.1.invalid"}, "on loopback"),
+    ],
+)
+def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
+    with pytest.raises(raftfast.InputError, match=said):
+        System.load(write_system(tmp_path, **keys), variables)
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("--servers 2", "at least 3"), ("--until decided", "needs two variants"),
+        ("--band 2", "needs two variants"), ("--max-trials 9", "needs --until decided"),
+        ("--stall-ms 1..2 --fault kill", "needs --fault pause"), ("-L habit=a", "at least two"),
+        ("-p habit=a -L habit=a,b", "both set and varied"), ("-p habit", "must be NAME=VALUE"),
+        ("-o fake.toml", "is a system file"), ("-o no/t.csv", "cannot be written"),
+    ],
+)  # fmt: skip
+def test_wrong_options_are_refused(tmp_path, words, said):
+    done = command("measure", write_system(tmp_path).name, *words.split(), cwd=tmp_path)
+    assert (done.returncode, said in done.stderr) == (2, True), done.stderr
+
+
+def test_a_value_stays_one_word_and_a_path_becomes_absolute(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    loaded = System.load(write_system(tmp_path), {"habit": "a; rm {id}", "delay_ms": "./x"})
+    assert loaded.words("command", lambda _: 7)[3:6] == ["7", str(tmp_path / "x"), "a; rm {id}"]
+
+
+@pytest.mark.parametrize("name", system.names())
+def test_a_built_in_system_says_how_to_install_it(name, tmp_path, monkeypatch):
+    monkeypatch.setattr("raftfast.harness.system.search_path", lambda: "")
+    monkeypatch.setattr(
+        "raftfast.harness.processes.ProcessGroups.run", lambda *_: (False, "no module")
+    )
+    with pytest.raises(raftfast.InputError, match=r"install it with: (apt-get|pip) install"):
+        raftfast.measure(name)
+
+
+def test_the_template_has_every_key(tmp_path):
+    assert command("init", "--measure", cwd=tmp_path).returncode == 0
+    path = tmp_path / "system.toml"
+    path.write_text(re.sub(r'(?m)^# (?=[\w"][\w."]* = |\[\w+\])', "", path.read_text()))
+    keys = {*System.__dataclass_fields__} - {"source", "here"}
+    assert {*re.findall(r"(?m)^\[?([a-z_]+)", path.read_text())} - {"binary"} == keys
+
+
+def test_windows_is_refused_in_one_line(monkeypatch):
+    monkeypatch.setattr("raftfast.harness.api.os", type("os", (), {"name": "nt"}))
+    with pytest.raises(raftfast.InputError, match="Windows is not supported"):
+        raftfast.measure("etcd")
+
+
+@pytest.mark.parametrize("words", ["run", "check", "sweep", "history", "compare paper"])
+def test_no_other_command_runs_a_system_file(tmp_path, words):
+    path = write_system(tmp_path, version="touch {here}/ran", setup="touch {here}/ran")
+    assert command(*words.split(), path.name, cwd=tmp_path).returncode == 2
+    assert not (tmp_path / "ran").exists()

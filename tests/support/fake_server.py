@@ -1,0 +1,55 @@
+"""A server with a known failover time, for the tests of `raftfast measure`. It needs Linux.
+
+    fake_server.py ID DELAY_MS [HABIT]
+
+It has no network. The servers of a cluster share a file with the process id of their leader. If the
+leader has been dead or stopped for DELAY_MS, the first server to notice takes its place.
+"""
+
+# ruff: noqa: T201
+import fcntl
+import os
+import sys
+import time
+
+number, delay_s, habit = sys.argv[1], float(sys.argv[2]) / 1000, [*sys.argv, ""][3]
+
+
+def is_running(pid):
+    try:
+        with open(f"/proc/{pid}/stat") as file:
+            return file.read().rpartition(") ")[2][0] not in "TZX"
+    except OSError:
+        return False
+
+
+def say(text):
+    with open("role", "w") as file:
+        file.write(text)
+    print(f"{time.time():.6f} \x1b[32m{text}\x1b[0m")  # Nothing flushes this line.
+
+
+if habit == "exits":
+    sys.exit("cannot open the port")
+if habit == "forks" and not os.fork():
+    time.sleep(1e4)
+shared = os.open("../leader", os.O_RDWR | os.O_CREAT)
+known, missing_s = None, None
+while True:
+    leader = int(os.pread(shared, 20, 0) or 0)
+    if habit == "floods":
+        print(f"{'chatter ' * 20}\n" * 200, end="x" * 5000 + "\n")
+    if leader and is_running(leader):
+        missing_s = None
+        if leader not in (known, os.getpid()):
+            say(f"server {number} follows the leader")
+    elif missing_s is None or leader != known:
+        missing_s = time.monotonic()
+    elif time.monotonic() - missing_s >= delay_s and habit != ("once" if leader else "never"):
+        fcntl.flock(shared, fcntl.LOCK_EX)
+        if int(os.pread(shared, 20, 0) or 0) == leader:
+            say(f"server {number} became leader")
+            os.pwrite(shared, b"%20d" % os.getpid(), 0)
+        fcntl.flock(shared, fcntl.LOCK_UN)
+    known = leader
+    time.sleep(0.001)

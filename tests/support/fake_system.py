@@ -1,0 +1,33 @@
+"""A system file for fake_server.py, and the processes that it leaves."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+from raftfast._util.toml import pairs
+
+SERVER = Path(__file__).with_name("fake_server.py")
+
+
+def write_system(folder, name="fake.toml", **keys):
+    """Every server has `folder` among its arguments, by which `servers_of` finds it."""
+    table = {
+        "command": f"{{python}} -S {SERVER} {{id}} {{delay_ms}} {{habit}} {{here}}",
+        "leads": "became leader", "follows": "follows", "settle_s": [0.01, 0.03],
+        "variables": {"delay_ms": 20, "habit": "plain"}, **keys,
+    }  # fmt: skip
+    path = Path(folder) / name
+    path.write_text("\n".join(pairs(table)) + "\n")
+    return path
+
+
+def servers_of(folder):
+    """The ids of the living processes that `write_system(folder)` has started."""
+    found = []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            words = path.read_bytes().decode(errors="replace").split("\0")
+            if str(SERVER) in words and str(folder) in words:
+                found.append(int(path.parent.name))
+    return found

@@ -28,7 +28,7 @@ from raftfast.comparisons.api import looks as sizes_of
 from raftfast.comparisons.metric_rows import Comparison, Trials, compare, find, judge
 from raftfast.comparisons.metrics import choose
 from raftfast.statistics.differences import ALPHA
-from tests.support.known_elections import breaches, steps_found, worst
+from tests.support.known_elections import SHAPES, breaches, false_steps, steps_found, worst
 from tests.support.known_pairs import DISTRIBUTIONS, coverage_of
 
 NARROW = {"timeouts": {"election_ms": [150, 200]}}
@@ -256,21 +256,32 @@ def settling(repetitions: int) -> None:
         print(f"  {metric:38}{settled[metric]:5} of {total:5} settled")
 
 
-def measured(repetitions: int = 2000) -> None:
-    """The share of unchanged pairs in which each default threshold is breached, in per cent."""
-    sizes = (20, 50, 100, 300, 1000)
-    print(f"  worst threshold, by elections a side  {''.join(f'{size:7}' for size in sizes)}")
-    for preset in ("etcd-3.5", "kafka"):
-        for poll_ms in (0, 50, 100, 250, 500):
-            shares = (worst(breaches(preset, x, poll_ms, 1, repetitions)) for x in sizes)
-            name = f"{preset}, {f'polled every {poll_ms} ms' if poll_ms else 'exact'}"
-            print(f"  {name:38}{''.join(f'{100 * share:7.1f}' for share in shares)}", flush=True)
-    found = breaches("etcd-3.5", 300, 0, 1.08, repetitions)["any"]
+SIZES = ((20, 20), (100, 100), (500, 500), (20, 500), (500, 20), (30, 300))
+
+
+def measured(repetitions: int = 1000) -> None:
+    """The share of unchanged pairs that fail the default gate, in per cent."""
+    print(f"  {'elections before, after':24}{''.join(f'{a:5},{b:3}' for a, b in SIZES)}")
+    most = []
+    for shape in SHAPES:
+        shares = [breaches(shape, sizes, 1, repetitions) for sizes in SIZES]
+        most += map(worst, shares)
+        print(f"  {shape:24}", *(f"{100 * x['any']:8.1f}" for x in shares), flush=True)
+    print(f"  one threshold: {np.mean(most):.1%} on average, and at most {max(most):.1%}")
+    found = breaches("exact", (300, 300), 1.08, repetitions)["any"]
     print(f"  8 % slower, 300 exact times a side: found in {100 * found:.1f} %")
 
 
 def history(repetitions: int = 400) -> None:
-    """The share of series of 40 runs with 100 elections in which a step is reported."""
+    """The share of unchanged series in which a step is reported, in per cent, and the power."""
+    cells = [(runs, sizes) for runs in (3, 5, 40) for sizes in ((20,), (500,), (20, 500))]
+    print(f"  {'runs, elections':16}", *(f"{a}, {b}" for a, b in cells))
+    every = []
+    for shape in SHAPES:
+        shares = [false_steps(shape, sizes, runs, repetitions) for runs, sizes in cells]
+        every += shares
+        print(f"  {shape:16}{''.join(f'{100 * x:11.1f}' for x in shares)}", flush=True)
+    print(f"  all cells together: {np.mean(every):.2%}")
     for noise in (0, 0.02):
         found, false = (steps_found(factor, noise, repetitions) for factor in (1.08, 1))
         print(f"  noise of {100 * noise:g} %: step found in {found:.1%}, false in {false:.1%}")

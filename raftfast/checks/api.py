@@ -33,12 +33,12 @@ class Verdict:
 
     @property
     def passed(self) -> bool:
-        """Whether no threshold was breached and no trial violated Raft's safety."""
+        """Whether `exit_code` is 0."""
         return not self.exit_code
 
     @property
     def exit_code(self) -> int:
-        """The exit code of `raftfast check`: 0 (passed), 1 (safety violated) or 3 (breach)."""
+        """The exit code: 0 (passed), 1 (safety violated), 3 (breach) or 4 (benchmark missing)."""
         return self._report.exit_code
 
     @property
@@ -67,6 +67,13 @@ class Verdict:
     def __repr__(self) -> str:
         unsafe = [x for x in self._report.checked if x.record.violations]
         lines = [f"{x.name}: safety violated: {x.broken}" for x in unsafe]
+        lines += (f"{name}: in the baseline, but not measured" for name in self._report.missing)
+        lines += (f"{name}: in the baseline, but not given" for name in self._report.not_given)
+        lines += (
+            f"{x.name}: not read from column {x.other_column}, as the baseline was"
+            for x in self._report.measured
+            if x.other_column
+        )
         shown = [x for x in self.results if x.has_own_threshold] if self.passed else self.breaches
         lines += (f"{result.scenario}: {result}" for result in shown)
         return "\n  ".join([f"The check {'passed' if self.passed else 'failed'}.", *lines])
@@ -82,6 +89,7 @@ def check(
     allow_changed: bool = False,
     trials: int | None = None,
     jobs: int | None = None,
+    allow_missing: bool = False,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
@@ -99,6 +107,8 @@ def check(
             saved.
         trials: The number of trials for every scenario. This overrides the numbers in the file.
         jobs: The number of workers. The default is one for each core.
+        allow_missing: Whether the check may pass although `measured` lacks a benchmark of the
+            baseline.
 
     Returns:
         A verdict, which is truthy if the check passed.
@@ -131,18 +141,24 @@ def check(
     report = runner.check(
         checklist,
         baseline,
-        elections={} if measured is None else _elections(measured),
+        elections={} if measured is None else _elections(measured, baseline),
         allow_changed=allow_changed,
+        allow_missing=allow_missing,
         jobs=jobs,
     )
     if save is not None:
         report.save(os.fspath(save))
+    else:
+        report.check_not_empty()
     return Verdict(report)
 
 
-def _elections(measured: Any) -> dict[str, Elections]:
+def _elections(measured: Any, baseline: Baseline | None = None) -> dict[str, Elections]:
     if isinstance(measured, str | os.PathLike):
-        return joined_elections(read_files([os.fspath(measured)], "measured").values())
+        earlier = baseline.methods if baseline else ()
+        return joined_elections(
+            read_files([os.fspath(measured)], "measured", earlier=earlier).values()
+        )
     if isinstance(measured, Failovers):
         return {measured.benchmark: measured.elections}
     named = measured if isinstance(measured, Mapping) else {"": measured}

@@ -70,6 +70,10 @@ class StaleError(BaselineError):
         self.key = key
 
 
+class NoBaselineYetError(BaselineError):
+    """The error for a git revision without the baseline, as in the pull request that adds it."""
+
+
 class Record(msgspec.Struct, frozen=True, kw_only=True):
     """The stored results of one scenario: its `identity`, summary and base64-encoded histograms."""
 
@@ -249,7 +253,9 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         source = os.fspath(path)
         if git.is_revision(source):
             try:
-                content = git.content(source, _MIB_MAX)
+                content = git.content(git.resolved(source), _MIB_MAX)
+            except git.NotInRevisionError as error:
+                raise NoBaselineYetError(f"{source}: {error.problem}") from None
             except InputError as error:
                 raise BaselineError(f"{source}: no such baseline; {error.problem}") from None
             return cls.parse(content, source)
@@ -320,11 +326,16 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         by_name = {}
         for name, benchmark in (self.benchmarks or {"": _Benchmark()}).items():
             times_ms = np.array(benchmark.times_ms or self.measured_ms, dtype=np.float64)
-            if not np.isnan(times_ms).all():
+            if times_ms.size:
                 by_name[name] = Elections(
                     elections(times_ms), benchmark.are_means, benchmark.method
                 )
         return by_name
+
+    @property
+    def methods(self) -> list[Method]:
+        """How the times of each benchmark were read."""
+        return [benchmark.method for benchmark in self.benchmarks.values()]
 
     def measured(self, now: Mapping[str, Elections], *, changed: bool) -> dict[str, str]:
         """Return, for each benchmark of `now` that has one, the name of its counterpart.

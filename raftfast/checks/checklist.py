@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from importlib import resources
@@ -209,6 +211,7 @@ def template() -> str:
     return (resources.files(__package__) / "checklist.toml").read_text(encoding="utf-8")
 
 
-def workflow() -> str:
-    """Return a GitHub Actions workflow that runs the check."""
-    return (resources.files(__package__) / "workflow.yml").read_text(encoding="utf-8")
+def workflow(folder: str = "") -> str:
+    """Return a GitHub Actions workflow that runs the check in a folder such as "svc/"."""
+    text = (resources.files(__package__) / "workflow.yml").read_text(encoding="utf-8")
+    return re.sub(r"(?<=: )\./(\S*)", lambda match: json.dumps(f"./{folder}{match[1]}"), text)

@@ -18,11 +18,18 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from .._util.wording import number_text, signed
-from ..comparisons.elections import Elections, election_difference, election_estimate, is_known
+from .._util.wording import number, number_text, signed
+from ..comparisons.elections import (
+    CENSORED,
+    Elections,
+    election_difference,
+    election_estimate,
+    is_known,
+)
 from ..comparisons.metric_rows import Comparison, compare
-from ..comparisons.metrics import AGAINST, OF_LEASES, plain
+from ..comparisons.metrics import AGAINST, OF_LEASES, is_rate, plain
 from ..comparisons.sides import SideColumn, Trials, TwoSides
+from ..comparisons.verdicts import detectable
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Difference, Ends
 from ..statistics.intervals import PERCENTILES, trials_for
@@ -44,6 +51,7 @@ from .thresholds import (
     Threshold,
     ThresholdEvidence,
     for_measured,
+    limits_slowdown,
     more_trials,
     status_of,
 )
@@ -64,6 +72,9 @@ NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
 
 _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
+
+_BLIND = 0.2
+"""The half-width of an interval, relative to the baseline, that hides even large regressions."""
 
 _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
@@ -128,12 +139,30 @@ class CheckResult:
             return replace(self, status=status, words=words)
         more = more_trials(self.evidence, self.trials, factor)
         if more is None or more > _TRIALS_MAX:
-            return replace(self, status=status)
+            return replace(self, status=status, words=self._sensitivity(factor))
         also = ", in the baseline too," if self.reference is not None else ""
         # Round up to two significant digits, because fewer trials might not be enough.
         step = 10 ** max(0, len(str(more)) - 2)
         words = f"about {-(-more // step) * step:,} more {self.counted}{also} would settle it"
         return replace(self, status=status, words=words, more_trials=more)
+
+    def _sensitivity(self, factor: float) -> str:
+        """Say how large a regression this sample would have found."""
+        estimate, (low, high), evidence = self.evidence.estimate, self.evidence.ends, self.evidence
+        if self.reference is None or estimate is None or self.metric in AGAINST:
+            return ""
+        way, bound, end = "rise", evidence.high, low
+        if bound is None:
+            way, bound, end = "fall", -(evidence.low or 0.0), high and 2 * estimate - high
+        if (least := detectable(estimate, (end, None), factor)) is None:
+            return f"these {self.counted} are too few to show a {way}" if end is None else ""
+        if is_rate(self.metric):
+            size = f"{number(100 * (bound + least), 2)} points"
+        elif self.reference:
+            size = f"{number(100 * (bound + least) / abs(self.reference), 2)} %"
+        else:
+            size = number(bound + least, 2) + unit_of(self.metric)
+        return f"these {self.counted} would probably have shown a {way} of {size}"
 
     @property
     def has_own_threshold(self) -> bool:
@@ -399,16 +428,42 @@ class MeasuredEvaluation(_Evaluation):
         reference: Elections | None,
     ) -> None:
         self._sides = [measured] if reference is None else [reference, measured]
+        self._own = own
         thresholds = for_measured(own, *self._sides)
         self._unknown = [x for x in thresholds if not is_known(x.metric, *self._sides)]
         known = [threshold for threshold in thresholds if threshold not in self._unknown]
         super().__init__(name, known, measured.sample.size, is_compared=reference is not None)
 
     def results(self) -> Iterator[CheckResult]:
-        yield from super().results()
+        results = [*super().results()]
+        if not self._sides[-1].sample.seen and self._own.get(CENSORED) != ():
+            results = [x for x in results if x.metric != CENSORED]
+            threshold = next(x for x in self.thresholds if x.metric == CENSORED)
+            words = "no election found a leader"
+            yield self._pending(threshold, status=BREACHED, value=1.0, ends=(1.0, 1.0), words=words)
+        yield from results
+        yield from self._stand_ins(results)
         for threshold in self._unknown:
             words = "the times are means of several iterations, so quantiles are unknown"
             yield self._pending(threshold, status=UNCHECKED, words=words)
+
+    def _stand_ins(self, results: Sequence[CheckResult]) -> Iterator[CheckResult]:
+        """If the sample is too small for the user's limits on a slowdown, apply them to its middle.
+
+        Otherwise a limit on p99 would let a hundred elections pass even if all times had doubled.
+        """
+        limited = [
+            (x, x.threshold) for x in results if x.threshold and limits_slowdown(x.threshold)
+        ]
+        if not self.is_compared or not limited or not all(_is_blind(x) for x, _ in limited):
+            return
+        loosest = max((x for _, x in limited), key=lambda x: (x.of == "ratio", x.high or 0.0))
+        for metric in ("election_ms.mean", "election_ms.p50"):
+            is_free = all(x.metric != metric for _, x in limited) and self._own.get(metric) != ()
+            if is_free and is_known(metric, *self._sides) and (difference := self._find(metric)):
+                text = f"{loosest.text} (for {loosest.metric.partition('.')[2]})"
+                threshold = replace(loosest, metric=metric, text=text, low=None)
+                yield self._change(threshold, metric, difference)
 
     def _find(self, metric: str) -> Difference | None:
         before, after = self._sides
@@ -416,6 +471,14 @@ class MeasuredEvaluation(_Evaluation):
 
     def _estimate(self, metric: str) -> MetricEstimate:
         return MetricEstimate(*election_estimate(metric, self._sides[-1].sample))
+
+
+def _is_blind(result: CheckResult) -> bool:
+    """Return whether a threshold is undecided because its interval is very wide, or unknown."""
+    estimate, low = result.evidence.estimate, result.evidence.ends[0]
+    if estimate is None or low is None or not result.reference:
+        return True
+    return status_of(result.evidence, 1.0) != OK and estimate - low > _BLIND * result.reference
 
 
 def _why_undecided(

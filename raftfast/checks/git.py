@@ -4,12 +4,26 @@ from __future__ import annotations
 
 import os
 import subprocess
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ..errors import InputError
+from ..errors import InputError, Notice
 
 _NO_BLOB = "0" * 40
+_SETTINGS = [
+    word
+    for setting in (
+        "log.diffMerges=first-parent", "log.showRoot=true", "diff.relative=false",
+        "i18n.logOutputEncoding=UTF-8", "color.ui=never",
+    )
+    for word in ("-c", setting)
+]  # fmt: skip
+"""These override the user's settings, which must not change the history."""
+
+
+class NotInRevisionError(InputError):
+    """The error for a revision that exists, but does not have the file."""
 
 
 class Commit(NamedTuple):
@@ -29,8 +43,8 @@ def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
     """Run git and return its output. On failure, raise InputError with git's first error line."""
     try:
         done = subprocess.run(
-            ["git", "--literal-pathspecs", "-C", folder or ".", *words],
-            input=stdin, capture_output=True, check=False, env={**os.environ, "LC_ALL": "C"},
+            ["git", *_SETTINGS, "--literal-pathspecs", "-C", folder or ".", *words],
+            input=stdin, capture_output=True, check=False, env=_environment(),
         )  # fmt: skip
     except OSError:
         raise InputError("needs git, which is not installed", source=source) from None
@@ -38,6 +52,49 @@ def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
         line = done.stderr.decode(errors="replace").partition("\n")[0]
         raise InputError(f"git: {line.removeprefix('fatal: ')}", source=source)
     return done.stdout
+
+
+def _environment() -> dict[str, str]:
+    """Return the environment for git. Hooks set GIT_DIR, which must hold in other folders, too."""
+    environment = {**os.environ, "LC_ALL": "C"}
+    if store := os.environ.get("GIT_DIR"):
+        parent, name = os.path.split(os.path.abspath(store))
+        tree = os.environ.get("GIT_WORK_TREE") or (parent if name == ".git" else ".")
+        environment |= {"GIT_DIR": os.path.abspath(store), "GIT_WORK_TREE": os.path.abspath(tree)}
+    return environment
+
+
+def _exists(name: str) -> bool:
+    try:
+        _git(".", "cat-file", "-e", name, source=name)
+    except InputError:
+        return False
+    return True
+
+
+def subfolder() -> str:
+    """Return the current folder within its repository, such as "svc/", or else an empty string."""
+    try:
+        return os.fsdecode(_git(".", "rev-parse", "--show-prefix", source=".")).rstrip("\n")
+    except InputError:
+        return ""
+
+
+def resolved(name: str) -> str:
+    """Return the name of the file to read for REVISION:PATH, with a notice if that is not obvious.
+
+    To git, PATH starts at the root of the repository, but users also mean the current folder.
+    """
+    revision, _, path = name.partition(":")
+    here = f"{revision}:./{path}"
+    if path.startswith(("./", "../")) or not (folder := subfolder()) or not _exists(here):
+        return name
+    if not _exists(name):
+        warnings.warn(f"{name} is read as {here}, which is {folder}{path}", Notice, 2)
+        return here
+    read = f"{name} is the file in the root of the repository"
+    warnings.warn(f"{read}; for {folder}{path}, write {here}", Notice, 2)
+    return name
 
 
 def is_revision(name: str) -> bool:
@@ -51,6 +108,8 @@ def content(name: str, most_mib: int) -> bytes:
     try:
         size = int(_git(".", "cat-file", "-s", name, source=name))
     except InputError as error:
+        if _exists(f"{name.partition(':')[0]}^{{tree}}"):
+            raise NotInRevisionError("that revision has no baseline yet", source=name) from None
         if "not a git repository" in error.problem or not is_shallow("."):
             raise
         remedy = "this clone is shallow, so fetch that revision first"
@@ -84,6 +143,8 @@ def commits(path: str) -> list[Commit]:
         fields = entry.rstrip("\0\n").split("\0")
         if len(fields) > 4 and not (blob := fields[3].split()[3]).startswith(_NO_BLOB):
             listed.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
+            if fields[3].split()[4].startswith("C"):
+                break  # Any two baselines are similar enough for git to see a copy.
     if not listed:
         remedy = "commit it, or list several files from oldest to newest"
         raise InputError(f"git does not track this file; {remedy}", source=path)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
@@ -289,11 +290,14 @@ def _of_measured(
 
     # All time metrics share the same steps. Steps show most clearly in the fastest elections, so
     # search those first. Then search the overall mean for any remaining steps.
+    timed = [i for i in versions if runs[i].sample.seen and not runs[i].are_stalls]
+    # With few runs, the correction for the possible places of a step has no slack.
+    caution = min(1.0, max(0.25, len(versions) / 30))
     places: list[int] = []
-    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
-        values, variances = np.array([_log_mean(runs[i], share) for i in versions]).T
+    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)) if timed else ():
+        values, variances, within = _log_means([runs[i] for i in timed], share)
         variances, degrees = with_noise(values, variances)
-        places = find_steps(values, variances, alpha, degrees, places)
+        places = find_steps(values, variances, caution * alpha, min(degrees, within), places)
 
     for metric in metrics:
         is_rate = metric in (CENSORED, CHANGES)
@@ -303,19 +307,21 @@ def _of_measured(
         points = [HistoryPoint(i, x, ends) for i, (x, ends) in estimates.items() if x is not None]
         if not points:
             continue
-        own = places
+        own = [timed[i] for i in places]
         if is_rate:
             # The arcsine transform makes the variance of a rate independent of the rate.
             sizes = np.array([runs[i].sample.size for i in versions])
             shares = np.array([estimates[i][0] for i in versions], dtype=np.float64)
             values = np.arcsin(np.sqrt((shares * sizes + 3 / 8) / (sizes + 3 / 4)))
             variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
-            own = find_steps(values, variances, _ALPHA_OTHERS, degrees)
+            own = [
+                versions[i] for i in find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
+            ]
         first, last = (runs[points[i].version].sample for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)
-        steps = _steps(points, [versions[i] for i in own])
+        steps = _steps(points, own)
         yield Trend(name, metric, points, total, steps, _is_line(points, steps))
 
 
@@ -329,15 +335,32 @@ def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bo
     return len(steps) > 1 and of_line @ of_line < sum(part.size * part.var() for part in parts)
 
 
-def _log_mean(run: Elections, share: float) -> tuple[float, float]:
-    """Return the mean of the logarithms of the times, and the variance of that mean.
+def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:
+    """Return the mean logarithm of each run's times, its variance, and the degrees of freedom.
 
-    The times are first capped at the quantile `share`.
+    The times are first capped at the quantile `share` of all runs together. With polled times, a
+    cap for each run would jump by a whole polling interval.
     """
-    times_ms = run.sample.ascending[: run.sample.seen]
-    cap_ms = times_ms[math.ceil(share * times_ms.size) - 1]
-    logarithms = np.log(np.clip(times_ms, 1e-3 * cap_ms + 1e-9, cap_ms + 1e-9))
-    if times_ms.size < 2:
-        return float(logarithms[0]), 1.0
-    # The cap is itself an estimate, which adds to the variance.
-    return float(logarithms.mean()), float(logarithms.var(ddof=1)) / times_ms.size / share**3
+    times = [run.sample.ascending[: run.sample.seen] for run in runs]
+    cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
+    logarithms = [np.log(np.clip(x, 1e-3 * cap_ms, cap_ms)) for x in times]
+    sizes = np.array([x.size for x in times])
+    squares = np.array([x.var() * x.size for x in logarithms])
+    degrees = int(sizes.sum()) - sizes.size
+    pooled = squares.sum() / degrees if degrees else 1.0
+    # A run that has not seen the rare times would seem more precise than it is.
+    variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
+    return np.array([x.mean() for x in logarithms]), variances, degrees or math.inf
+
+
+def in_numeric_order(paths: Sequence[str]) -> list[str]:
+    """Return the paths, sorted by their numbers if a shell has sorted numbered names as text."""
+    # Most locales ignore punctuation and case when they sort.
+    as_text = sorted(paths), sorted(paths, key=lambda x: re.sub(r"[\W_]", "", x).casefold())
+    start = len(os.path.commonprefix([*paths]).rstrip("0123456789"))  # noqa: RUF071
+    # A hash such as 3fa9 is no number.
+    if [*paths] not in as_text or not all(re.match(r"\d+(?![\da-f])", x[start:]) for x in paths):
+        return [*paths]
+    return sorted(
+        paths, key=lambda x: [y.zfill(40) if y.isdecimal() else y for y in re.split(r"(\d+)", x)]
+    )

@@ -32,6 +32,11 @@ def document(report: CheckRun) -> bytes:
         for result in part.results:
             _add_result(suite, result)
         _count(suite)
+    for name in report.missing:
+        suite = ElementTree.SubElement(root, "testsuite", name=_text(name))
+        kind = "skipped" if report.may_miss else "error"
+        _add_outcome(_case(suite, name, "measured"), kind, "in the baseline, but not measured")
+        _count(suite)
     _count(root)
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)

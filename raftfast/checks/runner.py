@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import warnings
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -11,15 +12,23 @@ import msgspec
 from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
-from ..comparisons.elections import Elections
-from ..errors import RunError
+from ..comparisons.elections import Elections, applies_to
+from ..errors import BaselineError, InputError, Notice, RunError
 from ..runs.result import run
 from ..statistics.quantiles import Sample
 from . import evaluate
 from .baseline import Baseline, Record, Reference, main_name, save
 from .checklist import Checklist, ChecklistEntry
 from .evaluate import CheckResult, Evaluation, MeasuredEvaluation
-from .thresholds import BREACHED, THROUGHPUT, Threshold, interval_factor, part_name
+from .thresholds import (
+    BREACHED,
+    MEASURED,
+    THROUGHPUT,
+    UNCHECKED,
+    Threshold,
+    interval_factor,
+    part_name,
+)
 from .throughput import Meter
 
 SPEED_ATTEMPTS = 3
@@ -101,11 +110,22 @@ class CheckedScenario(CheckedPart):
 
 @dataclass
 class CheckedElections(CheckedPart):
-    """Measured elections and their results. `reference` holds the baseline's elections, if any."""
+    """Measured elections and their results. `before` holds the baseline's elections, if any."""
 
     benchmark: str
     elections: Elections
-    reference: Sample | None
+    before: Elections | None
+
+    @property
+    def reference(self) -> Sample | None:
+        """The election times in the baseline."""
+        return self.before and self.before.sample
+
+    @property
+    def other_column(self) -> str:
+        """The column from which the baseline was read, if these times come from another one."""
+        earlier = self.before.method.column if self.before else ""
+        return "" if earlier == self.elections.method.column else earlier
 
     @property
     def sample(self) -> Sample:
@@ -115,13 +135,21 @@ class CheckedElections(CheckedPart):
 
 @dataclass(frozen=True, slots=True)
 class CheckRun:
-    """The results of a check. `engine` is the name of the backend that ran the scenarios."""
+    """The results of a check.
+
+    Attributes:
+        engine: The name of the backend that ran the scenarios.
+        missing: The benchmarks of the baseline that the measured files lack.
+        may_miss: Whether the check passes without those benchmarks.
+    """
 
     checklist: Checklist
     baseline: Baseline | None
     engine: str
     checked: list[CheckedScenario]
     measured: list[CheckedElections]
+    missing: Sequence[str] = ()
+    may_miss: bool = False
 
     @property
     def parts(self) -> list[CheckedScenario | CheckedElections]:
@@ -134,15 +162,20 @@ class CheckRun:
         return [result for part in self.parts for result in part.results]
 
     @property
-    def missing(self) -> list[str]:
-        """The benchmarks in the baseline that are missing from the new measurements.
+    def not_given(self) -> list[str]:
+        """The parts of the baseline that this check was not given, as in split CI jobs."""
+        if self.baseline is None:
+            return []
+        names = {checked.name for checked in self.checked}
+        others = [name for name in self.baseline.scenarios if name not in names]
+        return [*others, MEASURED] if self.baseline.elections() and not self.measured else others
 
-        The list is empty if no measured elections were checked, or if the baseline has only one
-        benchmark.
-        """
-        known = self.baseline.elections() if self.baseline and self.measured else {}
-        names = {part.benchmark for part in self.measured}
-        return [name for name in known if name not in names] if len(known) > 1 else []
+    @property
+    def leaderless(self) -> list[tuple[str, int, int]]:
+        """The name, the failures and the size of each part in which most trials had no leader."""
+        counts = [(x.name, x.record.censored, x.record.trials) for x in self.checked]
+        counts += ((x.name, x.sample.size - x.sample.seen, x.sample.size) for x in self.measured)
+        return [(name, failures, size) for name, failures, size in counts if 2 * failures > size]
 
     @property
     def violations(self) -> int:
@@ -156,11 +189,25 @@ class CheckRun:
 
     @property
     def exit_code(self) -> int:
-        """The exit code: 0 if the check passed, 1 for a safety violation, or 3 for a breach."""
-        return 1 if self.violations else 3 if self.breaches else 0
+        """The exit code: 1 for a safety violation, 3 for a breach, 4 for a missing benchmark."""
+        if self.violations or self.breaches:
+            return 1 if self.violations else 3
+        return BaselineError.exit_code if self.missing and not self.may_miss else 0
+
+    def check_not_empty(self) -> None:
+        """Raise InputError if nothing was checked, so that the check could not have failed."""
+        if not self.checked and all(result.status == UNCHECKED for result in self.results):
+            reasons = dict.fromkeys(result.words for result in self.results)
+            reason = "; ".join(reasons) or 'there are no elections, or every threshold is "off"'
+            raise InputError(f"nothing can be checked: {reason}", key="check")
 
     def save(self, path: str) -> None:
         """Save these results as a baseline. Raises InputError if the file cannot be written."""
+        for name, failures, size in self.leaderless:
+            problem = f"{name}: {failures:,} of {size:,} had no leader"
+            warnings.warn(
+                f"warning: {problem}, so this baseline can hardly show a regression", Notice, 2
+            )
         records = {checked.name: checked.record for checked in self.checked}
         save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
 
@@ -171,6 +218,7 @@ def check(
     *,
     elections: Mapping[str, Elections] = MappingProxyType({}),
     allow_changed: bool = False,
+    allow_missing: bool = False,
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> CheckRun:
@@ -182,6 +230,8 @@ def check(
         elections: The measured elections by benchmark name.
         allow_changed: Whether to compare a scenario even if its keys, seed or number of trials
             differ from the baseline.
+        allow_missing: Whether the check may pass although `elections` lacks a benchmark of the
+            baseline.
         jobs: The number of workers, as in `raftfast.run`.
         progress: A callback, as in `raftfast.run`. The trial counts that it receives cover all
             scenarios.
@@ -195,17 +245,29 @@ def check(
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
         for entry in checklist.entries
     ]
-    before = {}
+    before, missing = {}, []
     if baseline and elections:
         known, pairs = baseline.elections(), baseline.measured(elections, changed=allow_changed)
         before = {new: known[old] for new, old in pairs.items()}
+        missing = [name or MEASURED for name in known if name not in pairs.values()]
     main = main_name(elections)
     measured = []
     for benchmark, now in elections.items():
         # Report the main benchmark under a fixed name, regardless of the file's other benchmarks.
         name, other = part_name("" if benchmark == main else benchmark), before.get(benchmark)
         results = [*MeasuredEvaluation(name, checklist.measured, now, other).results()]
-        measured.append(CheckedElections(name, results, benchmark, now, other and other.sample))
+        measured.append(CheckedElections(name, results, benchmark, now, other))
+    for threshold in (x for own in checklist.measured.values() for x in own if measured):
+        if not any(applies_to(threshold.metric, now) for now in elections.values()):
+            words = (
+                "only stalls were measured"
+                if measured[0].elections.are_stalls
+                else "no stalls were measured"
+            )
+            unused = CheckResult(
+                measured[0].name, threshold.metric, threshold, UNCHECKED, words=words
+            )
+            measured[0].results.append(unused)
     total = sum(entry.scenario.trials for entry in checklist.entries)
     runs: list[CheckedScenario] = []
 
@@ -219,7 +281,7 @@ def check(
     # affects only half of a scenario's measurements.
     for checked in runs:
         checked.measure()
-    report = CheckRun(checklist, baseline, engines.name(), runs, measured)
+    report = CheckRun(checklist, baseline, engines.name(), runs, measured, missing, allow_missing)
     speeds = sum(len(checked.limits) for checked in runs)
     looks = max((part.method.looks for part in elections.values()), default=1)
     factor = interval_factor(looks * (evaluate.comparisons(report.results) + speeds))

@@ -19,7 +19,7 @@ from .._util.error_messages import Origin, hint
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
 from ..comparisons.elections import CENSORED, CHANGES, Elections, applies_to, is_known
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
-from ..comparisons.verdicts import POWER
+from ..comparisons.verdicts import POWER, SURE
 from ..errors import InputError
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
@@ -212,7 +212,13 @@ def _never_breached(threshold: Threshold, start: str, number: float) -> str:
     """
     low, high, metric = threshold.low, threshold.high, threshold.metric
     is_share = is_rate(metric) or metric in AGAINST
-    if is_share and threshold.of != "ratio" and high is not None and high >= 1:
+    if (
+        is_share
+        and not metric.endswith("ratio")
+        and threshold.of != "ratio"
+        and high is not None
+        and high >= 1
+    ):
         meant = f'write "{start}{number:g}%" or "{start}{number / 100:g}"'
         if threshold.of == "change":  # A signed percentage would be relative to the baseline.
             meant = f'for {number:g} percentage points, write "{start}{number / 100:g}"'
@@ -315,7 +321,7 @@ def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int 
     """Return the number of additional trials that would settle an undecided threshold.
 
     That many trials give an 80 % chance of a decision, assuming that the estimate is the true
-    value. The result is None if no number of trials would be enough, or if the number is unknown.
+    value. The result is None if the estimate is not SURE enough to predict that number.
 
     An interval normally narrows with the square root of the number of trials. If an event never or
     always occurred, the estimate is at one end of the interval, and the interval narrows in
@@ -334,5 +340,7 @@ def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int 
     half = max(high - estimate, estimate - low)
     if inside and estimate in (low, high):
         return max(1, math.ceil(trials * half / nearest) - trials)
+    if nearest < SURE * half / Z:
+        return None
     narrower = ((1 if inside else factor) + POWER / Z) * half / nearest
     return max(1, math.ceil(trials * narrower**2) - trials)

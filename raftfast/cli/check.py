@@ -29,6 +29,7 @@ from .options import (
 from .output import picture_options, show
 
 if TYPE_CHECKING:
+    from ..checks.baseline import Baseline
     from ..checks.checklist import Checklist
     from ..checks.runner import CheckRun
     from ..comparisons.elections import Elections
@@ -66,6 +67,10 @@ _SHOWN = 3
     "--allow-changed", is_flag=True,
     help="Compare scenarios even if their keys, seed or trials differ from the baseline.",
 )  # fmt: skip
+@click.option(
+    "--allow-missing", is_flag=True,
+    help="Pass even if the measured files lack a benchmark of the baseline.",
+)  # fmt: skip
 @strategy_option("It applies to all scenarios.")
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
@@ -83,6 +88,7 @@ def command(
     against: str | None,
     measured: tuple[str, ...],
     allow_changed: bool,
+    allow_missing: bool,
     strategy: str | None,
     github: bool,
     junit: str | None,
@@ -118,7 +124,7 @@ def command(
     github-action-benchmark if you set its "tool" input to customSmallerIsBetter.
 
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
-    3 breached threshold, 4 no comparable baseline, 130 interrupted.
+    3 breached threshold, 4 no comparable baseline or a missing benchmark, 130 interrupted.
     """
     from ..checks import runner
     from ..checks.baseline import Baseline
@@ -128,12 +134,13 @@ def command(
     with _annotating(github, checklist):
         if allow_changed and against is None:
             raise InputError("needs --against", key="--allow-changed")
+        if allow_missing and (against is None or not measured):
+            raise InputError("needs --measured and --against", key="--allow-missing")
         if not measured:
             refuse_column_options("needs --measured")
         _check_output("--save", save, {checklist: "the check file"})
         others = {checklist: "the check file", against: "the baseline"}
         _check_output("--junit", junit, {**others, save: "the file given to --save"})
-        elections = _elections(measured) if measured else {}
         wanted = _checklist(checklist, settings, is_measured=bool(measured))
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
@@ -144,14 +151,20 @@ def command(
             for text in (*entry.scenario.late_events, *entry.scenario.caveats)
         )
         if save is None and against is None:
-            _suggest_baseline(wanted, bool(elections))
+            _suggest_baseline(wanted, bool(measured))
         baseline = None if against is None else Baseline.load(against)
+        elections = _elections(measured, baseline) if measured else {}
+        # If --column names a benchmark, the user has left out the others on purpose.
+        if column := asked("column"):
+            allow_missing |= all(column.lower().partition(".")[0] in x.lower() for x in elections)
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total, scenarios=[entry.scenario for entry in wanted.entries]) as progress:
             report = runner.check(
                 wanted, baseline, elections=elections, allow_changed=allow_changed,
-                jobs=settings.jobs, progress=progress,
+                allow_missing=allow_missing, jobs=settings.jobs, progress=progress,
             )  # fmt: skip
+        if save is None:
+            report.check_not_empty()
     if save is not None:
         report.save(save)
     if junit is not None:
@@ -205,12 +218,13 @@ def _annotate(commands: Iterable[str]) -> None:
         click.echo(line, err=asked("form") in ("json", "csv"))
 
 
-def _elections(paths: Sequence[str]) -> dict[str, Elections]:
+def _elections(paths: Sequence[str], baseline: Baseline | None) -> dict[str, Elections]:
     """Read the measured elections from all files, and pool them by benchmark."""
     from ..comparisons.elections import joined_elections
     from .measured import read_series
 
-    return joined_elections(read_series(paths, "--measured").values())
+    files = read_series(paths, "--measured", baseline.methods if baseline else ())
+    return joined_elections(files.values())
 
 
 def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
@@ -279,6 +293,12 @@ def _report_exit_code(report: CheckRun, against: str | None) -> None:
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
     for part in (part for part in report.measured if part.breaches):
         tell(f"{part.name}: breached: {', '.join(breach.metric for breach in part.breaches)}")
+    if report.missing and not report.may_miss:
+        missing = ", ".join(report.missing[:_SHOWN]) + (", ..." if report.missing[_SHOWN:] else "")
+        tell(
+            f"in {against}, but not measured: {missing}; save a new baseline, or add "
+            "--allow-missing"
+        )
     if report.baseline is not None:
         names = {checked.name for checked in report.checked}
         left = [name for name in report.baseline.scenarios if name not in names]

@@ -42,7 +42,7 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
 
     If you give one baseline (by default baseline.json), all its versions are read from git. If you
     give several baselines or files of measured elections, they are read in the order in which
-    you list them.
+    you list them. Numbered names that the shell has sorted as text are put in numeric order.
 
     A step change is a lasting shift that is too large to be sampling error or noise between
     runs.
@@ -57,6 +57,13 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
     notes: list[str] = []
     if len(paths) > 1:
+        if (ordered := (*history.in_numeric_order(paths),)) != paths:
+            moved = next(x for x, y in zip(paths, ordered, strict=True) if x != y)
+            notes.append(
+                f"The files were sorted as text, which put {moved} too early, so they were "
+                "put in numeric order."
+            )
+            paths = ordered
         versions = [*map(_version, paths, _short_names(paths))]
     elif os.path.isfile(paths[0]) and not _is_baseline(paths[0]):
         problem = (

@@ -31,23 +31,25 @@ def command(path: str | None, check: bool, workflow: bool, measure: bool, force:
     By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
     the example check both run in a few seconds.
     """
-    from ..checks import checklist
+    from ..checks import checklist, git
     from ..harness import system
     from ..sweeps.specs import spec
 
     kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
     if sum(kinds.values()) > 1:
         raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
+    folder = git.subfolder() if workflow else ""
     if path is None:
         path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else _SWEEP
-        if workflow:
+        if workflow:  # GitHub looks only in the root of the repository.
+            path = "../" * folder.count("/") + path
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
         raise InputError("already exists; use --force to overwrite it", source=path)
     quoted = shlex.quote(path)
     lines = [f"{path} written. Edit it, then run:"]
     if workflow:
-        text = checklist.workflow()
+        text = checklist.workflow(folder)
         lines = [
             f"{path} written: it runs `raftfast check`",
             "on every pull request. Set RAFTFAST in it to the source that pip should install.",
@@ -61,7 +63,7 @@ def command(path: str | None, check: bool, workflow: bool, measure: bool, force:
         lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
     elif measure:
         text = system.template()
-        lines.append(f"  raftfast measure {quoted} -n 5")
+        lines.append(f"  raftfast measure {quoted} -n 3")
     else:
         text = spec.template()
         lines.append(f"  raftfast sweep {quoted}")

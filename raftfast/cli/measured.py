@@ -60,10 +60,12 @@ def is_measured(word: str) -> bool:
     return False
 
 
-def read_series(paths: Sequence[str], key: str) -> dict[str, dict[str, ElectionTimes]]:
+def read_series(
+    paths: Sequence[str], key: str, earlier: Sequence[Method] = ()
+) -> dict[str, dict[str, ElectionTimes]]:
     """Read the times in each file by benchmark, using --column, --unit and --per. Raises
     InputError."""
-    return read_files(paths, key, asked("column"), asked("unit"), asked("per"))
+    return read_files(paths, key, asked("column"), asked("unit"), asked("per"), earlier)
 
 
 def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
@@ -93,12 +95,7 @@ def compare_files(paths: Sequence[str], band: float) -> None:
         sides = joined_elections(every.values())
         show(_reports([sides], next(iter(sides)), band)[0])
         return
-    files = {
-        path: joined_elections(
-            [{name: elections for name, elections in series.items() if elections.has_times}]
-        )
-        for path, series in every.items()
-    }
+    files = {path: joined_elections([series]) for path, series in every.items()}
     first, *others = paths
     common = [name for name in files[first] if any(name in files[path] for path in others)]
     if not common or all(len(series) == 1 for series in every.values()):
@@ -116,14 +113,7 @@ def compare_files(paths: Sequence[str], band: float) -> None:
         return
     benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
     reports = dict(zip(common, _reports(benchmarks, first, band), strict=True))
-    unmatched = {
-        path: [
-            name if elections.has_times else f"{name} (every run failed)"
-            for name, elections in series.items()
-            if name not in common or not elections.has_times
-        ]
-        for path, series in every.items()
-    }
+    unmatched = {path: [x for x in series if x not in common] for path, series in every.items()}
     show(BenchmarksReport(reports, {path: names for path, names in unmatched.items() if names}))
 
 

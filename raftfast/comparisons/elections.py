@@ -64,6 +64,7 @@ def read_files(
     column: str | None = None,
     unit_ms: float | None = None,
     per: str | None = None,
+    earlier: Iterable[Method] = (),
 ) -> dict[str, dict[str, ElectionTimes]]:
     """Return the elections in each file, keyed by path and then by benchmark or group name.
 
@@ -73,7 +74,7 @@ def read_files(
     for path in paths:
         if paths.count(path) > 1:
             raise InputError(f"{path} is given twice", key=key)
-    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms)
+    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms, (*earlier,))
     return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
 
 
@@ -94,8 +95,6 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
     for name in dict.fromkeys(name for series in files for name in series):
         parts = [series[name] for series in files if name in series]
         times_ms = np.concatenate([part.times_ms for part in parts])
-        if not any(part.has_times for part in parts):
-            raise InputError(f"every run of {name} failed, so it has no times to compare")
         for part in parts:
             if conflict := parts[0].method.conflict(part.method):
                 problem = "the files cannot be pooled, as they differ in {}: {} and {}"
@@ -128,7 +127,7 @@ def elections_of(raw: object, name: str, key: str) -> Elections:
         times_ms = np.asarray(raw, dtype=np.float64)
     except (TypeError, ValueError):
         times_ms = np.empty(0)
-    if times_ms.ndim != 1 or not np.isfinite(times_ms).any() or not (times_ms >= 0).all():
+    if times_ms.ndim != 1 or not times_ms.size or not (times_ms >= 0).all():
         raise InputError(f"{name}: must be times in ms, 0 or above, or inf", key=key)
     return Elections(elections(times_ms))
 
@@ -174,6 +173,10 @@ def compare_benchmarks(
         if name != reference
     ]
     for i, name, before, after in pairs:
+        conflict = before.method.conflict(after.method)
+        if conflict and conflict[0] == "the metric":
+            problem = f"{references[i]} has {conflict[1]}, but {name} has {conflict[2]}"
+            raise InputError(f"{problem}; choose a metric of both with --column", key="compare")
         if before.are_stalls != after.are_stalls:
             problem = f"only one of {references[i]} and {name} has stalls; measure both alike"
             raise InputError(problem, key="compare")
@@ -259,7 +262,7 @@ def election_difference(
             return None
         longest = max(before.limit, after.limit)
         both = (np.minimum(sample.by_trial, longest) for sample in (before, after))
-        return mean_difference(*both, paired=False, alpha=alpha)
+        return mean_difference(*both, paired=False, alpha=alpha, also_pooled=True)
     return _rates_difference(_hits(metric, before), _hits(metric, after), alpha)
 
 

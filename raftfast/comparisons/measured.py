@@ -73,7 +73,9 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
         problem = f"has several benchmarks or groups; choose one with --column: {', '.join(series)}"
         raise InputError(f"{path}: {problem[:300]}", key=key)
     if not series[name].has_times:
-        raise InputError(f"{path}: every run of {name} failed", key=key)
+        raise InputError(
+            f"{path}: no election has a time" + (f" in {name}" if name else ""), key=key
+        )
     if series[name].stalls_ms:
         problem = "has stalls, but only failovers can be compared with a scenario"
         raise InputError(f"{path}: {problem}; measure without --stall-ms", key=key)

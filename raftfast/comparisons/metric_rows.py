@@ -8,11 +8,14 @@ from typing import Any
 
 from ..statistics.corrections import CORRECTIONS
 from ..statistics.differences import ALPHA, Difference, Ends
+from ..statistics.intervals import PERCENTILES
 from .metrics import Chosen
 from .sides import Trials, TwoSides
 from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
+
+_TAIL_MIN = 20
 
 BAND = 0.01
 """The default band: the largest negligible difference, as a fraction of the reference's value."""
@@ -37,7 +40,7 @@ class Comparison:
         p_corrected: The p-value after the correction for multiple comparisons.
         verdict: "same", "lower", "higher" or "undecided".
         more_trials: The number of additional trials per side that would settle an undecided
-            verdict, or None.
+            verdict, or None if the trials so far cannot predict that number.
         words: The verdict as a phrase, such as "7.3 % faster".
 
     Example:
@@ -193,7 +196,9 @@ def judge(
     def comparison(metric: str, d: Difference, trials: int) -> Comparison:
         p = next(place) if d.testable else 1.0
         name, more = verdict(d, p, band), None
-        if name == "undecided":
+        # In a thin tail, an interval does not narrow with the square root of the trials.
+        beyond = trials * (1 - PERCENTILES.get(metric.partition(".")[2], 0.0))
+        if name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, band, needed, SIGNIFICANT / looks)
         return Comparison(
             metric, d.reference, d.value, d.difference, d.ci95, d.ratio, d.ratio_ci95, d.p, p,

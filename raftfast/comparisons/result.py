@@ -206,7 +206,7 @@ class Compared(Displayed):
     def is_settled(self) -> bool:
         """Whether every displayed verdict is decided or would stay undecided with more trials."""
         rows = (row for pair in self.pairs for row in self.shown_rows(pair))
-        return not any(map(_needs_more_trials, rows))
+        return not any(_needs_more_trials(row, self.band) for row in rows)
 
     def rows(self) -> list[dict[str, Any]]:
         """Return the comparison as flat rows, for example to build a data frame.
@@ -258,8 +258,9 @@ def _has_change(row: Comparison) -> bool:
     return column != "leader_changes" or row.ci95 != (0.0, 0.0)
 
 
-def _needs_more_trials(row: Comparison) -> bool:
-    return row.verdict == "undecided" and (row.more_trials is not None or None in row.ci95)
+def _needs_more_trials(row: Comparison, band: float) -> bool:
+    may_fit = abs(row.difference or 0.0) < band * abs(row.reference or 0.0)
+    return row.verdict == "undecided" and (0 < row.p < 1 or may_fit or None in row.ci95)
 
 
 def check_options(band: float, correction: str, until: str | None) -> None:

@@ -21,6 +21,10 @@ _DOUBLE = 2.0
 POWER = NormalDist().inv_cdf(0.8)
 """The margin, in standard errors, that gives a test an 80 % chance of reaching a verdict."""
 
+SURE = 2.0
+"""The standard errors by which an estimate must clear a limit to predict the trials that a verdict
+needs. That number grows with the inverse square of the distance, so noise distorts it greatly."""
+
 _WAYS = {
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
@@ -74,13 +78,23 @@ def more_trials(
     A difference is settled once its p-value is below `p_needed` or its interval lies within the
     band, whichever takes fewer trials. The returned number of trials gives at least an 80 % chance
     of settling the difference, assuming that the estimate is the true difference. `alpha` is the
-    probability that the interval misses the true difference. Return None if no number of trials
-    would be enough.
+    probability that the interval misses the true difference. Return None unless the estimate is
+    SURE enough for the number to be right within a factor of about three.
     """
     # An interval narrows with the square root of the number of trials.
     factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]
     known = [factor for factor in factors if factor is not None]
     return max(1, math.ceil(trials * min(known) ** 2) - trials) if known else None
+
+
+def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float | None:
+    """Return the rise that samples of this size and spread would show with a chance of 80 %.
+
+    `factor` is the factor by which the 95 % interval `ends` is widened for the test.
+    """
+    if estimate is None or ends[0] is None:
+        return None
+    return (factor + POWER / z_of(ALPHA)) * (estimate - ends[0]) or None
 
 
 def rounded(trials: int) -> int:
@@ -93,7 +107,7 @@ def _to_differ(difference: Difference, p_needed: float) -> float | None:
     if not 0 < difference.p < 1:
         return None
     seen = -NormalDist().inv_cdf(difference.p / 2)
-    return (POWER - NormalDist().inv_cdf(p_needed / 2)) / seen
+    return (POWER - NormalDist().inv_cdf(p_needed / 2)) / seen if seen >= SURE else None
 
 
 def _to_fit(difference: Difference, band: float, z: float) -> float | None:
@@ -105,7 +119,8 @@ def _to_fit(difference: Difference, band: float, z: float) -> float | None:
     if abs(middle) >= reach:
         return None
     overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
-    return (z + POWER) / z * overshoot
+    is_sure = reach >= SURE * (high - low) / 2 / z and 2 * abs(middle) <= reach
+    return (z + POWER) / z * overshoot if is_sure else None
 
 
 def words(
@@ -161,7 +176,7 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     if None in difference.ci95:
         which = " for this quantile" if statistic in PERCENTILES else ""
         return f"undecided: too few trials{which}"
-    return "undecided: no number of trials would settle it"
+    return "undecided"
 
 
 def _size(metric: str, difference: Difference) -> str:

@@ -48,7 +48,11 @@ class Session:
         """Return the version of a system, or "". Raises InputError if it is not installed."""
         if not system.version:
             return ""
-        words, environment = system.words("version", str), environment_of(system, str)
+
+        def any_value(name: str) -> object:
+            return self._processes.folder if name == "dir" else 1
+
+        words, environment = system.words("version", any_value), environment_of(system, any_value)
         folder = self._processes.folder
         succeeded, output = self._processes.run(words, folder, environment, system.limit_s)
         if not succeeded:

@@ -15,15 +15,18 @@ from .._util.units import TIMES_MS
 from .cells import unit_words
 from .text_files import LINES_MAX, TextFile
 
-# The name and the results are matched separately, because a Go benchmark can print log messages
-# between them.
-_GO_NAME = re.compile(r"(Benchmark(?![a-z])[^\s:]*)(?=\s|$)")
-_GO_RESULT = re.compile(r"(?:^|\s)(\d{1,12})((?:\s+[+-]?\d[\d.]*(?:e[+-]?\d+)?\s+[^\s\d]\S*)+)\s*$")
+# A result is a name, a count, and pairs of a value and a unit. If the benchmark prints, its output
+# comes between the name and the rest. (golang.org/design/14313-benchmark-format)
+_GO_NAME = re.compile(r"(Benchmark(?![a-z])\S*(?<!:))(?=\s|$)")
+_GO_PAIRS = r"((?:\s+(?:[+-]?\d[\d.]*(?:e[+-]?\d+)?|NaN|[+-]Inf)\s+[^\s\d]\S*)+)\s*"
+_GO_RESULT = re.compile(rf"\s*(\d{{1,12}}){_GO_PAIRS}")
+_GO_AFTER_OUTPUT = re.compile(rf"(?:^\s*|  +)(\d{{1,12}})(?=\t *[\d.]+ \S+/op){_GO_PAIRS}$")
 _GO_FAILED = re.compile(r"--- FAIL: (Benchmark\S*)")
 _GO_PANIC = re.compile(r"(?:^|\t)(?:panic|fatal error): ")
 _GO_PROCESSORS = re.compile(r"-\d+$")
 _GO_TIME = "ns/op"
 _AGGREGATE = re.compile(r"_(?:mean|median|stddev|cv|BigO|RMS)$")
+_NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _LINES_SEEN = 200
 
 _STATISTICS_ONLY = {
@@ -163,11 +166,17 @@ def _parsed(
 def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
     results: list[tuple[str, str, re.Match[str] | None]] = []
     package = name = failed = ""
+    is_open = False  # Whether the last name still lacks its result.
     for line in lines:
         if line.startswith("pkg: "):
             package = line[5:].strip()
         if match := _GO_NAME.match(line):
-            name, failed = match[1], ""
+            name, failed, is_open = match[1], "", True
+            rest = line[match.end() :]
+            if len(line) < 2000 and (match := _GO_RESULT.fullmatch(rest)):
+                results.append((package, name, match))
+                is_open = False
+                continue
         if match := _GO_FAILED.search(line):
             # Go reports a failed run twice: once without the processor count and once with it.
             is_repeated = failed and failed in (match[1], _GO_PROCESSORS.sub("", match[1]))
@@ -177,9 +186,12 @@ def _go(file: TextFile, lines: Sequence[str]) -> Output | None:
         elif name and _GO_PANIC.search(line):
             results.append((package, name, None))
             name = ""
-        elif name and "/" in line and len(line) < 2000 and (match := _GO_RESULT.search(line)):
-            results.append((package, name, match))
-    if not any(result for *_, result in results):
+        elif is_open and name and len(line) < 2000:
+            match = _GO_RESULT.fullmatch(line) or _GO_AFTER_OUTPUT.search(line)
+            if match and "/" in match[2]:
+                results.append((package, name, match))
+                is_open = False
+    if not results:
         return None
     names = _go_names(results)
     output = Output(file, "go test")
@@ -206,6 +218,10 @@ def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str
     # Treat a numeric suffix as the number of processors only if all names share it.
     suffixes = {match[0] if (match := _GO_PROCESSORS.search(name)) else "" for name in timed}
     suffix = suffixes.pop() if len(suffixes) == 1 else ""
+    # With one processor, Go adds no suffix. In Election/nodes-3, the odd number is a cluster size.
+    stems = {name.removesuffix(suffix) for name in timed}
+    if suffix and int(suffix[1:][-9:]) % 2 and all("/" in x and not x[-1].isdigit() for x in stems):
+        suffix = ""
     parents = {name[: match.start()] for _, name in keys for match in re.finditer("/", name)}
     short = {
         key: key[1].removesuffix(suffix) for key in keys if key[1] in timed or key[1] not in parents
@@ -236,14 +252,17 @@ def _hyperfine(output: Output, records: _Records) -> None:
 
 _GOOGLE_FIELDS = {
     "iterations", "real_time", "cpu_time", "repetitions", "repetition_index", "threads",
-    "family_index", "per_family_instance_index",
+    "name", "label", "error_message", "family_index", "per_family_instance_index",
 }  # fmt: skip
 
 
 def _google(output: Output, records: _Records) -> None:
+    runs = Counter(record["name"] for record in records)
     for record in records:
         name = record["name"]
-        if record.get("run_type", "aggregate" if _AGGREGATE.search(name) else "") == "aggregate":
+        # In CSV, only its name shows that a row is a statistic of repeated runs.
+        is_statistic = _AGGREGATE.search(name) or runs[name.rpartition("_")[0]] > runs[name] == 1
+        if record.get("run_type", "aggregate" if is_statistic else "") == "aggregate":
             output.left_out["summary row"].append(name)
         elif record.get("skipped"):
             output.left_out["skipped run"].append(name)
@@ -256,7 +275,10 @@ def _google(output: Output, records: _Records) -> None:
                 if metric in record:
                     benchmark.add(metric, record[metric], unit, float(iterations))
             for metric, value in record.items():
-                if metric not in _GOOGLE_FIELDS and type(value) in (int, float):
+                is_number = type(value) in (int, float) or (
+                    "run_type" not in record and _NUMBER.fullmatch(str(value))
+                )
+                if metric and metric not in _GOOGLE_FIELDS and is_number:
                     benchmark.add(metric, value, None)
     if not output.benchmarks:
         problem = "has only aggregates; run it without --benchmark_report_aggregates_only"

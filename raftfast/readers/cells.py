@@ -45,7 +45,20 @@ _LATENCY_MAX_MS = 5000
 """It is implausible for every latency in a network to exceed this many milliseconds."""
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
-_CLOCK = re.compile(r"(\d{1,2}):(\d\d):(\d\d[.,]\d+)")
+_DURATIONS = (
+    # Python, pandas and spreadsheets. Without a fraction or days, 9:30:00 is a time of day.
+    re.compile(r"(\d{1,3}) days?,? (\d\d?):(\d\d):(\d\d(?:[.,]\d+)?)"),
+    re.compile(r"()(?:(\d\d?):)?(\d\d?):(\d\d[.,]\d+)"),
+    re.compile(r"()(00?):(0\d):(\d\d)"),
+    # ISO 8601, as Java writes it.
+    re.compile(r"P(?:(\d{1,3})D)?T(?=\d)(?:(\d{1,3})H)?(?:(\d{1,3})M)?(?:(\d{1,9}(?:[.,]\d+)?)S)?"),
+)
+_SETTING = re.compile(
+    r"timeout|interval|heartbeat|pause|sleep|wait|limit|deadline|period|tick|ttl|lease|warm|between",
+    re.IGNORECASE,
+)
+_VALUES = re.compile(r"times?\b|failover|latenc|rtt|round.?trip|values|results|unit", re.IGNORECASE)
+_OWN_NUMBER = re.compile(r"(?:[)\]]|[:=]|_\w+)\s*[:=]?\s*\d|\d\s*[(\[]")
 _SIMPLE = re.compile(r"\d+(?:\.\d+)?")
 _DECORATION = "~≈ *†‡"
 
@@ -117,7 +130,9 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
     Raises InputError if several units are named, or if a word might not be a unit. The error
     message ends with `remedy`.
     """
-    in_titles = [word for title in titles for word in unit_words(title, is_title=True)]
+    clauses = (x for title in titles for x in re.split(r"[;|]|,(?![^(]*\))", title[:1000]))
+    about_values = filter(_may_describe_values, clauses)
+    in_titles = [word for title in about_values for word in unit_words(title, is_title=True)]
     for words, source in ((unit_words(heading), "the heading"), (in_titles, "the title")):
         for word in words:
             if meanings := _DOUBTFUL.get(word if word == "US" else word.lower()):
@@ -131,6 +146,16 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
     return None
 
 
+def _may_describe_values(title: str) -> bool:
+    """Return False if a unit in this title belongs to a setting, or to the title's own number."""
+    setting, values = _SETTING.search(title), _VALUES.search(title)
+    if setting and (values is None or _OWN_NUMBER.search(title[setting.start() :])):
+        return values is not None and bool(unit_words(title[: setting.start()], is_title=True))
+    return not _OWN_NUMBER.search(title) or (
+        values is not None and not re.search(r"[:=]\s*[\d.]+\s*$", title)
+    )
+
+
 @lru_cache(maxsize=2**16)
 def _parts(cell: str) -> tuple[str, str]:
     """Split a cell into its number and its unit. Both strings are empty if it is not a number."""
@@ -139,8 +164,9 @@ def _parts(cell: str) -> tuple[str, str]:
     text = cell.strip(_DECORATION)
     if "_" in text or _ADDRESS.fullmatch(text):
         return "", ""
-    if match := _CLOCK.fullmatch(text):  # Python and spreadsheets write durations this way.
-        text = f"{match[1]}h{match[2]}m{match[3].replace(',', '.')}s"
+    if ":" in text or text[:1] == "P":
+        for match in filter(None, (pattern.fullmatch(text) for pattern in _DURATIONS)):
+            text = "{}d{}h{}m{}s".format(*(x or 0 for x in match.groups())).replace(",", ".")
     if (parts := units.split(text)) and (not parts[1] or parts[1].lower() in TIMES_MS):
         return parts
     duration_ms = units.compound_ms(text)
@@ -214,6 +240,13 @@ class TimeReader:
     def has_units(self) -> bool:
         """Whether the file or an option names a unit."""
         return self._unit is not None or self._factors != {None}
+
+    @property
+    def unit_source(self) -> str:
+        """Where the unit comes from, or an empty string if milliseconds are merely assumed."""
+        if None not in self._factors:
+            return "the cells"
+        return self._unit.source if self._unit else ""
 
     @property
     def unit(self) -> str:

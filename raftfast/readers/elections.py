@@ -107,7 +107,13 @@ def read_elections(
             f"{STALLS} {name}".strip(): _stalls(samples, x, method) for name, x in groups.items()
         }
     announce(reading)
-    method = replace(method, column=reading.column or "", unit=reading.unit or "", stall_ms=None)
+    method = replace(
+        method,
+        column=reading.column or "",
+        unit=reading.unit or "",
+        is_unit_given=samples.is_unit_given,
+        stall_ms=None,
+    )
     return {
         name: ElectionTimes([samples.times_ms[i] for i in rows], method=method)
         for name, rows in groups.items()
@@ -183,6 +189,8 @@ def _pooled(samples: Samples) -> list[str]:
         if i == samples.column or _OF_RESULTS.fullmatch(name):
             continue
         cells = [row.cell(i) for row in samples.rows]
+        if _is_outcome(cells, samples.times_ms):
+            continue
         count = len({*cells})
         if not 1 < count <= len(cells) / 3:
             continue
@@ -195,6 +203,11 @@ def _pooled(samples: Samples) -> list[str]:
                 raise samples.file.fail(f"{problem}; {remedy}")
             notes.append(name)
     return [f"all values of {joined(notes)} are pooled (separate them with --per)"] if notes else []
+
+
+def _is_outcome(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
+    """Return whether a column has one value for all elections with a leader."""
+    return len({x for x, ms in zip(cells, times_ms, strict=True) if math.isfinite(ms)}) < 2
 
 
 def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
@@ -216,9 +229,11 @@ def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
 def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     chosen, metric = _choose(output, wanted.column)
     series, units = {}, set()
+    columns: dict[str, None] = {}
     others: dict[str, None] = {}
     for benchmark in chosen:
-        name = metric or next(iter(benchmark.values), "")
+        earlier = (x.column for x in wanted.earlier if x.column in benchmark.values)
+        name = metric or next(earlier, next(iter(benchmark.values), ""))
         unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
         values = benchmark.values.get(name, [])
         if not values:
@@ -229,16 +244,17 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
         if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
-        series[benchmark.name] = ElectionTimes(
-            times_ms, benchmark.are_means, Method(column=name, unit=time_symbol(unit_ms))
-        )
+        if 0 in times_ms:
+            problem = f"{benchmark.name} has a run of 0 {name}, but an election takes time"
+            raise output.file.fail(f"{problem}; make the benchmark fail if no leader is elected")
+        method = Method(column=name, unit=time_symbol(unit_ms), tool=output.tool)
+        series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means, method)
+        columns[name] = None
         units.add(unit_ms)
         others |= dict.fromkeys(other for other in benchmark.values if other != name)
 
     times_ms = [time_ms for sery in series.values() for time_ms in sery.times_ms]
     failures = times_ms.count(math.inf)
-    if failures == len(times_ms):
-        raise output.file.fail(f"every run of {', '.join(series)[:200]} failed")
     what = chosen[0].name if len(chosen) == 1 else counted(len(chosen), "benchmark")
     notes = [f"{what or 'a benchmark'}, measured by {output.tool}"]
     notes += [f"{counted(failures, 'more run')} failed"] if failures else []
@@ -246,8 +262,8 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         notes.append("times are means of several iterations")
     unused = [name for name in output.benchmarks if name not in series]
     left_out = {**output.left_out, "benchmark": unused, "other metric": [*others]}
-    column = metric or next(name for benchmark in chosen for name in benchmark.values)
-    unit = joined([*map(time_symbol, sorted(units))])
+    column = ", ".join(columns) or None
+    unit = joined([*map(time_symbol, sorted(units))]) if units else None
     used = {"time": len(times_ms) - failures}
     announce(Reading(output.file.name, used, column, unit, tuple(notes), left_out))
     return series
@@ -265,10 +281,10 @@ def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | 
     sought = column.lower()
     metric = next((x for x in metrics if f".{sought}".endswith(f".{x.lower()}")), None)
     if metric is not None:
-        benchmarks = [benchmark for benchmark in benchmarks if metric in benchmark.values]
+        benchmarks = [x for x in benchmarks if metric in x.values or not x.values]
         sought = sought[: -len(metric)].removesuffix(".")
     chosen = [benchmark for benchmark in benchmarks if benchmark.name.lower() == sought]
-    chosen = chosen or [x for x in benchmarks if sought.removesuffix("_ms") in x.name.lower()]
+    chosen = chosen or [x for x in benchmarks if sought in x.name.lower()]
     if not chosen:
         known = ", ".join([*metrics, *output.benchmarks])[:200]
         raise output.file.fail(f"has no benchmark or metric {column}, only {known}")

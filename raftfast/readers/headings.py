@@ -10,6 +10,8 @@ from typing import NamedTuple
 from .._util.units import TIMES_MS
 from .._util.wording import joined
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
+from .method import Method
+from .other_columns import join_halves
 from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
@@ -33,6 +35,13 @@ _OF_SETTINGS = {
     "ts", "timestamp",
 }  # fmt: skip
 """The words that mark a column as a setting or a timestamp rather than a measured duration."""
+_OF_COUNTS = {
+    "ops", "operations", "throughput", "timeline", "count", "counts", "requests", "qps", "rps",
+    "tps", "rate", "bytes", "messages", "terms", "rounds", "buckets", "histogram",
+    "writes", "commits",
+}  # fmt: skip
+_OF_SUMMARIES = {"mean", "avg", "average", "median", "p", "total", "sum", "stddev"}
+_OF_LISTS = {"samples", "values", "results", "data", "durations", "latencies", "measurements"}
 _OF_NETWORKS = {"latency", "rtt", "ping", "delay", "jitter"}
 
 
@@ -43,11 +52,13 @@ class Wanted(NamedTuple):
         names: The documented column headings, either ELECTIONS or LATENCIES.
         column: The heading or the 1-based number of the column to read.
         unit_ms: The unit to use if the file names none, expressed in ms.
+        earlier: How the times of a baseline were read. Without `column`, the same column is read.
     """
 
     names: tuple[str, ...]
     column: str | None = None
     unit_ms: float | None = None
+    earlier: tuple[Method, ...] = ()
 
     @property
     def is_latency(self) -> bool:
@@ -86,7 +97,12 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     heading = _take_heading(table, wanted)
     if not table.rows:
         raise table.file.fail("has a heading but no samples")
+    if heading is not None and len(heading.cells) > 1:
+        join_halves(table, heading)
     names = heading.cells if heading else [""] * table.width
+    earlier = [x.column for x in wanted.earlier if x.column and x.column in names]
+    if earlier and wanted.column is None:
+        return ChosenColumn(names.index(earlier[0]), heading, True)
     named = _named(names, wanted)
     # Ignore --column here, because one of several compared files may have only one column.
     if len(names) == 1:
@@ -204,7 +220,10 @@ def _candidates(table: TextTable, names: Sequence[str]) -> list[int]:
         cells = _cells(table, i)
         numbers = [cell for cell in cells if is_number(cell)]
         # Tolerate a few non-numeric cells here. They are reported as errors later.
-        if 2 * len(numbers) > len(cells) and not COUNTER.fullmatch(name) and not counts_up(numbers):
+        has_only_failures = not cells and any(NEVER.fullmatch(x.cell(i)) for x in table.rows)
+        if (has_only_failures and _is_time(table, names, i)) or (
+            2 * len(numbers) > len(cells) and not COUNTER.fullmatch(name) and not counts_up(numbers)
+        ):
             candidates.append(i)
     return candidates
 
@@ -230,6 +249,35 @@ def _check_named(table: TextTable, wanted: Wanted, names: Sequence[str], column:
         others = joined([names[i] for i in varying], "or")
         problem = f"{names[column]} is the same in all rows, so it may be a setting"
         raise table.file.fail(f"{problem}; use --column to choose it or {others}")
+
+
+def why_no_time(table: TextTable, name: str) -> str:
+    """Return the reason to doubt that a column which the user did not choose has election times."""
+    words = {*words_of(name)}
+    if table.file.counts == "item" and len(table.rows) == 1 and words & _OF_SUMMARIES:
+        return f"{name} is a summary, not the time of one election"
+    if words & _OF_DURATIONS or unit_words(name):
+        return ""
+    if words & _OF_COUNTS:
+        return f"{name} seems to count something, and nothing names it as a time"
+    keys = (field.partition(":")[0] for field in table.fields if table.file.counts == "item")
+    rival = next(
+        (
+            x
+            for x in keys
+            if any(map(_OF_ELECTIONS.fullmatch, words_of(x)[-2:]))
+            and not _OF_SETTINGS & {*words_of(x)}
+            and not x.endswith("ions")
+        ),
+        None,
+    )
+    if (
+        rival
+        and table.width == 1
+        and not any(_OF_ELECTIONS.fullmatch(x) or x in _OF_LISTS for x in words)
+    ):
+        return f"nothing names {name} as times, and the file also has {rival}"
+    return ""
 
 
 def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:

@@ -7,6 +7,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 from typing import Any
 
 from .._util.units import readings
@@ -19,6 +20,7 @@ _OF_OBJECTS = re.compile(r"[\s\[]*\{")
 _BETWEEN = re.compile(r"[\s,]*")
 _LAST_COMMA = re.compile(r'("(?:[^"\\\n]|\\.)*+")|,(?=\s*+[\]}])')
 _DEPTH_MAX = 8
+_FIELDS_MAX = 50
 
 
 def decode(file: TextFile) -> tuple[Any, list[str]] | None:
@@ -65,6 +67,10 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
     """
     file = replace(file, counts="item", lines=())
     tables = [*_tables(file, document, (), [])]
+    if not tables and isinstance(document, dict) and document:  # One run wrote one record.
+        if any(re.fullmatch(r"p\d+|mean|median", key.partition("_")[0]) for key in document):
+            raise file.fail("is JSON without a list of times or records; it is a summary")
+        tables = [_of_records(file, [document], "")]
     if not tables:
         raise file.fail("is JSON without a list of times or records")
     return tables
@@ -89,12 +95,19 @@ def _tables(
         for key, outer in zip(path, around, strict=True):
             if isinstance(outer, dict):
                 table.left_out["key"] += [other for other in outer if other != key]
+                table.fields += _described(outer, key)
                 units = (outer.get(name) for name in ("unit", "units", "time_unit"))
                 table.titles += [x for x in units if isinstance(x, str) and is_unit(x)]
         yield table
         return
     for name, part in value.items() if isinstance(value, dict) else enumerate(value, 1):
         yield from _tables(file, part, (*path, str(name)), [*around, value])
+
+
+def _described(record: Mapping[str, Any], without: str = "") -> list[str]:
+    """Return "key: value" for the first fields of an object. The value of a list is its length."""
+    fields = islice(((k, x) for k, x in record.items() if k != without), _FIELDS_MAX)
+    return [f"{k}: {len(x) if isinstance(x, list | dict) else str(x)[:40]}" for k, x in fields]
 
 
 def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> TextTable | None:
@@ -169,6 +182,7 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
     rows = [Row(i, [cell_of(record.get(key)) for key in names]) for i, record in kept]
     table = TextTable(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
     table.left_out["record"] += [", ".join(records[i]) for i in sorted(others)]
+    table.fields += (text for i in others for text in _described(records[i]))
     return table
 
 
@@ -176,7 +190,8 @@ def _is_other(record: Mapping[str, Any], usual: set[str]) -> bool:
     """Return whether a record differs in kind from the usual records and reports no failure."""
     texts = [*record, *(value for value in record.values() if isinstance(value, str))]
     is_unusual = 2 * len(record.keys() & usual) <= len(record) and not usual <= record.keys()
-    return is_unusual and not any(NEVER.fullmatch(text) for text in texts)
+    has_false = any(value is False for value in record.values()) and bool(record.keys() & usual)
+    return is_unusual and not has_false and not any(NEVER.fullmatch(text) for text in texts)
 
 
 def _fields(record: Mapping[str, Any], prefix: str, depth: int) -> Iterator[tuple[str, Any]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import unicodedata
 from collections.abc import Sequence
@@ -23,6 +24,7 @@ from .cells import (
     named_unit,
     unit_words,
 )
+from .other_columns import failed_rows, unit_column
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .tables import Row, TextTable, counts_up
@@ -34,6 +36,10 @@ _ROUNDED_MS = 2.0
 _FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
 _TO = re.compile(r"(?:to|dst|dest|destination|target|nach)(?:[ _]\w+|region|node)?", re.IGNORECASE)
 _LATENCY = re.compile(r"rtt|round.?trip|ping|latency|one.?way|delay", re.IGNORECASE)
+_TYPICAL = re.compile(r"avg|average|mean|median|p50", re.IGNORECASE)
+_STATISTICS = re.compile(
+    r"min|max|dev|sd|jitter|loss|p\d|count|sent|rec|best|worst|last", re.IGNORECASE
+)
 _NO_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
 
 
@@ -98,7 +104,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
 def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     file = table.file
-    _arrange_pairs(table)
+    are_pairs = _arrange_pairs(table)
     _move_names(table.rows)
     _fill_triangle(table.rows)
     corner, names, rows = _named(table)
@@ -130,6 +136,8 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
         for i, row in enumerate(rows)
     ]
     _empty_zeros(table, given_ms, round_trip)
+    if not are_pairs:
+        _check_diagonal(table, given_ms, rows)
     share = 0.5 if round_trip else 1.0
     matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
     for i, j in permutations(range(width), 2):
@@ -153,6 +161,18 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
 
 
+def _check_diagonal(
+    table: TextTable, times_ms: list[list[float | None]], rows: Sequence[Row]
+) -> None:
+    """Raise InputError if a place is clearly further from itself than from another place."""
+    for i, row in enumerate(times_ms):
+        nearest_ms = min((ms for j, ms in enumerate(row) if ms and j != i), default=math.inf)
+        if (row[i] or 0.0) > 1.1 * nearest_ms + _ROUNDED_MS:
+            problem = f"the diagonal has {row[i]:g} ms, but must be the least value of its row"
+            remedy = "if each row is a pair of places, begin with the heading from,to,rtt_ms"
+            raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
+
+
 def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_trip: bool) -> None:
     """Treat the upper or lower triangle of a matrix as empty if it contains only zeros.
 
@@ -168,20 +188,26 @@ def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_tri
                 times_ms[i][j] = None
 
 
-def _arrange_pairs(table: TextTable) -> None:
-    """Convert a table to a matrix if each of its rows gives two places and their latency."""
+def _arrange_pairs(table: TextTable) -> bool:
+    """If each row gives two places and their latency, convert the table to a matrix. Return whether
+    that was the case."""
     first = table.rows[0]
     has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
     heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
     pairs = [row for row in rows if not any(map(STATISTIC.fullmatch, row.cells[:2]))]
     if not pairs or not (ends := _ends(heading, pairs)):
-        return
+        return False
     table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(0))]
     table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(1))]
     width = len(heading or pairs[0].cells)
     column = _latency_column(table, heading, [i for i in range(width) if i not in ends], pairs)
+    headings = heading or [""] * width
+    units, failed = (
+        unit_column(table, headings, pairs, column),
+        failed_rows(table, headings, pairs, column),
+    )
     latencies: dict[tuple[str, str], str] = {}
-    for row in pairs:
+    for index, row in enumerate(pairs):
         between = (row.cell(ends[0]), row.cell(ends[1]))
         if row.cell(width) or not all(between):
             problem = f"must have {width} cells, among them two names and a latency"
@@ -189,7 +215,10 @@ def _arrange_pairs(table: TextTable) -> None:
         if between in latencies:
             problem = "has several latencies from {} to {}; must have one, such as the median"
             raise table.file.fail(problem.format(*between), row.line)
-        cell = latencies[between] = row.cell(column)
+        cell = "" if index in failed else row.cell(column)
+        if units is not None and cell[-1:].isdigit() and is_unit(row.cell(units)):
+            cell += f" {row.cell(units)}"
+        latencies[between] = cell
         if cell.lower() not in EMPTY and not is_number(cell):
             raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
     names = [*dict.fromkeys(name for between in latencies for name in between)]
@@ -199,6 +228,7 @@ def _arrange_pairs(table: TextTable) -> None:
     for name in names:
         cells = [latencies.get((name, other), "") for other in names]
         table.rows.append(Row(first.line, [name, *cells]))
+    return True
 
 
 def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
@@ -206,6 +236,14 @@ def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None
     starts, ends = ([i for i, x in enumerate(heading) if y.fullmatch(x)] for y in (_FROM, _TO))
     if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
+    # Numbered servers look like latencies, but the headings show that they are none.
+    timed = [
+        i
+        for i, x in enumerate(heading)
+        if _LATENCY.search(x) or unit_words(x) or _TYPICAL.fullmatch(x)
+    ]
+    if timed and timed[0] == 2 and all(x.isdecimal() for row in rows for x in row.cells[:2]):
+        return 0, 1
     width = len(heading or rows[0].cells)
     named = [i for i in range(width) if all(row.cell(i) and _is_name(row.cell(i)) for row in rows)]
     if len(named) < 2 or width < 3:
@@ -227,6 +265,9 @@ def _latency_column(
     if len(numeric) > 1 and heading:
         timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
         numeric = [i for i in timed if not _NO_LATENCY.search(heading[i])] or numeric
+    typical = [i for i in numeric if heading and _TYPICAL.search(heading[i])]
+    if typical and all(i in typical or _STATISTICS.search(heading[i]) for i in numeric):
+        numeric = [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
     if len(numeric) > 1:
         some = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
         raise table.file.fail(f"the latencies could be in {some}; keep only one such column")

@@ -31,6 +31,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     Attributes:
         column: The heading or the benchmark metric from which the times were read.
         unit: The unit in which the times were written.
+        is_unit_given: Whether only --unit said what the unit is.
+        tool: The benchmark tool that wrote the file.
         servers: The number of servers.
         fault: One of FAULTS.
         stall_ms: The shortest and the longest stall, if the rows are stalls and not failovers.
@@ -39,6 +41,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     column: str = ""
     unit: str = ""
+    is_unit_given: bool = False
+    tool: str = ""
     servers: int | None = None
     fault: str = ""
     stall_ms: tuple[float, float] | None = None
@@ -46,6 +50,14 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     def conflict(self, other: Method) -> tuple[str, object, object] | None:
         """Return the first fact of the experiment that is known to differ, with both values."""
+        # Two tables may have different headings, but two metrics of one tool are different things.
+        if (
+            self.tool
+            and self.tool == other.tool
+            and self.column
+            and other.column not in ("", self.column)
+        ):
+            return "the metric", self.column, other.column
         for name in ("servers", "fault", "stall_ms"):
             values = getattr(self, name), getattr(other, name)
             if all(values) and UNSTATED not in values and values[0] != values[1]:

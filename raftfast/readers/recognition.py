@@ -51,10 +51,11 @@ def readable(
 ) -> list[tuple[TextTable, _Result]]:
     """Apply `read` to each table, and return a (table, result) pair for each success.
 
-    If `read` fails for all tables, the InputError from the largest table is raised.
+    Hidden sheets are read only if no other table is given. If `read` fails for all tables, the
+    InputError from the largest table is raised.
     """
     results, errors = [], []
-    for table in tables:
+    for table in [table for table in tables if not table.is_hidden] or tables:
         size = len(table.rows)
         try:
             results.append((table, read(table)))

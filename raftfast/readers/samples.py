@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from pathlib import PurePath
+from statistics import median
 from typing import NamedTuple
 
 from .._util.error_messages import Origin
-from .._util.wording import counted, joined
+from .._util.units import TIMES_MS
+from .._util.wording import counted, duration, joined
 from ..errors import InputError
 from . import fio
 from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, is_unit, named_unit
-from .headings import ChosenColumn, Wanted, find_column
+from .headings import ChosenColumn, Wanted, find_column, why_no_time
+from .method import methods_in
+from .other_columns import check_individual, check_no_clock, check_tallies, failed_rows, unit_column
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .summary_rows import sample_rows
@@ -21,6 +26,10 @@ from .text_files import TextFile, beginning, load, locate
 
 _MS_MIN = 20.0
 """If every failover in a file is shorter than this many ms, the numbers are probably seconds."""
+_MS_MAX = 120_000.0
+"""If most failovers are longer than this, the numbers are probably in a smaller unit."""
+_OF_OUTAGES = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
+_BASELINE = "the baseline"
 
 
 class Samples(NamedTuple):
@@ -33,6 +42,7 @@ class Samples(NamedTuple):
         column: The index of the column that contains the times.
         file: The file that contains the table.
         reading: The report of what was read.
+        is_unit_given: Whether only an option said what the unit is.
     """
 
     times_ms: Sequence[float]
@@ -41,6 +51,7 @@ class Samples(NamedTuple):
     column: int
     file: TextFile
     reading: Reading
+    is_unit_given: bool = False
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
@@ -71,31 +82,39 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     rows = sample_rows(table, column)
     if not rows:
         raise table.file.fail("has only statistics, but no individual times")
-    cells = _cells(table, rows, column, wanted)
-    timed = [(line, cell) for line, cell in cells if wanted.is_latency or not _is_missing(cell)]
-    if not timed:
-        problem = "the latency is missing" if wanted.is_latency else "no election has a time"
-        raise table.file.fail(problem, rows[0].line)
+    width = max(table.width, len(column.heading.cells) if column.heading else 0)
+    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
+    check_individual(table, names, rows, column.at)
+    cells = _cells(table, names, rows, column, wanted)
+    timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
+    if not timed and wanted.is_latency:
+        raise table.file.fail("the latency is missing", rows[0].line)
     unit = _unit(table, column, wanted)
     every = (row.cell(column.at) for row in table.rows)
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
-    values_ms = [times.needed(cell, line) for line, cell in timed]
+    values_ms = [times.needed(cell, row.line) for row, cell in timed]
     if wanted.is_latency:
         times.check_latencies(values_ms)
         if _is_round_trip(table, column):
             table.notes.append("round trips are halved")
             values_ms = [0.5 * value_ms for value_ms in values_ms]
     else:
-        _check_elections(table, column, times, values_ms)
+        if values_ms:
+            _check_elections(table, column, times, values_ms, [row for row, _ in timed])
+        if wanted.column is None:
+            check_no_clock(table, names, [row for row, _ in timed], column.at, values_ms)
+            if not column.is_named and (reason := why_no_time(table, column.name)):
+                remedy = f"rename it to failover_ms, or confirm it with --column {column.name}"
+                raise table.file.fail(f"{reason}; {remedy}")
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
-    width = max(table.width, len(column.heading.cells) if column.heading else 0)
-    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
+        check_tallies(table, len(cells) - len(timed), len(cells))
     others = [name for i, name in enumerate(names) if i != column.at]
     name = names[column.at] if others or column.name else None
     notes, left_out = (*times.notes, *table.notes), {**table.left_out, "other column": others}
     reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
-    return Samples(values_ms, rows, names, column.at, table.file, reading)
+    is_given = times.unit_source in (wanted.option("unit"), _BASELINE)
+    return Samples(values_ms, rows, names, column.at, table.file, reading, is_given)
 
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
@@ -122,24 +141,32 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
 
 
 def _cells(
-    table: TextTable, rows: Sequence[Row], column: ChosenColumn, wanted: Wanted
-) -> list[tuple[int, str]]:
-    """Return each sample's line number and cell text, with the unit from any unit column added."""
-    names = [name.lower() for name in column.heading.cells] if column.heading else []
-    units = [i for i, name in enumerate(names) if name in ("unit", "units", "time_unit")]
-    beside = column.at + 1
-    units = units or ([beside] if all(is_unit(row.cell(beside)) for row in rows) else [])
+    table: TextTable,
+    names: Sequence[str],
+    rows: Sequence[Row],
+    column: ChosenColumn,
+    wanted: Wanted,
+) -> list[tuple[Row, str]]:
+    """Return each sample's row and cell, with the unit and the outcome from other columns."""
+    units = unit_column(table, names, rows, column.at)
+    failed = failed_rows(table, names, rows, column.at)
     cells = []
-    for row in rows:
+    for index, row in enumerate(rows):
+        if index in failed:
+            if wanted.is_latency:
+                table.left_out["failed measurement"].append("")
+            else:
+                cells.append((row, "failed"))
+            continue
         if len(row.cells) <= column.at:
-            problem = f"must have {max(table.width, len(names))} column(s), not {len(row.cells)}"
+            problem = f"must have {len(names)} column(s), not {len(row.cells)}"
             raise table.file.fail(problem, row.line)
         cell = row.cells[column.at]
         if wanted.is_latency and cell.lower() in EMPTY and (len(row.cells) > 1 or cell == "-"):
             table.left_out["empty cell"].append("")
             continue
-        unit = row.cell(units[0]) if units and cell[-1:].isdigit() else ""
-        cells.append((row.line, f"{cell} {unit}" if is_unit(unit) else cell))
+        unit = row.cell(units) if units is not None and cell[-1:].isdigit() else ""
+        cells.append((row, f"{cell} {unit}" if is_unit(unit) else cell))
     return cells
 
 
@@ -152,7 +179,9 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
-        return named_unit(table.file, column.name, [*table.titles, *table.comments], remedy)
+        unit = named_unit(table.file, column.name, [*table.titles, *table.comments], remedy)
+        given = [x.unit for x in wanted.earlier if x.is_unit_given and x.unit in TIMES_MS]
+        return unit or (Unit(TIMES_MS[given[0]], _BASELINE) if given else None)
     try:
         unit = named_unit(table.file, column.name, (), remedy)
     except InputError:
@@ -169,7 +198,11 @@ def _is_round_trip(table: TextTable, column: ChosenColumn) -> bool:
 
 
 def _check_elections(
-    table: TextTable, column: ChosenColumn, times: TimeReader, values_ms: list[float]
+    table: TextTable,
+    column: ChosenColumn,
+    times: TimeReader,
+    values_ms: list[float],
+    rows: Sequence[Row],
 ) -> None:
     """Raise InputError if the numbers are probably not election times in ms."""
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
@@ -179,6 +212,17 @@ def _check_elections(
     if is_first_zero and column.heading is None and table.file.counts == "line":
         problem = "0 could be a time, or the heading that pandas writes"
         raise table.file.fail(f"{problem}; begin the file with the heading failover_ms", 1)
+    # A cluster can have no outage at all, but it cannot elect a leader in no time.
+    if 0 in values_ms and not _OF_OUTAGES.search(column.name) and not methods_in(table.comments):
+        remedy = 'write "timeout" if no leader was elected, or call the column unavailable_ms'
+        raise table.file.fail(
+            f"an election cannot take 0 ms; {remedy}", rows[values_ms.index(0)].line
+        )
+    if times.unit_source in ("", "the title") and median(values_ms) > _MS_MAX:
+        problem = f"the median would be {duration(median(values_ms) / 1000)}, which is implausible"
+        raise table.file.fail(
+            f"{problem}; name the unit in a heading, as in failover_us, or with --unit"
+        )
 
 
 def _with_failures(

@@ -7,16 +7,18 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from statistics import median
+from statistics import median, pstdev, stdev
 
+from .._util.error_messages import show
 from .._util.wording import counted
-from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in
+from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in, unit_words
 from .headings import ChosenColumn
 from .tables import Row, TextTable, counts_up
 
 _SUMMARY_MAX = 30
 _SAMPLES_MIN = 3
 _DIGITS = "0123456789"
+_WARM_UP = re.compile(r"warm.?up", re.IGNORECASE)
 _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 
 
@@ -36,8 +38,14 @@ def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
     _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
     if table.width == 1:
         return _without_labelled_lines(table, rows)
-    summaries = sorted(_Rows(rows, column.at).summaries())
+    labelled = _Rows(rows, column.at)
+    summaries = sorted(labelled.summaries())
+    if labelled.doubtful is not None:
+        row = rows[labelled.doubtful]
+        problem = f"{show(row.text, 40)} could be a measurement or a summary"
+        raise table.file.fail(f"{problem}; give the row a number, or delete it", row.line)
     table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
+    table.fields += (rows[i].text for i in summaries)
     return [rows[i] for i in sorted({*range(len(rows))}.difference(summaries))]
 
 
@@ -87,6 +95,9 @@ class _Rows:
         self._labels = [_label(row, column) for row in rows]
         self._counts = Counter(self._labels)
         self._counters = [row.cell(0 if column else 1) for row in rows]
+        self._texts = [row.text for row in rows]
+        self.doubtful: int | None = None
+        """A row that `summaries` found to be neither a sample nor a known kind of summary."""
 
     @cached_property
     def _numbers(self) -> list[tuple[float, int] | None]:
@@ -96,7 +107,10 @@ class _Rows:
         """Return the summary rows. A row for an election without a leader is never a summary."""
         summary_rows = self._labelled()
         numbered = self._unnumbered()
-        summary_rows |= self._last_block(summary_rows) if numbered is None else numbered
+        if numbered is None:
+            summary_rows |= self._last_block(summary_rows)
+        else:
+            summary_rows |= self._recognised(numbered, summary_rows)
         return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
 
     def _labelled(self) -> set[int]:
@@ -129,6 +143,49 @@ class _Rows:
                 return None
         last = len(cells) - 1 - cells[::-1].index(numbers[-1])
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
+
+    def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
+        """Return the unnumbered rows that are summaries or remarks. People also stop numbering."""
+        found, samples = {*labelled}, [i for i in range(len(self._cells)) if i not in unnumbered]
+        values = self._values(samples)
+        figures = []
+        if len({*values}) >= _SAMPLES_MIN:
+            total = math.fsum(values)
+            figures = [total, total / len(values), stdev(values), pstdev(values)]
+        for i in sorted(unnumbered - labelled):
+            label, cell = self._labels[i], self._cells[i]
+            has_label = self._counters[i][:1].isalpha() or (
+                label[:1].isalpha() and self._counts[label] == 1
+            )
+            if not is_number(cell):
+                # A second heading must not pass as a remark, because it may change the unit.
+                is_remark = has_label or i - 1 in found
+                if (
+                    is_remark
+                    and not unit_words(self._texts[i])
+                    and (cell[:1] != "#" or i - 1 in found)
+                ):
+                    found.add(i)
+                continue
+            matches = any(self._is_rounded(i, x) for x in figures)
+            if has_label and figures:
+                # A value far below all samples is a measure of their spread.
+                matches |= 2 * max(self._values([i]), default=math.inf) < min(values)
+                matches |= any(self._is_rounded(i, x) for x in (median(values), len(values)))
+            is_name = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(
+                label.partition(" ")[0]
+            )
+            is_below = i - 1 in found and is_number(self._cells[i - 1]) and i > samples[-1]
+            if (
+                is_name
+                or _WARM_UP.match(label)
+                or is_below
+                or (matches and (has_label or i - 1 == samples[-1] or i - 1 in found))
+            ):
+                found.add(i)
+            elif has_label and self.doubtful is None and not any(map(str.isdigit, label)):
+                self.doubtful = i
+        return found
 
     def _last_block(self, labelled: set[int]) -> set[int]:
         """Return the block of summary rows at the end of the table.

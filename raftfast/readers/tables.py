@@ -19,7 +19,9 @@ _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
 """Matches a header row whose first column is called "#", which must not be read as a comment."""
 _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
 _EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
-_CELL_LINES_MAX = 20
+_SETTING = re.compile(r"[^\W\d][^\d:=,;|\t]{0,60}[:=] *\d[^ ,;|\t]*(?: \w+)?[\s,;]*")
+"""Matches a line such as "timeout: 1000". Above the times, it is no failed election."""
+_CELL_LINES_MAX = _SETTINGS_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
 """A translation table that converts full-width characters to ASCII and removes zero-width
 spaces."""
@@ -70,6 +72,8 @@ class TextTable:
         comments: The comments above the table.
         notes: Remarks for the `Reading` of the file.
         left_out: The labels of unused parts, for the `Reading` of the file.
+        fields: The other fields of a JSON document, each as "key: value".
+        is_hidden: Whether the table is a hidden sheet.
     """
 
     file: TextFile
@@ -79,6 +83,8 @@ class TextTable:
     comments: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    fields: list[str] = field(default_factory=list)
+    is_hidden: bool = False
 
     @property
     def width(self) -> int:
@@ -120,8 +126,8 @@ class TextTable:
     def _leave_out_notes(self) -> None:
         rows, names = self.rows, set(self.rows[0].cells)
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
-            if rows[-1].text in names or NEVER.fullmatch(rows[-1].text):
-                break  # This is the end of a triangular matrix, or a failed election.
+            if rows[-1].text in names or NEVER.fullmatch(rows[-1].text) or rows[-1].text[0] == "#":
+                break  # This is the end of a triangular matrix, a failed election or an error.
             if rows[-1].cells[0] and any(_is_like(rows[-1].text, x.cells[0]) for x in rows[-4:-1]):
                 break  # This is a data row whose value is missing.
             self.left_out["note"].insert(0, rows.pop().text)
@@ -190,6 +196,11 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
             lines.append((number, line))
     if not lines:
         raise file.fail("has comments but no numbers")
+    settings = [*takewhile(lambda line: _SETTING.fullmatch(line[1]), lines[:_SETTINGS_MAX])]
+    if not any(_SETTING.fullmatch(line) for _, line in lines[len(settings) :][:1] or lines):
+        table.titles += (line.strip(" ,;\t") for _, line in settings)
+        table.left_out["title"] += table.titles
+        del lines[: len(settings)]
     marks = _SEPARATORS + " " * spaces
     file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
     cells = _split([line for _, line in lines], separators, spaces)

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import datetime
 import os
-import re
 import zipfile
+import zlib
 from dataclasses import replace
 from typing import Any
+from xml.parsers.expat import ExpatError
 
 from .._util import extras
 from ..errors import InputError
+from .cells import has_unit, is_number
 from .json_tables import cell_of
 from .tables import Row, TextTable
 from .text_files import MIB_MAX, TextFile, first_bytes
+from .workbook_xml import Marks, scan
 
 _ZIP, _OLD_EXCEL = b"PK\3\4", b"\xd0\xcf\x11\xe0"
 _UNPACKED_MIB_MAX = 4 * MIB_MAX
-_DIMENSION = re.compile(rb'<dimension ref="[A-Z]+\d+:([A-Z]{1,3})(\d{1,9})"')
 
 
 def is_workbook(file: TextFile) -> bool:
@@ -30,7 +32,7 @@ def sheets(file: TextFile) -> list[TextTable]:
 
     Raises InputError if python-calamine is not installed, or if the file is damaged or too large.
     """
-    _check_size(file)
+    marks = _scan(file)
     try:
         library = extras.load("python_calamine")
     except InputError as error:
@@ -42,22 +44,33 @@ def sheets(file: TextFile) -> list[TextTable]:
     except library.CalamineError as error:
         raise file.fail(f"cannot be read as a workbook ({error}); save it as CSV") from None
     file.check_cells(sum(sheet.height * sheet.width for sheet in by_name.values()))
+    hidden = {x.name for x in book.sheets_metadata if x.visible != library.SheetVisibleEnum.Visible}
     tables = []
     for name, sheet in by_name.items():
-        lines = enumerate(sheet.to_python(), sheet.start[0] + 1) if sheet.start else ()
-        rows = [Row(number, [*map(_text, cells)]) for number, cells in lines]
+        top, left = sheet.start or (0, 0)
+        grid = [[*map(_text, cells)] for cells in sheet.to_python()]
+        for (row, column), mark in marks.get(name, {}).items():
+            if 0 <= row - top < len(grid) and 0 <= column - left < len(grid[0]):
+                cells = grid[row - top]
+                if mark.startswith("#"):
+                    cells[column - left] = mark
+                elif is_number(cells[column - left]) and not has_unit(cells[column - left]):
+                    cells[column - left] += f" {mark}"
+        rows = [Row(number, cells) for number, cells in enumerate(grid, top + 1)]
         if any(row.filled for row in rows):
-            tables.append(TextTable(replace(file, counts=f"sheet {name}, row"), rows, name).trim())
+            place = replace(file, counts=f"sheet {name}, row")
+            tables.append(TextTable(place, rows, name, is_hidden=name in hidden).trim())
     if not tables:
         raise file.fail("is empty")
     return tables
 
 
-def _check_size(file: TextFile) -> None:
+def _scan(file: TextFile) -> Marks:
+    """Check the size of a workbook before the library reads it, and return its marks."""
     if os.path.getsize(file.name) > MIB_MAX * 2**20:
         raise file.fail(f"is over {MIB_MAX} MiB")
     if not zipfile.is_zipfile(file.name):
-        return
+        return {}
     try:
         with zipfile.ZipFile(file.name) as archive:
             parts = archive.infolist()
@@ -65,20 +78,17 @@ def _check_size(file: TextFile) -> None:
                 raise file.fail(f"is larger than {_UNPACKED_MIB_MAX} MiB when unpacked")
             if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
                 raise file.fail("is a zip archive; unpack it first")
-            # The library allocates every cell up to the last one. Because that includes empty
-            # cells, the limit is twice the usual one.
-            for part in (part for part in parts if "worksheets/" in part.filename):
-                with archive.open(part) as stream:
-                    file.check_cells(_cells_in(stream.read(2**12)) / 2)
-    except (zipfile.BadZipFile, RuntimeError, EOFError):
+            return scan(file, archive)
+    except (
+        zipfile.BadZipFile,
+        RuntimeError,
+        EOFError,
+        ExpatError,
+        LookupError,
+        ValueError,
+        zlib.error,
+    ):
         raise file.fail("is a damaged workbook; save it again") from None
-
-
-def _cells_in(start: bytes) -> int:
-    if not (match := _DIMENSION.search(start)):
-        return 0
-    columns = sum((letter - 64) * 26**i for i, letter in enumerate(reversed(match[1])))
-    return columns * int(match[2])
 
 
 def _text(value: Any) -> str:

@@ -28,7 +28,12 @@ _ROUNDING = 1e-14
 
 
 def mean_difference(
-    reference: Floats, other: Floats, *, paired: bool, alpha: float = ALPHA
+    reference: Floats,
+    other: Floats,
+    *,
+    paired: bool,
+    alpha: float = ALPHA,
+    also_pooled: bool = False,
 ) -> Difference:
     """Return the difference of the means, other - reference.
 
@@ -37,6 +42,9 @@ def mean_difference(
     (Biometrika 34 (1947) 28-35). The ratio uses Fieller's interval with the same t quantile (J.
     R. Statist. Soc. B 16 (1954) 175-185). That interval is unknown if the reference mean could be
     0.
+
+    With `also_pooled`, unpaired samples use the pooled variance if that gives a wider interval.
+    Welch's t alone trusts the variance of a small sample, although it may not have seen the tail.
 
     If the difference is the same in every trial, Student's t would report certainty even for two
     trials. In that case p comes from `_same_sign_chance` instead. The interval then contains only
@@ -60,6 +68,12 @@ def mean_difference(
         error = math.sqrt(float(apart.var()) / df)
     else:
         errors, df = _welch(reference, other)
+        if also_pooled:
+            errors, df = max(
+                (errors, df),
+                _pooled(reference, other),
+                key=lambda x: _student(0, 0, x[1], alpha)[1] ** 2 * sum(x[0]),
+            )
         spreads = (*errors, 0.0)
         difference, error = means[1] - means[0], math.sqrt(sum(errors))
     p, reach = _student(difference, error, df, alpha)
@@ -91,6 +105,13 @@ def _welch(*samples: Floats) -> tuple[list[float], float]:
     if not total:
         return errors, float(min(x.size for x in samples) - 1)
     return errors, total**2 / sum(e**2 / (x.size - 1) for e, x in zip(errors, samples, strict=True))
+
+
+def _pooled(*samples: Floats) -> tuple[list[float], float]:
+    """Return the same as `_welch`, assuming that the samples have the same variance."""
+    df = float(sum(x.size - 1 for x in samples))
+    variance = sum(float(x.var()) * x.size for x in samples) / df
+    return [variance / x.size for x in samples], df
 
 
 def _student(difference: float, error: float, df: float, alpha: float) -> tuple[float, float]:

@@ -132,7 +132,12 @@ def test_the_example_has_the_default_thresholds(here: Folder) -> None:
         ("", ["--measured", "after.csv"], 2, "all thresholds are relative to a baseline"),
         ("", ["--measured", "none.csv", "--against", "b.json"], 2, "none.csv: no such file"),
         ("", ["--column", "x"], 2, "--column: needs --measured"),
-        ("", ["--measured", "after.csv", "--measured", "after.csv"], 2, "is given twice"),
+        (
+            "",
+            ["--measured", "after.csv", "--measured", "after.csv", "--against", "b.json"],
+            2,
+            "is given twice",
+        ),
         (LAN, ["--measured", "after.csv", "--against", "lan.json"], 4, "has no measured elections"),
         ("[measured]\np50 = 1\n", ["--measured", "after.csv"], 2, "go into [measured.thresholds]"),
         (

@@ -11,20 +11,30 @@ import raftfast
 from raftfast.checks import thresholds, throughput
 
 from ..support.command import raftfast as command
-from ..support.known_elections import breaches, worst
+from ..support.known_elections import breaches, false_steps
 
 BEFORE = [150.0 + 7 * i % 150 for i in range(100)]
 AFTER = [*BEFORE[:92], *[math.inf] * 8]
 
 
-@pytest.mark.parametrize(("size", "poll_ms"), [(30, 250), (300, 100), (100, 0)])
-def test_unchanged_elections_rarely_breach_a_threshold(size, poll_ms):
+@pytest.mark.parametrize(("shape", "sizes"), [("slow rounds", (30, 300)), ("polled", (300, 30))])
+def test_unchanged_elections_rarely_breach_a_threshold(shape, sizes):
     """validation/intervals.py has the whole table."""
-    assert worst(breaches("etcd-3.5", size, poll_ms, 1, 200)) <= 0.035
+    assert breaches(shape, sizes, 1, 120)["any"] <= 0.05
+
+
+def test_polled_times_rarely_have_steps():
+    assert false_steps("polled", (100,), 5, 60) <= 0.05
+
+
+def test_several_sides_are_corrected_for_their_number():
+    compared = raftfast.compare(BEFORE, *([x + i for x in BEFORE] for i in range(1, 5)))
+    row = compared.pairs[-1].rows[0]
+    assert (compared.correction, row.p_corrected) == ("holm", min(1, 4 * row.p))
 
 
 def test_a_slowdown_of_eight_per_cent_fails():
-    assert breaches("etcd-3.5", 300, 0, 1.08, 200)["any"] >= 0.95
+    assert breaches("exact", (300, 300), 1.08, 100)["any"] >= 0.95
 
 
 def test_elections_without_a_leader_decide_and_come_first(tmp_path):

@@ -202,11 +202,11 @@ def test_unknown_ends(evidence: ThresholdEvidence, status: str) -> None:
     assert status_of(evidence, interval_factor(1)) == status
 
 
-@given(st.floats(0.001, 0.99), st.floats(0.1, 10), st.integers(10, 10**6), st.booleans())
+@given(st.floats(1.03, 1.4), st.floats(0.1, 10), st.integers(10, 10**6))
 def test_as_many_more_trials_as_it_says_would_settle_it(
-    share: float, half: float, trials: int, inside: bool
+    share: float, half: float, trials: int
 ) -> None:
-    middle = share * (-half if inside else half)
+    middle = share * half
     evidence = ThresholdEvidence(middle, (middle - half, middle + half), None, 0.0)
     factor = interval_factor(10)
     assert status_of(evidence, factor) == UNDECIDED
@@ -214,8 +214,8 @@ def test_as_many_more_trials_as_it_says_would_settle_it(
     assert more is not None and more > 0
     narrow = half * (trials / (trials + more)) ** 0.5
     later = ThresholdEvidence(middle, (middle - narrow, middle + narrow), None, 0.0)
-    assert status_of(later, factor) == (OK if inside else BREACHED)
-    assert more_trials(ThresholdEvidence(0.0, (-1.0, 1.0), None, 0.0), trials, factor) is None
+    assert status_of(later, factor) == BREACHED
+    assert more_trials(ThresholdEvidence(0.5, (-0.5, 1.5), None, 0.0), trials, factor) is None
 
 
 @given(st.integers(1, 10**6), st.floats(0.001, 0.99))

@@ -279,7 +279,7 @@ def test_measured_failovers(failovers, capsys):
     rows = list(csv.DictReader(io.StringIO(compare(capsys, *words, "--format", "csv"))))
     assert [row["quantile"] for row in rows] == ["p10", "p50", "p90", "p99", "ks"]
     assert float(rows[-1]["p"]) == found["p"]
-    assert compare(capsys, *words, "--format", "md").startswith("**The measured median is later")
+    assert compare(capsys, *words, "--format", "md").startswith("**The measured times differ")
 
 
 def test_the_preset_and_settings_that_fit_measured_failovers_best(failovers, capsys):
@@ -331,7 +331,7 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
     assert "The result is undecided: few.csv is " in out
-    assert "more elections in each file would settle it." in out
+    assert "These samples would probably have shown a slowdown of" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert "Elections without a leader count as longer than all others." in out
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)

@@ -290,7 +290,7 @@ def test_arrays_of_times_are_compared_in_python():
     assert "slower" in repr(compared)
 
 
-@pytest.mark.parametrize("wrong", [[], [-1.0], ["x"], [[1.0]], [np.nan, 1.0], [np.inf]])
+@pytest.mark.parametrize("wrong", [[], [-1.0], ["x"], [[1.0]], [np.nan, 1.0]])
 def test_what_is_no_list_of_times_is_refused(wrong):
     with pytest.raises(InputError, match="times 2: must be times in ms"):
         raftfast.compare([1.0, 2.0], wrong)

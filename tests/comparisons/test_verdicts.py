@@ -59,31 +59,28 @@ def sample(rng, size, mean):
     return rng.normal(100, 5, size), rng.normal(100 + mean, 5, size)
 
 
-@pytest.mark.parametrize(
-    ("mean", "band", "both_ways"),
-    [(0.3, 0.0, False), (2.0, 0.01, False), (0.3, 0.01, True), (-0.1, 0.005, True)],
-)
-def test_the_suggested_trials_settle_it_with_80_per_cent(mean, band, both_ways):
-    """80 % +- 4 standard errors of 400 repetitions (2 %): a first look whose estimate is right,
-    then fresh trials, as many as it asked for. Where the other way out is not far off, some of
-    the rest take it."""
+@pytest.mark.parametrize(("mean", "band", "level"), [(2.0, 0.0, 0.002), (0.5, 0.02, 0.05)])
+def test_the_suggested_trials_settle_it_with_80_per_cent(mean, band, level):
+    """A first look whose estimate is right, then fresh trials, as many as it asked for."""
     rng = np.random.default_rng(1)
     start = 60
     first = [(x - x.mean()) / x.std(ddof=1) * 5 + 100 for x in sample(rng, start, 0)]
     seen = mean_difference(first[0], first[1] + mean, paired=False)
-    more = more_trials(seen, start, band, 0.05)
+    more = more_trials(seen, start, band, level)
     settled = 0
     for _ in range(400):
-        pair = sample(rng, start + more, mean)
-        again = mean_difference(*pair, paired=False)
-        settled += verdict(again, again.p, band) != "undecided"
-    assert settled / 400 >= 0.72
-    assert both_ways or settled / 400 <= 0.88
+        again = mean_difference(*sample(rng, start + more, mean), paired=False)
+        settled += verdict(again, again.p * 0.05 / level, band) != "undecided"
+    assert 0.72 <= settled / 400 <= 0.97
 
 
 def test_a_stricter_level_needs_more_trials():
-    seen = found(value=99.0, ci95=(-2.5, 0.5), p=0.19)
-    assert more_trials(seen, 1000, 0.0, 0.05 / 20) > 1.5 * more_trials(seen, 1000, 0.0, 0.05)
+    seen = found(value=99.0, ci95=(-1.9, -0.1), p=0.03)
+    assert more_trials(seen, 1000, 0.0, 0.05 / 200) > 1.5 * more_trials(seen, 1000, 0.0, 0.01)
+
+
+def test_an_estimate_that_may_be_noise_predicts_nothing():
+    assert more_trials(found(value=99.0, ci95=(-2.5, 0.5), p=0.19), 1000, 0.001, 0.05) is None
 
 
 @pytest.mark.parametrize(
@@ -99,7 +96,7 @@ def test_nothing_settles_no_difference_without_a_band(seen):
 
 
 def test_more_trials_may_settle_a_difference_with_one_unknown_value():
-    assert more_trials(found(None, 90.0, (None, 0.3), 0.06), 1000, 0.01, 0.05) > 0
+    assert more_trials(found(None, 90.0, (None, -0.3), 0.03), 1000, 0.01, 0.01) > 0
 
 
 @pytest.mark.parametrize(

@@ -229,7 +229,9 @@ def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):
     names = {name: getattr(raftfast, name) for name in raftfast.__all__} | {"tune": TUNE}
     test = doctest.DocTestParser().get_doctest(names[name].__doc__, names, name, None, 0)
     failed, attempted = doctest.DocTestRunner().run(test)
-    assert attempted and not failed
+    assert not failed
+    # An example that needs real servers is skipped; tests/harness runs its counterpart.
+    assert attempted or "+SKIP" in test.docstring
 
 
 def test_every_environment_variable_is_documented():

@@ -209,7 +209,7 @@ def test_a_benchmark_whose_runs_all_failed_never_passes(tmp_path):
     (tmp_path / "a.txt").write_text(go() + go("BenchmarkB-8"))
     (tmp_path / "b.txt").write_text(go() + "--- FAIL: BenchmarkB\n")
     shown = raftfast("compare", "a.txt", "b.txt", cwd=tmp_path).stdout
-    assert "BenchmarkB (every run failed) of b.txt" in shown
+    assert "Every run of BenchmarkB failed in b.txt" in shown
     raftfast("check", "--measured", "a.txt", "--save", "b.json", cwd=tmp_path)
     done = raftfast("check", "--measured", "b.txt", "--against", "b.json", cwd=tmp_path)
-    assert done.returncode == 2 and "every run of BenchmarkB failed" in done.stderr
+    assert done.returncode == 3 and "BenchmarkB: breached: rate.censored" in done.stderr

@@ -405,8 +405,10 @@ def test_a_matrix_is_read_exactly(
     delimiter: str,
     named: bool,
 ) -> None:
-    row = st.lists(st.floats(0, 5000), min_size=size, max_size=size)
+    row = st.lists(st.floats(1e-9, 5000), min_size=size, max_size=size)
     table = data.draw(st.lists(row, min_size=size, max_size=size))
+    for i, values in enumerate(table):
+        values[i] = min(values)
     lines = [[repr(value) for value in values] for values in table]
     if named:
         names = [f"r{i}" for i in range(size)]

@@ -102,7 +102,7 @@ def test_files_are_read_and_reported(tmp_path, text, says):
         (rows("{s}"), "look like seconds", 1e3),
         (rows("{us}", "Failover (US)"), "could be microseconds or a region", 1e-3),
         (rows("{ms}", "Failover (min)"), "could be minutes or a minimum", 1.0),
-        (rows("{ms}", "Times in ms", "Waits in s", "failover"), "could be ms or s", 1.0),
+        (rows("{ms}", "Times in ms", "Results in s", "failover"), "could be ms or s", 1.0),
     ],
     ids=lambda value: str(value)[:30],
 )

@@ -36,6 +36,8 @@ INTERVALS = {
     "ci95", "ratio_ci95", "difference_ci95", "p", "p_corrected", "more_trials", "words",
     "ci95_low", "ci95_high", "ratio_ci95_low", "ratio_ci95_high",
 }  # fmt: skip
+PREDICTIONS = frozenset({"more_trials", "words"})
+"""Until 0.3.0, these fields predicted trials from estimates that could be mere noise."""
 CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
@@ -209,6 +211,8 @@ def test_programs_work_as_before(here: Path) -> None:
             if text not in programs:
                 continue
             then, changed = programs[text], CORRECTED.get(release, frozenset())
+            if text.startswith("compare"):
+                changed |= PREDICTIONS
             if not is_command:
                 assert record.is_contained(then, now, changed), (release, text)
             elif then["code"] == now["code"]:

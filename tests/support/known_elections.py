@@ -22,22 +22,44 @@ def population_ms(preset):
     return run(scenario, trials=50_000, jobs=1).samples["election_ms"]
 
 
-def measure(rng, preset, size, poll_ms=0, factor=1.0):
-    """Elections as a harness sees them, which may look for the leader only every `poll_ms`."""
-    times_ms = factor * rng.choice(population_ms(preset), size)
-    if poll_ms:
-        times_ms = np.ceil(times_ms / poll_ms) * poll_ms + rng.random(size)
-    return {"": Elections(elections(times_ms))}
+SHAPES = ("exact", "polled", "polled slowly", "slow rounds", "Pareto", "leaderless")
 
 
-def breaches(preset, size, poll_ms, factor, pairs):
+def draw(rng, shape, size, factor=1.0):
+    """Election times in one of the SHAPES that real files have."""
+    times_ms = factor * rng.choice(population_ms("etcd-3.5"), size)
+    if shape.startswith("polled"):
+        poll_ms = 1000 if shape == "polled slowly" else 250
+        return np.ceil(times_ms / poll_ms) * poll_ms
+    if shape == "slow rounds":
+        return factor * (rng.normal(1000, 20, size) + 1500 * (rng.random(size) < 0.04))
+    if shape == "Pareto":
+        return factor * 1000 * (1 + rng.pareto(1.5, size))
+    return np.where(rng.random(size) < 0.6 * (shape == "leaderless"), np.inf, times_ms)
+
+
+def measure(rng, shape, size, factor=1.0):
+    return {"": Elections(elections(draw(rng, shape, size, factor)))}
+
+
+def breaches(shape, sizes, factor, pairs):
     """The share of pairs that breach each default threshold, and "any" of them."""
-    rng, counts = np.random.default_rng([size, poll_ms]), Counter(any=0)
+    rng, counts = np.random.default_rng(sizes), Counter(any=0)
     for _ in range(pairs):
-        before, after = (measure(rng, preset, size, poll_ms, x) for x in (1.0, factor))
+        before, after = measure(rng, shape, sizes[0]), measure(rng, shape, sizes[1], factor)
         report = check(Checklist("", ()), Baseline.of(before, ""), elections=after)
         counts.update([*(x.metric for x in report.breaches), *["any"] * bool(report.breaches)])
     return {metric: count / pairs for metric, count in counts.items()}
+
+
+def false_steps(shape, sizes, runs, series):
+    """The share of unchanged histories with a step. The runs take turns with the `sizes`."""
+    rng, found = np.random.default_rng([runs, *sizes]), 0
+    for _ in range(series):
+        each = (measure(rng, shape, sizes[i % len(sizes)]) for i in range(runs))
+        versions = [Version("", measured=x) for x in each]
+        found += any(x.steps for x in trends(versions, None, ["election_ms.mean", "rate.censored"]))
+    return found / series
 
 
 def worst(shares):
@@ -50,7 +72,7 @@ def steps_found(factor, noise, series):
     for _ in range(series):
         at = rng.integers(5, 36)
         factors = np.where(np.arange(40) < at, 1, factor) * rng.lognormal(0, noise, 40)
-        versions = [Version("", measured=measure(rng, "etcd-3.5", 100, 0, x)) for x in factors]
+        versions = [Version("", measured=measure(rng, "exact", 100, x)) for x in factors]
         steps = [step.version for trend in trends(versions, None) for step in trend.steps]
         found += any(factor == 1 or abs(step - at) <= 1 for step in steps)
     return found / series

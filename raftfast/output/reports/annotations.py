@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..._util.units import DAY_MS
 from ...checks import key_lines
-from ...checks.baseline import StaleError
+from ...checks.baseline import NoBaselineYetError, StaleError
 from ...checks.evaluate import CHANGED, unit_of
 from ...checks.key_lines import Place
 from ...checks.thresholds import DIGEST, THROUGHPUT, UNDECIDED
@@ -57,6 +57,9 @@ def of_report(report: CheckRun) -> list[str]:
         by_cause[True, cause] = [
             (part.name, "; ".join(_breaches(part.breaches))) for part in breached
         ]
+    if report.missing:
+        lacking = [(name, "in the baseline, but not measured") for name in report.missing]
+        by_cause[not report.may_miss, _Cause(None, "missing")] = lacking
     commands = [
         _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
         for (bad, cause), effects in sorted(by_cause.items(), key=lambda item: not item[0][0])
@@ -71,6 +74,8 @@ def of_report(report: CheckRun) -> list[str]:
 
 def of_error(error: RaftfastError, checklist: str) -> str:
     """Return the workflow command for an error that aborted the run of this check file."""
+    if isinstance(error, NoBaselineYetError):
+        return f"::notice title=raftfast check::{_data(str(error))}"
     place = None
     if isinstance(error, StaleError):
         place = key_lines.of_key(checklist, error.scenario, error.key)

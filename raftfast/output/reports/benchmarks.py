@@ -100,6 +100,10 @@ class BenchmarksReport(Report):
         return f"Compared with {first}, {path} {joined(parts)} of {total}."
 
     def _notes(self) -> Iterator[str]:
+        for name, report in self.reports.items():
+            for side in (report.first, *report.others):
+                if not side.sample.seen:
+                    yield f"Every run of {name} failed in {side.path}."
         for path, names in self.unmatched.items():
             more = [f"{len(names) - _NAMED} more"] if len(names) > _NAMED else []
             yield f"Not compared: {joined([*names[:_NAMED], *more])} of {path}."

@@ -13,6 +13,7 @@ from ...checks.github import benchmarks
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...comparisons.elections import CENSORED
+from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .words import WIDTH, shell
 
@@ -22,6 +23,7 @@ _CSV_HEADER = (
 )  # fmt: skip
 
 _DIGEST_SHOWN = 16
+_NAMED = 4
 _STATUS = 2 + max(map(len, (OK, BREACHED, UNDECIDED, UNCHECKED, CHANGED, ADVICE)))
 _ORDER = (BREACHED, UNDECIDED, OK, UNCHECKED, CHANGED)
 
@@ -48,8 +50,6 @@ class CheckReport(Report):
             sections += self._results()
         else:
             sections += [self._changes(), [self._table()]]
-        if missing := self.report.missing:
-            sections.append([f"Only the baseline has {joined(missing)}."])
         if self.saved is not None:
             saved, source = self._saved(self.saved), self.report.checklist.source
             words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]
@@ -120,7 +120,28 @@ class CheckReport(Report):
         return ["Differences from the baseline:", *lines] if lines else []
 
     def _headline(self) -> str:
-        """Return the most important result in one sentence."""
+        """Return the most important result, and what was not compared, in one sentence."""
+        report, gaps = self.report, []
+        if report.missing:
+            gaps.append(f"the measured files lack {_listed(report.missing)}")
+        if report.not_given:
+            gaps.append(f"the check was not given {_listed(report.not_given)} of the baseline")
+        if report.baseline is not None:
+            if new := [part.benchmark or MEASURED for part in report.measured if not part.before]:
+                gaps.append(f"the baseline lacks {_listed(new)}")
+            if unchecked := sum(result.status == UNCHECKED for result in report.results):
+                gaps.append(f"{counted(unchecked, 'threshold')} could not be checked")
+        if other := next((part for part in report.measured if part.other_column), None):
+            now = other.elections.method.column or "another column"
+            gaps.append(
+                f"the times are from {now}, but those of the baseline from {other.other_column}"
+            )
+        if report.exit_code == BaselineError.exit_code:
+            return f"The check is incomplete: {joined(gaps)}; otherwise, {self._standing()}."
+        outcome = self._outcome()
+        return f"{outcome[:-1]}; however, {joined(gaps)}." if gaps else outcome
+
+    def _outcome(self) -> str:
         size, standing = len(self.report.checked), self._standing()
         if not size:
             return f"{standing[:1].upper()}{standing[1:]}."
@@ -180,6 +201,12 @@ class CheckReport(Report):
             several = f" of {len(measured)} benchmarks" if len(measured) > 1 else ""
             parts.append(f"{sum(part.sample.size for part in measured):,} {MEASURED}{several}")
         return f"Baseline saved in {path}: {' and '.join(parts)}"
+
+
+def _listed(names: Sequence[str]) -> str:
+    return joined(
+        [*names[:_NAMED], f"{len(names) - _NAMED} more"] if names[_NAMED + 1 :] else names
+    )
 
 
 def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:

@@ -10,7 +10,7 @@ import numpy as np
 from ..._util.wording import counted, decimals, duration, percent
 from ...comparisons.failovers import Failovers
 from ...readers.method import LEADER_CHANGED
-from ...statistics.intervals import PERCENTILES, trials_for
+from ...statistics.intervals import PERCENTILES
 from ...statistics.summary import histogram
 from .document import Chart, Document, Figure, Item, Report, Strong, Table
 from .run import quantile_table, statistic_rows
@@ -64,8 +64,6 @@ class FailoversReport(Report):
     def document(self, width: int | None = None) -> Document:
         sections = self._stalls() if self.are_stalls else self._times(width)
         notes = [*caveats(self.measured)]
-        if not self.are_stalls and len(self.measured) < (needed := trials_for(PERCENTILES["p99"])):
-            notes.append(f"An interval for p99 needs {needed} {self.noun}s.")
         return Document(
             [[Strong(self._headline())], *sections, notes, self.repeat()], [self._about()]
         )

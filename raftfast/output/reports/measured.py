@@ -12,7 +12,7 @@ import numpy as np
 
 from ..._util.wording import counted, numbers
 from ...comparisons.elections import CENSORED, CHANGES, QUANTILES
-from ...comparisons.verdicts import rounded
+from ...comparisons.verdicts import detectable, rounded
 from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
@@ -202,6 +202,17 @@ class FilesReport(Report):
         elif median is not None and median.more_trials is not None:
             more, noun = rounded(median.more_trials), "stalls" if self.are_stalls else "elections"
             texts = [f"About {more:,} more {noun} {self.each} would settle it."]
+        elif (
+            median is not None
+            and median.reference
+            and (least := detectable(median.difference, median.ci95))
+        ):
+            size = (
+                f"a rise of {100 * least:.0f} points"
+                if self.are_stalls
+                else f"a slowdown of {_digits(least / median.reference)} %"
+            )
+            texts = [f"These samples would probably have shown {size}."]
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
         if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):

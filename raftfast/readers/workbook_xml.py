@@ -1,0 +1,191 @@
+"""Scans the XML of a workbook for what python-calamine does not tell, or tells too late.
+
+The library allocates every cell up to the last value before it reports a sheet's size. It also
+returns error cells as empty cells, and ignores units in number formats.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import zipfile
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from xml.parsers import expat
+
+from .cells import is_unit
+from .text_files import MIB_MAX, TextFile
+
+Marks = dict[str, dict[tuple[int, int], str]]
+"""By sheet, and by row and column from 0: a cell's error, such as #N/A, or the unit that it
+shows."""
+
+_REFERENCE = re.compile(r"([A-Z]{1,3})(\d{1,9})")
+_Attributes = Mapping[str, str]
+
+
+def scan(file: TextFile, archive: zipfile.ZipFile) -> Marks:
+    """Return the marks of an .xlsx or .ods file. Raises InputError if it has too many cells."""
+    scanner = _Scanner(file, archive)
+    if "content.xml" in archive.namelist():
+        scanner.open_document()
+    elif "xl/workbook.xml" in archive.namelist():
+        scanner.excel()
+    return scanner.marks
+
+
+class _Scanner:
+    def __init__(self, file: TextFile, archive: zipfile.ZipFile) -> None:
+        self.file, self.archive = file, archive
+        self.marks: Marks = defaultdict(dict)
+        self.parts = {name.lower(): name for name in archive.namelist()}
+        self.sheet, self.row, self.column = "", 0, 0
+        self.first, self.last = (0, 0), (-1, -1)
+        self.earlier_cells = self.characters = 0
+
+    def excel(self) -> None:
+        targets: dict[str, str] = {}
+        sheets: dict[str, str] = {}
+        formats: dict[str, str] = {}
+        styles: list[str] = []
+        lengths: list[int] = []
+
+        def about(tag: str, given: _Attributes, text: str) -> None:
+            if tag == "Relationship":
+                targets[given["Id"]] = posixpath.normpath(posixpath.join("/xl", given["Target"]))
+            elif tag == "sheet":
+                sheets[given["name"]] = targets.get(given["id"], "")
+            elif tag == "numFmt":
+                literals = re.findall(r'"([^"]*)"|\\(.)', given["formatCode"].partition(";")[0])
+                formats[given["numFmtId"]] = "".join(map("".join, literals)).strip()
+            elif tag == "cellStyleXfs":
+                styles.clear()
+            elif tag == "xf":
+                styles.append(formats.get(given.get("numFmtId", ""), ""))
+            elif tag == "si":
+                lengths.append(len(text))
+
+        def begin(tag: str, given: _Attributes) -> None:
+            if tag == "row":
+                self.row, self.column = int(given.get("r", self.row + 2)) - 1, -1
+            elif tag == "c" and (match := _REFERENCE.fullmatch(given.get("r", "").upper())):
+                letters = enumerate(reversed(match[1]))
+                self.column = sum((ord(x) - 64) * 26**i for i, x in letters) - 1
+                self.row = int(match[2]) - 1
+            elif tag == "c":
+                self.column += 1
+
+        def cell(tag: str, given: _Attributes, text: str) -> None:
+            if tag == "c" and (text or given.get("t") in ("str", "inlineStr", "e")):
+                style, kind = int(given.get("s", 0)), given.get("t")
+                unit = styles[style] if style < len(styles) and kind in (None, "n") else ""
+                error = text[text.rfind("#") :].strip() if kind == "e" else ""
+                size = lengths[int(text)] if kind == "s" else len(text)
+                self._add(1, 1, size, error or (unit if is_unit(unit) else ""))
+
+        for part in ("_rels/workbook.xml.rels", "workbook.xml", "styles.xml", "sharedStrings.xml"):
+            self._parse(f"xl/{part}", about, "si")
+        for name, target in sheets.items():
+            self._begin_sheet(name, row=-1)
+            self._parse(target.lstrip("/"), cell, "c", begin)
+
+    def open_document(self) -> None:
+        units: dict[str, str] = {}
+        defaults: list[tuple[int, str]] = []
+        rows = 1
+
+        def begin(tag: str, given: _Attributes) -> None:
+            nonlocal rows
+            if tag == "table":
+                self._begin_sheet(given.get("name", ""), row=0)
+                self.first = (0, 0)
+                defaults.clear()
+            elif tag == "table-row":
+                self.column, rows = 0, int(given.get("number-rows-repeated", 1))
+
+        def end(tag: str, given: _Attributes, text: str) -> None:
+            columns = int(given.get("number-columns-repeated", 1))
+            if tag == "number-style" and is_unit(text.strip()):
+                units[given["name"]] = text.strip()
+            elif tag == "style" and given.get("data-style-name") in units:
+                units[given["name"]] = units[given["data-style-name"]]
+            elif tag == "table-column" and len(defaults) < 100:
+                last = columns + (defaults[-1][0] if defaults else 0)
+                defaults.append((last, given.get("default-cell-style-name", "")))
+            elif tag == "table-row":
+                self.row += rows
+            elif tag in ("table-cell", "covered-table-cell"):
+                if text or {"value-type", "formula", "value"} & given.keys():
+                    usual = next((x for last, x in defaults if self.column < last), "")
+                    unit = units.get(given.get("style-name", usual), "") if "value" in given else ""
+                    is_error = given.get("value-type") == "error"
+                    size = len(text) + len(given.get("string-value", ""))
+                    self._add(rows, columns, size, f"#{text.lstrip('#')}" if is_error else unit)
+                self.column += columns
+            elif tag == "s":
+                self._add_characters(int(given.get("c", 1)))
+
+        for part in ("styles.xml", "content.xml"):
+            self._parse(part, end, "table-cell number-style", begin)
+
+    def _begin_sheet(self, name: str, row: int) -> None:
+        self.earlier_cells += self._cells()
+        self.sheet, self.row, self.first, self.last = name, row, (2**62, 2**62), (-1, -1)
+
+    def _cells(self) -> int:
+        height, width = (max(0, b - a + 1) for a, b in zip(self.first, self.last, strict=True))
+        return height * width
+
+    def _add(self, rows: int, columns: int, characters: int, mark: str) -> None:
+        """Count a block of equal cells that begins at the current place."""
+        (top, left), (bottom, right) = self.first, self.last
+        self.first = min(top, self.row), min(left, self.column)
+        self.last = max(bottom, self.row + rows - 1), max(right, self.column + columns - 1)
+        if (self.first, self.last) != ((top, left), (bottom, right)):
+            self.file.check_cells(self.earlier_cells + self._cells())
+        self._add_characters(rows * columns * characters)
+        for row in range(self.row, self.row + rows) if mark else ():
+            self.marks[self.sheet] |= {(row, self.column + i): mark for i in range(columns)}
+
+    def _add_characters(self, count: int) -> None:
+        self.characters += count
+        if self.characters > MIB_MAX * 2**20:
+            raise self.file.fail(f"has over {MIB_MAX} MiB of text in its cells")
+
+    def _parse(
+        self,
+        part: str,
+        end: Callable[[str, _Attributes, str], None],
+        with_text: str,
+        begin: Callable[[str, _Attributes], None] = lambda tag, given: None,
+    ) -> None:
+        """Call `begin` and `end` for each element of a part, without prefixes in the names.
+
+        `end` gets all text within an element that `with_text` names.
+        """
+        if part.lower() not in self.parts:
+            return
+        opened: list[tuple[str, _Attributes]] = []
+        texts: list[str] = []
+        collecting = with_text.split()
+
+        def start(name: str, attributes: _Attributes) -> None:
+            given = {key.rpartition(":")[2]: value for key, value in attributes.items()}
+            opened.append((name.rpartition(":")[2], given))
+            if opened[-1][0] in collecting:
+                texts.clear()
+            begin(*opened[-1])
+
+        def close(_: str) -> None:
+            tag, given = opened.pop()
+            end(tag, given, "".join(texts).strip() if tag in collecting else "")
+
+        def refuse(*_: object) -> None:
+            raise ValueError("entities could expand without limit")
+
+        parser = expat.ParserCreate()
+        parser.buffer_text = True
+        parser.StartElementHandler, parser.EndElementHandler = start, close
+        parser.CharacterDataHandler, parser.EntityDeclHandler = texts.append, refuse
+        with self.archive.open(self.parts[part.lower()]) as stream:
+            parser.ParseFile(stream)

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from .callbacks import Draw as Draw, Strategy as Strategy
     from .checks.api import Verdict as Verdict, check as check
     from .checks.evaluate import CheckResult as CheckResult
+    from .checks.history import History as History
+    from .checks.history_api import history as history
     from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
     from .comparisons.failovers import Failovers as Failovers
@@ -49,6 +51,8 @@ if TYPE_CHECKING:
     )
     from .runs.long_run.expectation import Expectation as Expectation
     from .runs.result import Result as Result, RunInterrupted as RunInterrupted, run as run
+    from .runs.traces.api import trace as trace
+    from .runs.traces.trace import Transcript as Transcript
     from .scenarios.given import Layer as Layer
     from .scenarios.scenario import Scenario as Scenario
     from .scenarios.settings import Setting as Setting
@@ -56,6 +60,7 @@ if TYPE_CHECKING:
     from .scenarios.strategy_code import Code as Code
     from .statistics.columns import Columns as Columns
     from .statistics.histograms.histograms import Histograms as Histograms
+    from .statistics.histograms.on_request import Estimate as Estimate
     from .sweeps.conditions import Condition as Condition
     from .sweeps.part import Part as Part
     from .sweeps.results import SweepResult as SweepResult
@@ -77,6 +82,11 @@ _NAMES = {
     "callbacks": "Draw Strategy",
     "checks.api": "Verdict check",
     "checks.evaluate": "CheckResult",
+    "checks.history": "History",
+    "checks.history_api": "history",
+    "runs.traces.api": "trace",
+    "runs.traces.trace": "Transcript",
+    "statistics.histograms.on_request": "Estimate",
     "comparisons.api": "ComparisonInterrupted compare",
     "comparisons.failovers": "Failovers",
     "harness.api": "measure",

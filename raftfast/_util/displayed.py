@@ -51,11 +51,14 @@ class Displayed:
         axes: Axes | NDArray[np.object_] = self.viewer().plot(self)
         return axes
 
-    def to_pandas(self) -> pd.DataFrame:
+    def to_pandas(self, *, drop_constant: bool = False) -> pd.DataFrame:
         """Return the result as a pandas data frame.
 
         Lists become tuples, such as (150, 300), and TOML tables become strings in scenario-file
         syntax. This lets you group by any column.
+
+        Args:
+            drop_constant: Whether to leave out the columns that have the same value in every row.
 
         Returns:
             A data frame with one row for each trial of a run, each point of a sweep, each option of
@@ -69,12 +72,13 @@ class Displayed:
         for name, column in [*frame.items()]:
             if column.dtype == object and column.notna().any():
                 frame[name] = column.map(_hashable)
+        if drop_constant and len(frame) > 1:
+            frame = frame.loc[:, frame.nunique(dropna=False) > 1]
         return frame
 
     def _frame(self, pandas: Any) -> Any:
         result: Any = self
-        # The result of a run has no `rows` method, because it stores its trials as columns.
-        return pandas.DataFrame(result.rows() if hasattr(self, "rows") else result.samples)
+        return pandas.DataFrame(result.rows())
 
 
 def _hashable(value: object) -> object:

@@ -6,6 +6,8 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from .printable import in_line
+
 
 def plural(noun: str, count: float | None = None) -> str:
     """Pluralise a noun such as "crash" or "run of bytes", unless `count` is 1."""
@@ -16,6 +18,23 @@ def plural(noun: str, count: float | None = None) -> str:
 def number(value: float, digits: int = 3) -> str:
     """Format a number to `digits` significant digits, but keep all digits before the point."""
     return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
+
+
+def typed(value: Any) -> Any:
+    """Round a value that a program chose, such as 150.684807046, as a person would type it."""
+    if isinstance(value, list | tuple):
+        return [*map(typed, value)]
+    if isinstance(value, float) and float(f"{value:.6g}") != value:
+        return round(value) if 100 <= abs(value) < math.inf else float(f"{value:.3g}")
+    return value
+
+
+def shorten(text: str, most: int) -> str:
+    """Return a string as one line of at most `most` characters, without its middle if necessary."""
+    text = in_line(text)
+    if len(text) <= most:
+        return text
+    return f"{text[: most - most // 2 - 1]}\N{HORIZONTAL ELLIPSIS}{text[-(most // 2) :]}"
 
 
 def counted(count: float, noun: str) -> str:
@@ -33,15 +52,12 @@ Interval = Sequence[float | None] | None
 """The two ends of an interval, as in `Result.summary`. An unknown end or interval is None."""
 
 
-_DECIMALS_MAX = 6
-
-
-def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> int:
+def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1, most: int = 6) -> int:
     """Return the number of decimal places that suits the precision of the given intervals.
 
     The result is enough to show the narrowest interval's half-width to `digits` significant digits.
-    It is at least `least` and at most 6. If no interval has a known, positive width, the result is
-    1.
+    It is at least `least` and at most `most`. If no interval has a known, positive width, the
+    result is 1.
     """
     halves = [
         (high - low) / 2
@@ -50,7 +66,7 @@ def decimals(intervals: Iterable[Interval], digits: int = 1, least: int = 1) -> 
     ]
     if not halves:
         return 1
-    return min(max(least, digits - 1 - math.floor(math.log10(min(halves)))), _DECIMALS_MAX)
+    return min(max(least, digits - 1 - math.floor(math.log10(min(halves)))), most)
 
 
 def numbers(values: Sequence[float | None], places: int, width: int) -> list[str]:

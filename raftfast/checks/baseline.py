@@ -113,9 +113,13 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
         The histograms do not preserve the order of the trials, so the result has no seed and cannot
         be paired with other trials.
         """
-        stop_values = {key: self.scenario.get(f"stop.{key}") for key in Stop.__struct_fields__}
-        stop = Stop(**{key: value for key, value in stop_values.items() if value is not None})
-        return Trials(self.histograms().samples(), stop)
+        return Trials(self.histograms().samples(), self.stop)
+
+    @property
+    def stop(self) -> Stop:
+        """The rule that ended the trials."""
+        values = {key: self.scenario.get(f"stop.{key}") for key in Stop.__struct_fields__}
+        return Stop(**{key: value for key, value in values.items() if value is not None})
 
     def repeats(self, before: Record) -> bool:
         """Return whether these results equal the results in `before`.

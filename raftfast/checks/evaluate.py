@@ -32,8 +32,9 @@ from ..comparisons.sides import SideColumn, Trials, TwoSides
 from ..comparisons.verdicts import detectable
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Difference, Ends
-from ..statistics.intervals import PERCENTILES, trials_for
+from ..statistics.intervals import trials_for
 from ..statistics.means import restricted_mean_difference
+from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
 from ..statistics.summary import summarise
 from .baseline import Record
@@ -218,8 +219,7 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
 
 def unit_of(metric: str) -> str:
     """Return a metric's unit with a leading space, or an empty string for counts and rates."""
-    column, _, statistic = metric.partition(".")
-    if column in TIMES and statistic != "count" and metric not in AGAINST:
+    if Metric.of(metric).is_time:
         return " ms"
     return " trials per zlib run" if metric == THROUGHPUT else ""
 
@@ -406,6 +406,9 @@ class Evaluation(_Evaluation):
     def _estimate(self, metric: str) -> MetricEstimate:
         if metric in AGAINST:
             return NOTHING
+        if Metric.of(metric).is_computable and Metric.of(metric).is_share:
+            value, low, high = self.result.estimate(metric)
+            return MetricEstimate(value, (low, high))
         summary = {"metrics": self.record.metrics, "rates": self.record.rates}
         return estimate(metric, Trials.of(self.result), summary)
 
@@ -461,7 +464,7 @@ class MeasuredEvaluation(_Evaluation):
         for metric in ("election_ms.mean", "election_ms.p50"):
             is_free = all(x.metric != metric for _, x in limited) and self._own.get(metric) != ()
             if is_free and is_known(metric, *self._sides) and (difference := self._find(metric)):
-                text = f"{loosest.text} (for {loosest.metric.partition('.')[2]})"
+                text = f"{loosest.text} (for {Metric.of(loosest.metric).statistic})"
                 threshold = replace(loosest, metric=metric, text=text, low=None)
                 yield self._change(threshold, metric, difference)
 
@@ -488,13 +491,16 @@ def _why_undecided(
 
     Return an empty string if there is no such reason.
     """
-    column, _, statistic = threshold.metric.partition(".")
+    named = Metric.of(threshold.metric)
+    column, statistic = named.column, named.statistic
     if evidence.estimate is None and evidence.ends == UNKNOWN:
         return "there is no value"
     if statistic == "mean" and evidence.estimate == threshold.high == 0:
         return f"no number of trials shows that a mean is 0; use {column}.max"
-    if statistic in PERCENTILES and None in evidence.ends:
-        needed = trials_for(PERCENTILES[statistic])
+    if named.over_ms is not None and evidence.estimate is None:
+        return "trials ended before that deadline; raise stop.limit_ms"
+    if named.quantile and None in evidence.ends:
+        needed = trials_for(named.quantile)
         return f"{statistic} needs at least {needed:,} {counted}" if trials < needed else ""
     return ""
 
@@ -505,7 +511,7 @@ def _exact(record: Record, metric: str, value: float | None) -> float | None:
     `value` was read from a histogram. It is returned unchanged if the two numbers differ by more
     than the histogram's error.
     """
-    column, _, statistic = metric.partition(".")
+    column, statistic = Metric.of(metric).column, Metric.of(metric).statistic
     exact = record.metrics.get(column, {}).get(statistic)
     if value is None or exact is None or abs(exact - value) > _BIN * abs(exact):
         return value
@@ -534,7 +540,7 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
     limit. If any trial is censored, the mean is the restricted mean, and a quantile may have only a
     lower bound.
     """
-    column, _, statistic = metric.partition(".")
+    column, statistic = Metric.of(metric).column, Metric.of(metric).statistic
     if column == "rate":
         rate = summary["rates"].get(statistic)
         return NOTHING if rate is None else MetricEstimate(rate["value"], tuple(rate["ci95"]))
@@ -547,9 +553,9 @@ def estimate(metric: str, trials: Trials, summary: Mapping[str, Any]) -> MetricE
         values = trials.samples[column]
         time = SideColumn(values, limited=bool(np.isnan(values).any()))
     horizon_ms = trials.stop.horizon_ms
-    if statistic in PERCENTILES:
+    if share := Metric.of(metric).quantile:
         limit = horizon_ms if time.limited and time.watched else math.inf
-        sample, share = Sample.of(time.values, limit), PERCENTILES[statistic]
+        sample = Sample.of(time.values, limit)
         return MetricEstimate(sample.quantile(share), sample.interval(share))
     if not time.limited:
         entry = summary["metrics"][column]

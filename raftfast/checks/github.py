@@ -8,6 +8,7 @@ from typing import Any
 from .._util.wording import number_text
 from ..comparisons.elections import CHANGES, election_estimate
 from ..readers.reading import readings
+from ..statistics.metric import Metric
 from ..statistics.summary import RATES
 from .evaluate import unit_of
 from .runner import CheckedElections, CheckedScenario, CheckRun
@@ -59,11 +60,15 @@ def _of_scenario(checked: CheckedScenario) -> _Values:
     wanted = [f"election_ms.{name}" for name in _STATISTICS] + ["messages.mean"]
     wanted += [
         result.metric for result in checked.results
-        if result.has_own_threshold and result.metric.partition(".")[0] in record.metrics
+        if result.has_own_threshold and Metric.of(result.metric).column in record.metrics
     ]  # fmt: skip
     for metric in dict.fromkeys(wanted):
-        column, _, name = metric.partition(".")
+        column, name = Metric.of(metric).column, Metric.of(metric).statistic
         entry = record.metrics[column]
+        if name not in entry and Metric.of(metric).is_computable:
+            value = next(x.value for x in checked.results if x.metric == metric)
+            yield metric, unit_of(metric).strip() or "of trials", value, None
+            continue
         if entry.get(name) is None and name == "mean":
             name = "restricted_mean"
         unit = unit_of(metric).strip() or "per trial"

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import math
 import os
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from .._util.array_types import Floats
+from .._util.displayed import Displayed
 from .._util.wording import counted
 from ..comparisons.elections import (
     CENSORED,
@@ -22,18 +22,21 @@ from ..comparisons.elections import (
     election_difference,
     election_estimate,
     is_known,
+    is_measured,
 )
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
+from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z
+from ..statistics.metric import Metric
 from ..statistics.steps import find_steps, with_noise
 from . import git
 from .baseline import Baseline, Record
 from .checklist import Checklist
-from .thresholds import ALL, DIGEST, MEASURED_METRICS, THROUGHPUT, for_measured, part_name
+from .thresholds import ALL, DIGEST, THROUGHPUT, for_measured, part_name
 
 _ALPHA = 0.05
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
@@ -119,13 +122,32 @@ class Trend:
 
 
 @dataclass(frozen=True)
-class History:
-    """The trends across a series of versions, with notes on where the versions came from."""
+class History(Displayed):
+    """The result of `history`: the trends across a series of versions, and notes on their origin.
+
+    Example:
+        >>> _ = check(measured=[200, 210], save="a.json"), check(measured=[205, 220], save="b.json")
+        >>> history("a.json", "b.json", metrics="election_ms.mean").rows()[1]["value"]
+        212.5
+    """
 
     source: str
     versions: Sequence[Version]
     trends: Sequence[Trend]
     notes: Sequence[str]
+
+    def rows(self) -> list[dict[str, Any]]:
+        """Return a dict for each metric in each version, as in `raftfast history --format csv`."""
+        return [
+            {
+                "scenario": trend.name, "metric": trend.metric, "version": self.versions[i].name,
+                "date": self.versions[i].date, "subject": self.versions[i].subject, "value": value,
+                "ci95_low": low, "ci95_high": high,
+                "is_step": any(step.version == i for step in trend.steps),
+            }
+            for trend in self.trends
+            for i, value, (low, high) in trend.points
+        ]  # fmt: skip
 
 
 def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
@@ -207,7 +229,7 @@ def trends(
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
         chosen = [*dict.fromkeys(metrics or [x.metric for x in limits] or _OF_MEASURED)]
-        known = [x for x in chosen if x in MEASURED_METRICS and is_known(x, *runs.values())]
+        known = [x for x in chosen if is_measured(x) and is_known(x, *runs.values())]
         all_trends += _of_measured(part_name(name), runs, known)
     return all_trends
 
@@ -219,7 +241,11 @@ def _of_scenario(
     name: str, versions: Sequence[Version], records: Mapping[int, Record], metrics: Sequence[str]
 ) -> Iterator[Trend]:
     for metric in metrics:
-        points = [x for i, record in records.items() if (x := _point(i, record, metric))]
+        points = [
+            x
+            for i, record in records.items()
+            if (x := _point(i, record, metric) or _computed(i, versions[i], name, metric))
+        ]
         if not points:
             continue
         first, last = points[0].version, points[-1].version
@@ -241,7 +267,7 @@ def _of_scenario(
 
 
 def _point(version: int, record: Record, metric: str) -> HistoryPoint | None:
-    column, _, statistic = metric.partition(".")
+    column, statistic = Metric.of(metric).column, Metric.of(metric).statistic
     if column == "rate":
         entry = record.rates.get(statistic) or {}
         value, ends = entry.get("value"), entry.get("ci95")
@@ -255,6 +281,18 @@ def _point(version: int, record: Record, metric: str) -> HistoryPoint | None:
     pair = ends if isinstance(ends, list) and len(ends) == 2 else UNKNOWN
     low, high = (end if isinstance(end, int | float) else None for end in pair)
     return HistoryPoint(version, value, (low, high))
+
+
+def _computed(index: int, version: Version, name: str, metric: str) -> HistoryPoint | None:
+    """Return a metric that no summary holds, from the histograms."""
+    if version.whole is None or not Metric.of(metric).is_computable:
+        return None
+    record = version.whole().scenarios[name]
+    is_lasting = record.stop.lasting_ms is not None
+    value, *ends = estimate(
+        Metric.of(metric), record.histograms(), record.stop.horizon_ms, is_lasting=is_lasting
+    )
+    return None if value is None else HistoryPoint(index, value, (ends[0], ends[1]))
 
 
 def _variances(points: Sequence[HistoryPoint]) -> Floats:
@@ -300,7 +338,7 @@ def _of_measured(
         places = find_steps(values, variances, caution * alpha, min(degrees, within), places)
 
     for metric in metrics:
-        is_rate = metric in (CENSORED, CHANGES)
+        is_rate = Metric.of(metric).is_share
         if metric == CENSORED and not has_failures:
             continue
         estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
@@ -351,16 +389,3 @@ def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats,
     # A run that has not seen the rare times would seem more precise than it is.
     variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
     return np.array([x.mean() for x in logarithms]), variances, degrees or math.inf
-
-
-def in_numeric_order(paths: Sequence[str]) -> list[str]:
-    """Return the paths, sorted by their numbers if a shell has sorted numbered names as text."""
-    # Most locales ignore punctuation and case when they sort.
-    as_text = sorted(paths), sorted(paths, key=lambda x: re.sub(r"[\W_]", "", x).casefold())
-    start = len(os.path.commonprefix([*paths]).rstrip("0123456789"))  # noqa: RUF071
-    # A hash such as 3fa9 is no number.
-    if [*paths] not in as_text or not all(re.match(r"\d+(?![\da-f])", x[start:]) for x in paths):
-        return [*paths]
-    return sorted(
-        paths, key=lambda x: [y.zfill(40) if y.isdecimal() else y for y in re.split(r"(\d+)", x)]
-    )

@@ -14,7 +14,7 @@ from .._util.aliases import Progress
 from .._util.error_messages import show
 from ..comparisons.elections import Elections, applies_to
 from ..errors import BaselineError, InputError, Notice, RunError
-from ..runs.result import run
+from ..runs.result import need_samples, run
 from ..statistics.quantiles import Sample
 from . import evaluate
 from .baseline import Baseline, Record, Reference, main_name, save
@@ -298,6 +298,7 @@ def _run(
     """Run a scenario and collect the evidence for its thresholds."""
     before = reference.record
     try:
+        need_samples(entry.scenario.trials)
         result = run(entry.scenario, jobs=jobs, progress=progress)
         meter = Meter(entry.scenario, None if before is None else before.throughput.trials)
     except RunError as error:

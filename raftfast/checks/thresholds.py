@@ -17,7 +17,15 @@ from statistics import NormalDist
 
 from .._util.error_messages import Origin, hint
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
-from ..comparisons.elections import CENSORED, CHANGES, Elections, applies_to, is_known
+from ..comparisons.elections import (
+    CENSORED,
+    CHANGES,
+    MEASURED_EXAMPLES,
+    Elections,
+    applies_to,
+    is_known,
+    is_measured,
+)
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import POWER, SURE
 from ..errors import InputError
@@ -25,6 +33,7 @@ from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.histograms.rows import RATES
 from ..statistics.intervals import PERCENTILES, Z
+from ..statistics.metric import Metric
 from .key_lines import dotted_items
 
 THROUGHPUT, DIGEST, ALL = "throughput", "digest", "*"
@@ -39,13 +48,6 @@ ALONE = ("count", "sd", "min", "max")
 MEASURED = "measured elections"
 """The name that reports show for measured elections, in place of a scenario name."""
 
-MEASURED_METRICS = (*(f"election_ms.{x}" for x in ("mean", *PERCENTILES)), CENSORED, CHANGES)
-"""The metrics that can have a threshold for measured elections.
-
-They are the election-time statistics, the fraction of elections that produced no leader, and the
-fraction of stalls that cost the leadership.
-"""
-
 _STATISTICS = ("mean", "restricted_mean", *PERCENTILES, *ALONE)
 _FORM = re.compile(r"(?P<way><=|>=|\+-)\s*(?P<sign>[+-]?)\s*(?P<quantity>[0-9.].*?(?P<percent>%?))")
 _FORMS = (
@@ -59,6 +61,11 @@ def metrics() -> list[str]:
     columns = [f"{name}.{statistic}" for name in (*TIMES, *COUNTS) for statistic in _STATISTICS]
     rates = [*(f"rate.{name}" for name in RATES), CHANGES]
     return [*columns, *AGAINST, *rates, THROUGHPUT, DIGEST, ALL]
+
+
+def is_metric(name: str) -> bool:
+    """Return whether a metric can have a threshold. `metrics` lacks those that hold a number."""
+    return name in metrics() or (Metric.of(name).is_computable and not Metric.of(name).end)
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,8 +132,8 @@ def read_measured(table: object, source: str | None) -> ByMetric:
     """Parse the thresholds for measured elections. Raises InputError if one is invalid."""
     by_metric = read(table, source)
     for metric in by_metric:
-        if metric not in MEASURED_METRICS:
-            problem = f"is not measured; use {', '.join(MEASURED_METRICS)}"
+        if not is_measured(metric):
+            problem = f"is not measured; use {MEASURED_EXAMPLES}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
     return by_metric
 
@@ -180,7 +187,7 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
     indicated by `alone`.
     """
     at = Origin("thresholds", source).part(metric)
-    if metric not in metrics():
+    if not is_metric(metric):
         raise at.error(unknown(metric))
     if text == OFF and alone:
         return None
@@ -192,7 +199,8 @@ def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Thr
     with at.blamed():
         number = None if match is None else parse(match["quantity"], _units_of(metric, match))
     if match is None or number is None or not math.isfinite(number):
-        raise at.mismatch(text, _FORMS + ', also with a unit as in "<= 1.5s"' * ("_ms." in metric))
+        unit = ', also with a unit as in "<= 1.5s"' if Metric.of(metric).is_time else ""
+        raise at.mismatch(text, _FORMS + unit)
     if problem := _problem(metric, match):
         raise at.wrong(text, problem)
     way, sign = match["way"], match["sign"]
@@ -232,7 +240,7 @@ def _never_breached(threshold: Threshold, start: str, number: float) -> str:
 def _units_of(metric: str, match: re.Match[str]) -> Mapping[str, float]:
     if match["percent"] or is_rate(metric):
         return SHARES
-    return TIMES_MS if "_ms." in metric else COUNT_UNITS
+    return TIMES_MS if Metric.of(metric).is_time else COUNT_UNITS
 
 
 def _problem(metric: str, match: re.Match[str]) -> str:
@@ -244,7 +252,7 @@ def _problem(metric: str, match: re.Match[str]) -> str:
         return 'must be like "+-1%" or "off", because higher is better for some metrics only'
     if percent and way != "+-" and not sign and not is_rate(metric):
         return f'must have a sign to be relative to the baseline, like "{way} +5%"'
-    if metric.rpartition(".")[2] in ALONE and (sign or way == "+-"):
+    if Metric.of(metric).statistic in ALONE and (sign or way == "+-"):
         return 'must be a value, like "<= 800", as this statistic has no confidence interval'
     return ""
 
@@ -253,9 +261,12 @@ def unknown(metric: str) -> str:
     """Return the error text for an unknown metric."""
     if metric.startswith("violations"):
         return "needs no threshold: any violation of safety fails the check"
-    column = metric.partition(".")[0]
+    column = Metric.of(metric).column
     if column in (*TIMES, *COUNTS):
-        return f"unknown metric; {column} has {', '.join(_STATISTICS)}"
+        return (
+            f"unknown metric; {column} has {', '.join(_STATISTICS)}, any other percentile, and "
+            "deadlines such as over_3s"
+        )
     if column == "rate":
         return f"unknown metric; the rates are {', '.join(RATES)}"
     examples = "use a name such as election_ms.p99 or rate.multi_term"

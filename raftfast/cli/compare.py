@@ -47,7 +47,16 @@ _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
     "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
-    "files of measured times": {"measured", "column", "unit", "per", "band", "plot", "report"},
+    "files of measured times": {
+        "measured",
+        "column",
+        "unit",
+        "per",
+        "band",
+        "metrics",
+        "plot",
+        "report",
+    },
 }
 """The parameters that each special mode allows. The modes compare the points of a sweep (--by),
 measured times with a scenario (--measured), and files of measured times with each other."""
@@ -108,7 +117,10 @@ def _complete_side(
 @column_options
 @click.option(
     "--metrics", metavar="A,B,...",
-    help="The metrics to compare, such as election_ms.p99,messages,rate, or all.",
+    help=(
+    "The metrics to compare, such as election_ms.p99.99,election_ms.over_3s,messages,rate, "
+    "or all."
+    ),
 )  # fmt: skip
 @band_option
 @click.option(
@@ -177,7 +189,7 @@ def command(
         measured += files
         if alone and (len(measured) > 1 or files == measured != ()):
             _refuse_others("files of measured times")
-            compare_files(measured, band / 100)
+            compare_files(measured, band / 100, _names(metrics))
             return
         if measured:
             _refuse_others("--measured")

@@ -24,6 +24,7 @@ from ..output.reports.fit import Fit, FitReport
 from ..output.reports.measured import FilesReport
 from ..readers.elections import ElectionTimes, default_name
 from ..readers.method import Method
+from ..runs.result import need_samples
 from ..scenarios.preset import names
 from ..sweeps.storage.database import is_database
 from .option_types import quantity
@@ -68,13 +69,6 @@ def read_series(
     return read_files(paths, key, asked("column"), asked("unit"), asked("per"), earlier)
 
 
-def read(paths: Sequence[str], key: str) -> dict[str, dict[str, Elections]]:
-    """Read the files as `read_series` does, but return the times as `Elections`."""
-    return {
-        path: joined_elections([elections]) for path, elections in read_series(paths, key).items()
-    }
-
-
 def has_variants(path: str) -> bool:
     """Return whether a file holds several variants that `raftfast measure` measured."""
     return _are_variants(read_series([path], "compare")[path])
@@ -84,7 +78,7 @@ def _are_variants(series: dict[str, ElectionTimes]) -> bool:
     return len(series) > 1 and all(part.method.fault for part in series.values())
 
 
-def compare_files(paths: Sequence[str], band: float) -> None:
+def compare_files(paths: Sequence[str], band: float, metrics: Sequence[str]) -> None:
     """Compare the elections in the first file with those in every other file, and write the result.
 
     Benchmarks are matched by name. Raises InputError if a file cannot be read, or if the first file
@@ -93,7 +87,7 @@ def compare_files(paths: Sequence[str], band: float) -> None:
     every = read_series(paths, "compare")
     if len(paths) == 1:
         sides = joined_elections(every.values())
-        show(_reports([sides], next(iter(sides)), band)[0])
+        show(_reports([sides], next(iter(sides)), band, metrics)[0])
         return
     files = {path: joined_elections([series]) for path, series in every.items()}
     first, *others = paths
@@ -109,19 +103,19 @@ def compare_files(paths: Sequence[str], band: float) -> None:
             for path, name in mains.items()
             if name is not None
         }
-        show(_reports([sides], first, band)[0])
+        show(_reports([sides], first, band, metrics)[0])
         return
     benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
-    reports = dict(zip(common, _reports(benchmarks, first, band), strict=True))
+    reports = dict(zip(common, _reports(benchmarks, first, band, metrics), strict=True))
     unmatched = {path: [x for x in series if x not in common] for path, series in every.items()}
     show(BenchmarksReport(reports, {path: names for path, names in unmatched.items() if names}))
 
 
 def _reports(
-    benchmarks: Sequence[dict[str, Elections]], reference: str, band: float
+    benchmarks: Sequence[dict[str, Elections]], reference: str, band: float, metrics: Sequence[str]
 ) -> list[FilesReport]:
     """Compare the files of each benchmark with the reference file."""
-    comparisons = compare_benchmarks(benchmarks, [reference] * len(benchmarks), band)
+    comparisons = compare_benchmarks(benchmarks, [reference] * len(benchmarks), band, metrics)
     return [*map(FilesReport, comparisons)]
 
 
@@ -233,4 +227,5 @@ def _simulate(side: Variant, settings: RunOptions) -> Result:
     if scenario.stop.on == "duration":
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
         raise InputError(problem, key="--measured")
+    need_samples(settings.trials or scenario.trials)
     return simulate(scenario, settings)

@@ -37,6 +37,7 @@ class Reporter:
         short: Whether even a short run shows progress, as an immediate bar or a final line.
         context: Text to show before the counts.
         scenarios: The scenarios that are being simulated. They are read only if the run is slow.
+        least_left_s: A lower bound on the time left, from knowledge of the remaining work.
     """
 
     total: int
@@ -46,6 +47,7 @@ class Reporter:
     clock: Callable[[], float] = time.monotonic
     context: str = ""
     scenarios: Iterable[Scenario] | None = None
+    least_left_s: float = 0.0
 
     def __post_init__(self) -> None:
         self.started_at = self.line_at = self.clock()
@@ -76,7 +78,7 @@ class Reporter:
     def restart(self, unit: str) -> None:
         """Begin to count another kind of work."""
         self.unit, self.context, self.first, self.scenarios = unit, "", None, None
-        self.started_at = self.clock()
+        self.started_at, self.least_left_s = self.clock(), 0.0
 
     def rate(self, done: float) -> float:
         """Return the work per second since the first call, or 0 if none has been done."""
@@ -89,7 +91,10 @@ class Reporter:
         exact = getattr(done, "exact", done)
         text = f"{done:,} of {self.total:,} {self.unit} ({100 * exact / max(self.total, 1):.0f} %)"
         if rate := self.rate(exact):
-            text += f", {amount(rate)}/s, {duration((self.total - exact) / rate)} left"
+            text += (
+                f", {amount(rate)}/s, "
+                f"{duration(max(self.least_left_s, (self.total - exact) / rate))} left"
+            )
         return f"{self.context}, {text}" if self.context else text
 
     def _explain_if_slow(self, done: float, now: float) -> None:

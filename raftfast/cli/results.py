@@ -62,6 +62,8 @@ def status(results: str) -> None:
         "raftfast top results.db --by election_ms.mean --plot results.svg",
         "raftfast top results.db --per network.latency_ms \\\n"
         "    --where 'rate.split_first_term<1%' --plot best.svg",
+        "raftfast top sampled.db --per network.latency_ms \\\n"
+        "    --where 'election_ms.over_2s<0.1%' --report safe.html",
         "raftfast top results.db --frontier rate.split_first_term",
     ),
 )
@@ -74,7 +76,8 @@ def status(results: str) -> None:
 @click.option(
     "--per", metavar="KEY,KEY,...",
     help="Show the best point for each combination of these keys, such as "
-    "network.latency_ms,network.loss.",
+    "network.latency_ms,network.loss. Sampled keys are put into bins, and each row then shows the "
+    "best range of each sampled setting, or the range that meets --where.",
 )  # fmt: skip
 @click.option(
     "--frontier", metavar="COLUMN",

@@ -50,6 +50,7 @@ class _WithScenarios(click.Command):
         "raftfast run -p cluster.nodes=7 -p network.loss=0.01 -n 1e6",
         "raftfast run cluster.toml --scenario rolling-upgrade --clients kubernetes",
         "raftfast run --preset etcd-3.5 --strategy slots",
+        "raftfast run etcd-3.5 -n 1e8 --metrics election_ms.over_3s",
         "raftfast run wan.toml --format json",
         "raftfast run results.db --point 12",
     ),
@@ -60,10 +61,19 @@ class _WithScenarios(click.Command):
     "--samples", type=FILE, metavar="FILE",
     help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
+@click.option(
+    "--metrics", metavar="A,B,...",
+    help="Also report these metrics, such as election_ms.over_3s (the share of elections that take "
+    "longer than 3 s), election_ms.p99.99 or rate.won_by_0.",
+)  # fmt: skip
 @clients_option
 @picture_options
 def command(
-    source: ScenarioSource, settings: RunOptions, samples: str | None, clients: str | None
+    source: ScenarioSource,
+    settings: RunOptions,
+    samples: str | None,
+    metrics: str | None,
+    clients: str | None,
 ) -> None:
     """Simulate the elections of a scenario file, a preset, or the default scenario.
 
@@ -72,27 +82,30 @@ def command(
     missing values are left empty.
     """
     from ..output.reports.run import RunReport
-    from ..runs.result import RunInterrupted
+    from ..runs.result import RunInterrupted, check_metrics, need_samples
 
     if clients is not None:
         source = replace(source, overrides=(f"clients.lease={clients}", *source.overrides))
     scenario = source.load()
     if samples is not None:
         _check_samples(samples)
+        need_samples(settings.trials or scenario.trials)
+    named = [*dict.fromkeys(filter(None, map(str.strip, (metrics or "").split(","))))]
+    check_metrics(named, "--metrics")
     if warning := equal_timeouts(scenario.timeouts):
         advise(warning)
     try:
         result = simulate(scenario, settings)
     except RunInterrupted as error:
         wanted = settings.trials or scenario.trials
-        show(RunReport(error.result, wanted), wanted, error.result.seed)
+        show(RunReport(error.result, wanted, named), wanted, error.result.seed)
         raise
     _warn_missed_events(result)
     try:
         if samples is not None:
             result.write_samples(samples)
     finally:
-        show(RunReport(result), result.trials, result.seed)
+        show(RunReport(result, named=named), result.trials, result.seed)
     if result.violations:
         report_violations(result, source)
         raise click.exceptions.Exit(1)
@@ -114,7 +127,7 @@ def _warn_missed_events(result: Result) -> None:
     start, stop = result.scenario.scenario, result.scenario.stop
     if not start.event or stop.on == "duration" or result.censored or result.scenario.late_events:
         return
-    end_ms = result.samples["followed_ms" if stop.on == "followed" else "election_ms"].max()
+    end_ms = result["followed_ms.max" if stop.on == "followed" else "election_ms.max"]
     end_ms += stop.stable_ms if stop.on == "stable" else 0
     # An event at the very end of a trial counts as having happened.
     advise_once(late_events(start, stop, math.nextafter(end_ms, math.inf)))

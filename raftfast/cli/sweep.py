@@ -6,8 +6,9 @@ import json
 import os
 import shlex
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from .._util import cores, prints
+from .._util.interrupts import Background
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
@@ -42,8 +44,9 @@ from .options import (
 from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
-    from ..output.reports.ranking import SweepReport
+    from ..output.reports.sweep import SweepReport
     from ..scenarios.scenario import Scenario
+    from ..sweeps.estimate import TimeLeft
     from ..sweeps.results import SweepResult
     from ..sweeps.runner import SweepProgress
     from ..sweeps.specs.spec import Axis, Spec
@@ -52,6 +55,7 @@ if TYPE_CHECKING:
 
 _SHOWN = 5
 _CAVEAT_POINTS = 20
+_FORECAST_AFTER_S = 2.0
 _FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
@@ -145,11 +149,26 @@ def command(
     A range such as timeouts.election_ms has the parts .low, .high, .width and .ratio (high divided
     by low), and you can vary each part like a key. If you vary only .low, the ratio stays the same.
 
-    The table shows the three best points and the effect of each key. The csv and md formats give
+    To draw random points instead of a grid, write a sweep file like this one:
+
+    \b
+      trials = 5000
+      [base]
+      preset = "etcd-3.5"
+      [sample]
+      points = 20000
+      [sample.keys]
+      "network.latency_ms" = { log = [0.5, 200] }
+      "timeouts.election_ms.low" = { low = 200, high = 2000 }
+      "cluster.nodes" = { choice = [3, 5, 7] }
+
+    The table shows the effect of each key and the three best points or, if the network, the disks
+    or the faults vary, the best setting for each of these environments. The csv and md formats give
     the same output as `raftfast export`, and the json format gives the same output as `raftfast
     status`.
     """
-    from ..output.reports.ranking import SweepReport
+    from ..output.reports.sweep import SweepReport
+    from ..sweeps.estimate import TimeLeft
     from ..sweeps.reproducer import with_stored_code
     from ..sweeps.runner import check_code, shard_of, sweep
     from ..sweeps.storage.database import is_database
@@ -183,10 +202,16 @@ def command(
         return
     places = layout(resolved)
     _check_out(out)
-    trials = len(points) * resolved.trials
-    with _warned(path), reporting(trials, scenarios=_varied(resolved)) as progress:
-        counting = None if progress is None else partial(_report_progress, progress)
-        how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
+    how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
+    with (
+        _warned(path),
+        reporting(len(points) * resolved.trials, scenarios=_varied(resolved)) as progress,
+    ):
+        counting: Callable[[SweepProgress], None] | None = (
+            None if progress is None else partial(_report_progress, progress)
+        )
+        if progress is not None and how.get("scheduler") is None:
+            counting = _Forecast(progress, TimeLeft(resolved, points), cores.workers(settings.jobs))
         result = sweep(resolved, path, progress=counting, **how)
     with result:
         seed = None if "seed" in resolved.keys else resolved.seed
@@ -238,6 +263,27 @@ def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
             f"this sweep {problem}; start a new sweep with another results file", source=path
         )
     return spec, has_samples
+
+
+@dataclass
+class _Forecast:
+    """Shows progress, and allows for slow points at the end if the sweep lasts a few seconds."""
+
+    reporter: Reporter
+    time_left: TimeLeft
+    workers: int
+    is_measuring: bool = False
+
+    def __call__(self, at: SweepProgress) -> None:
+        if (
+            not self.is_measuring
+            and self.reporter.clock() - self.reporter.started_at > _FORECAST_AFTER_S
+        ):
+            self.is_measuring = True
+            Background(partial(self.time_left.measure, at.done + at.failed)).start()
+        trials_left = at.trials_left - at.trials_running
+        self.reporter.least_left_s = self.time_left.seconds(trials_left, self.workers)
+        _report_progress(self.reporter, at)
 
 
 def _report_progress(reporter: Reporter, at: SweepProgress) -> None:

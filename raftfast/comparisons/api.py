@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
+_TIMES = (np.ndarray, list, tuple, range, Failovers)
 MAX_TRIALS = 1_000_000
 """The default trial limit per scenario when a comparison runs until it is decided."""
 _TRIAL_BYTES = 190
@@ -62,8 +63,9 @@ def compare(
     Args:
         *sides: Scenarios in any form that `run` accepts, or results of `run`. Alternatively, pass
             results of `measure`, or arrays of measured times in ms, with inf for an election that
-            produced no leader. Only `names`, `reference` and `band` apply to measured times. To
-            compare the points of a sweep, pass one `SweepResult` together with `by`.
+            produced no leader. Results of `run` can stand beside such times. Only `names`,
+            `reference`, `band` and `metrics` apply then. To compare the points of a sweep, pass one
+            `SweepResult` together with `by`.
         names: The names of the sides. By default, each side is named after its preset, file or
             strategy.
         reference: The name of the side that the others are compared with. The default is the first
@@ -107,9 +109,12 @@ def compare(
     if band >= 1:
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 2)
     metrics = [metrics] if isinstance(metrics, str) else metrics
-    if times := [side for side in sides if isinstance(side, np.ndarray | list | tuple | Failovers)]:
-        if len(times) < len(sides):
-            raise InputError("measured times can only be compared with each other", key="compare")
+    sides = tuple(x.to_numpy() if hasattr(x, "to_numpy") else x for x in sides)
+    if any(isinstance(side, _TIMES) for side in sides):
+        if not all(isinstance(side, (*_TIMES, Result)) for side in sides):
+            problem = "measured times can only be compared with each other, or with results of run"
+            raise InputError(problem, key="compare")
+        times = [_times_of(side) if isinstance(side, Result) else side for side in sides]
         numbered = enumerate(times, 1)
         labels = _labels([getattr(x, "name", f"times {i}") for i, x in numbered], names)
         reference = labels[_reference_index(labels, reference)]
@@ -117,7 +122,7 @@ def compare(
             name: elections_of(sample, name, "compare")
             for name, sample in zip(labels, times, strict=True)
         }
-        return compare_benchmarks([samples], [reference], band)[0]
+        return compare_benchmarks([samples], [reference], band, metrics)[0]
     loaded: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
     ]
@@ -157,6 +162,10 @@ def compare(
     return (
         compared if stalls is None else with_prices(compared, stalls, jobs, None, crashes_per_month)
     )
+
+
+def _times_of(result: Result) -> NDArray[np.float64]:
+    return np.nan_to_num(result.samples["election_ms"], nan=np.inf)
 
 
 def with_prices(

@@ -13,13 +13,21 @@ import numpy as np
 
 from .._util.array_types import Bools, Floats
 from .._util.error_messages import Origin
+from .._util.units import MS_MAX
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, read_elections
 from ..readers.headings import ELECTIONS, Wanted
 from ..readers.method import Method
-from ..statistics.differences import ALPHA, UNKNOWN, Difference, Ends, rate_difference
-from ..statistics.intervals import PERCENTILES
+from ..statistics.differences import (
+    ALPHA,
+    UNKNOWN,
+    Difference,
+    Ends,
+    maximum_difference,
+    rate_difference,
+)
 from ..statistics.means import mean_difference
+from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import summarise, wilson
 from .metric_rows import Comparison, Differences, judge
@@ -34,7 +42,10 @@ CHANGES = "rate.leader_changed"
 """The name of the metric for the fraction of stalls that cost the leader its leadership."""
 
 _METRICS = (*(f"election_ms.{name}" for name in (*QUANTILES, "mean")), CHANGES, CENSORED)
-_ASKED = ("election_ms",)
+MEASURED_EXAMPLES = (
+    f"election_ms.mean, election_ms.p99, election_ms.over_3s, {CENSORED} or {CHANGES}"
+)
+ASKED = ("election_ms",)
 
 
 class Elections(NamedTuple):
@@ -157,14 +168,18 @@ def changes_by_length(stalls: Elections) -> list[tuple[float, float, int, int]]:
 
 
 def compare_benchmarks(
-    benchmarks: Sequence[Mapping[str, Elections]], references: Sequence[str], band: float
+    benchmarks: Sequence[Mapping[str, Elections]],
+    references: Sequence[str],
+    band: float,
+    metrics: Sequence[str] = (),
 ) -> list[Compared]:
     """Compare the sides of each benchmark with that benchmark's reference.
 
     The p-value of each metric is corrected for the number of pairs (Holm), and for repeated looks.
     The first row of each pair gives the overall verdict. That row shows the rate of failed
     elections if the rate changed significantly, and otherwise the median or the rate of leader
-    changes. Raises InputError if stalls are compared with failovers.
+    changes. `metrics` names further metrics. Raises InputError if one is not measured, or if stalls
+    are compared with failovers.
     """
     pairs = [
         (i, name, sides[reference], elections)
@@ -182,7 +197,9 @@ def compare_benchmarks(
             raise InputError(problem, key="compare")
     correction = "holm" if len(pairs) > 1 else "none"
     looks = max(side.method.looks for sides in benchmarks for side in sides.values())
-    rows = _compare_pairs([pair[2:] for pair in pairs], band, correction, looks)
+    rows = _compare_pairs(
+        [pair[2:] for pair in pairs], band, correction, looks, measured_metrics(metrics)
+    )
     results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
     for (i, name, before, after), own in zip(pairs, rows, strict=True):
         size = min(before.sample.size, after.sample.size)
@@ -190,9 +207,25 @@ def compare_benchmarks(
     compared = []
     for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
         listed = tuple(_side(name, sides[name]) for name in dict.fromkeys([reference, *sides]))
-        settings = (band, correction, len(pairs), 1, looks, _ASKED)
+        settings = (band, correction, len(pairs), 1, looks, (*ASKED, *metrics))
         compared.append(Compared(reference, listed, tuple(own_pairs), *settings))
     return compared
+
+
+def is_measured(metric: str) -> bool:
+    """Return whether measured elections or stalls have this metric."""
+    named = Metric.of(metric)
+    return metric in _METRICS or (
+        named.column == "election_ms" and named.is_computable and not named.end
+    )
+
+
+def measured_metrics(extra: Sequence[str]) -> list[str]:
+    """Return the usual metrics and the extra ones. Raises InputError if one is not measured."""
+    for name in extra:
+        if name not in ASKED and not is_measured(name):
+            raise Origin("metrics").wrong(name, f"is not measured; use {MEASURED_EXAMPLES}")
+    return [*dict.fromkeys([*_METRICS, *filter(is_measured, extra)])]
 
 
 def is_clear(compared: Compared) -> bool:
@@ -213,10 +246,14 @@ def _weight(row: Comparison) -> int:
 
 
 def _compare_pairs(
-    pairs: Sequence[Sequence[Elections]], band: float, correction: str, looks: int
+    pairs: Sequence[Sequence[Elections]],
+    band: float,
+    correction: str,
+    looks: int,
+    metrics: Sequence[str],
 ) -> list[list[Comparison]]:
     rows: list[list[Comparison]] = [[] for _ in pairs]
-    for metric in _METRICS:
+    for metric in metrics:
         differences = {}
         for i, (before, after) in enumerate(pairs):
             samples = before.sample, after.sample
@@ -240,8 +277,9 @@ def applies_to(metric: str, measured: Elections) -> bool:
 
 
 def is_known(metric: str, *sides: Elections) -> bool:
-    """Return whether a metric can be computed for all sides. Quantiles need individual times."""
-    is_quantile = metric.partition(".")[2] in PERCENTILES
+    """Return whether a metric can be computed for all sides. Only means can do without single
+    times."""
+    is_quantile = Metric.of(metric).is_computable
     return all(applies_to(metric, x) and not (is_quantile and x.are_means) for x in sides)
 
 
@@ -254,9 +292,11 @@ def election_difference(
     failed election is assigned the longest time in either sample. Return None if neither sample has
     a value.
     """
-    statistic = metric.partition(".")[2]
-    if statistic in PERCENTILES:
-        return quantile_difference(before, after, PERCENTILES[statistic], paired=False, alpha=alpha)
+    statistic = Metric.of(metric).statistic
+    if quantile := Metric.of(metric).quantile:
+        return quantile_difference(before, after, quantile, paired=False, alpha=alpha)
+    if statistic == "max":
+        return maximum_difference(*(election_estimate(metric, x)[0] for x in (before, after)))
     if statistic == "mean":
         if not before.seen or not after.seen:
             return None
@@ -267,7 +307,9 @@ def election_difference(
 
 
 def _hits(metric: str, sample: Sample) -> Bools:
-    return np.isinf(sample.by_trial) if metric == CENSORED else sample.by_trial > 0
+    if metric == CENSORED:
+        return np.isinf(sample.by_trial)
+    return sample.by_trial > (Metric.of(metric).over_ms or 0.0)
 
 
 def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
@@ -291,9 +333,15 @@ def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
 
 def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
     """Return a metric's value and 95 % interval for a sample of measured elections."""
-    statistic = metric.partition(".")[2]
-    if statistic in PERCENTILES:
-        return sample.quantile(PERCENTILES[statistic]), sample.interval(PERCENTILES[statistic])
+    statistic = Metric.of(metric).statistic
+    if quantile := Metric.of(metric).quantile:
+        return sample.quantile(quantile), sample.interval(quantile)
+    if statistic == "max":  # A failed election is longer than any limit.
+        return (
+            (None, (MS_MAX, None))
+            if sample.seen < sample.size
+            else (sample.limit, (sample.limit, sample.limit))
+        )
     if statistic == "mean":
         if not sample.seen:
             return None, UNKNOWN

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from .._util.array_types import Floats
-from ..statistics.columns import TIMES
-from ..statistics.intervals import PERCENTILES, Z
+from ..statistics.intervals import Z
+from ..statistics.metric import Metric
 from ..sweeps.results import SweepResult
 from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unknown_effect
 from .selection import GridColumn
@@ -79,7 +79,7 @@ def importance(
     grid = EffectGrid(varying, sign * value, (high - low) / (2 * Z) + unknown)
     effects, interactions = [*grid.effects()], grid.interactions
     ratio_interactions: list[Interaction] = []
-    if _is_time(by) and not (value <= 0).any():
+    if Metric.of(by).is_time and not (value <= 0).any():
         with np.errstate(invalid="ignore", divide="ignore"):
             # With few trials, the interval of a mean can extend below 0.
             spans = np.where(low > 0, np.log(high / low), (high - low) / value)
@@ -96,11 +96,6 @@ def importance(
     )
     effects += [unknown_effect(axis.keys, ONE_VALUE) for axis in axes if len(axis) == 1]
     return Importance(by, effects, interactions, limited, single, ratio_interactions)
-
-
-def _is_time(column: str) -> bool:
-    name, _, statistic = column.partition(".")
-    return name in TIMES and statistic != "count"
 
 
 def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[Effect]:
@@ -148,11 +143,11 @@ def _up_to_limit(result: SweepResult, by: str, column: GridColumn) -> tuple[Floa
     with the times capped at that limit.
     """
     value, low, high = column.value, column.low, column.high
-    name, _, statistic = by.partition(".")
-    if name in TIMES and statistic == "mean" and np.isnan(value[column.point >= 0]).any():
-        restricted = GridColumn.read(result, f"{name}.restricted_mean").value
+    metric = Metric.of(by)
+    if metric.is_time and metric.statistic == "mean" and np.isnan(value[column.point >= 0]).any():
+        restricted = GridColumn.read(result, f"{metric.column}.restricted_mean").value
         value = np.where(np.isnan(value), restricted, value)
-    if name in TIMES and statistic in PERCENTILES:
+    if metric.is_time and metric.quantile and not metric.end:
         unknown = (column.point >= 0) & (np.isnan(high) | np.isnan(value))
         if unknown.any():
             unknown &= np.isin(column.point, result["point"][result["censored"] > 0])

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..statistics.corrections import CORRECTIONS
 from ..statistics.differences import ALPHA, Difference, Ends
-from ..statistics.intervals import PERCENTILES
+from ..statistics.metric import Metric
 from .metrics import Chosen
 from .sides import Trials, TwoSides
 from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
@@ -197,7 +197,7 @@ def judge(
         p = next(place) if d.testable else 1.0
         name, more = verdict(d, p, band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
-        beyond = trials * (1 - PERCENTILES.get(metric.partition(".")[2], 0.0))
+        beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
         if name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, band, needed, SIGNIFICANT / looks)
         return Comparison(

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from functools import cache
 
 from .._util.error_messages import Origin, hint
 from ..errors import InputError
 from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
+from ..statistics.metric import Metric
 from ..statistics.summary import FLAGS, RATES
 
 Chosen = Callable[[str], bool]
@@ -58,8 +60,8 @@ def names() -> Sequence[str]:
 
 
 def is_rate(metric: str) -> bool:
-    """Return whether a metric is a rate. Rates are displayed as percentages."""
-    return metric.startswith("rate.")
+    """Return whether a metric is a share of trials or of time. These are shown as percentages."""
+    return Metric.of(metric).is_share
 
 
 def plain(metric: str) -> str:
@@ -72,6 +74,17 @@ def is_headline(metric: str) -> bool:
     return plain(metric) in _HEADLINE
 
 
+@dataclass(frozen=True)
+class Named:
+    """A `Chosen` for the metrics that a user named. `extra` holds those that `names` lacks."""
+
+    metrics: frozenset[str]
+    extra: tuple[str, ...]
+
+    def __call__(self, metric: str) -> bool:
+        return metric in self.metrics or metric in self.extra
+
+
 def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     """Return a function that selects the requested metrics.
 
@@ -81,18 +94,21 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     """
     known = names()
     chosen: set[str] = set()
-    for name in asked:
+    extra = [
+        x for x in asked if x not in known and Metric.of(x).is_computable and not Metric.of(x).end
+    ]
+    for name in (name for name in asked if name not in extra):
         matching = [metric for metric in known if _is_asked(metric, name)]
         if not matching:
-            groups = (metric.partition(".")[0] for metric in known)
+            groups = (Metric.of(metric).column for metric in known)
             meant = hint(name, [*known, *groups], "use a name such as election_ms.p99, rate or all")
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(matching)
-    return chosen.__contains__
+    return Named(frozenset(chosen), (*dict.fromkeys(extra),))
 
 
 def _is_asked(metric: str, name: str) -> bool:
-    return name in (ALL, metric, plain(metric), metric.partition(".")[0])
+    return name in (ALL, metric, plain(metric), Metric.of(metric).column)
 
 
 def split(text: str) -> list[str]:

@@ -8,17 +8,20 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from .._util.error_messages import Origin, hint
 from ..scenarios.range_parts import PART_KEYS
-from ..sweeps.conditions import order
+from ..statistics.metric import Metric
+from ..sweeps.conditions import Condition
 from ..sweeps.results import SweepResult
-from ..sweeps.specs.axes import comparable
-from ..sweeps.storage.point_table import DERIVED
+from ..sweeps.storage.point_table import DERIVED, NAME
+from .bins import Bins, Span, is_sampled
+from .regions import Region, best_bins, safest
 from .selection import numbers_of, ranked
 
-NAME = "name"
-"""The column that holds each [[point]] table's name."""
+ENVIRONMENT = ("network.", "node.", "scenario.", "under")
+"""The prefixes of keys that describe what happens to a cluster, not how it is configured."""
 
 _MORE = (
     "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
@@ -35,7 +38,7 @@ A table shows as many extra columns as fit beside the ranked column.
 
 _MORE_STALLING = ("failover_ms", "needless_per_month")
 
-_COUNT = 10
+_COUNT, _REGIONS_MAX = 10, 3
 _ROWS_MAX = 10_000
 
 PointRow = Mapping[str, Any]
@@ -46,16 +49,18 @@ class Group:
     """The points that have the same values for the keys in `Ranking.per`.
 
     Attributes:
-        values: The shared value of each key.
+        values: The shared value of each key, or its bin if the key is sampled.
         points: The points that meet the conditions, best first.
         rows: The result rows of the points that were chosen for display.
         rivals: The number of other points whose interval overlaps the interval of the best point.
+        region: The best ranges of the keys in `Ranking.regions`.
     """
 
     values: Mapping[str, Any]
     points: list[int] = field(default_factory=list)
     rows: Sequence[PointRow] = ()
     rivals: int = 0
+    region: Region | None = None
 
 
 @dataclass(frozen=True)
@@ -78,6 +83,8 @@ class Ranking:
         needed: Whether the user named the additional columns, in which case all must be shown.
         edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
             to "smallest" or "largest".
+        has_limits: Whether a condition is about results, and not only about keys.
+        regions: The sampled settings for which each group has ranges.
     """
 
     by: str
@@ -93,6 +100,13 @@ class Ranking:
     more: Sequence[str]
     needed: bool = False
     edges: Mapping[str, str] = field(default_factory=dict)
+    has_limits: bool = False
+    regions: Sequence[str] = ()
+
+    @property
+    def binned(self) -> list[str]:
+        """The keys in `per` that were put into bins."""
+        return [x for x in self.per if any(isinstance(y.values[x], Span) for y in self.groups)]
 
     @property
     def rows(self) -> list[PointRow]:
@@ -121,11 +135,6 @@ class Ranking:
         second = [] if self.frontier is None else [self.frontier]
         names = ["point", *self.keys, *self.ranges, self.by, *self.ends, *second, *self.more]
         return list(dict.fromkeys(names))
-
-
-def is_better_if_larger(column: str) -> bool:
-    """Return whether large values of a column are best by default."""
-    return column == "rate.availability"
 
 
 def rank(
@@ -158,7 +167,7 @@ def rank(
     """
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
-    largest = is_better_if_larger(by) if largest is None else largest
+    largest = Metric.of(by).is_better_if_larger if largest is None else largest
     per = [_swept(result, key) for key in dict.fromkeys(per)]
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
@@ -169,12 +178,27 @@ def rank(
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
     shown = ("point", by, frontier, *swept, *ranges)
     others = [x for x in dict.fromkeys(map(result.column, names)) if x not in shown]
-    derived = [name for name in (by, frontier, *per, *ranges, *others) if name in DERIVED]
+    every = filter(None, (by, *result.interval_of(by), frontier, *per, *ranges, *others))
+    derived = [name for name in every if name not in result.columns]
+    on_keys = [x for x in result.conditions(where) if x.column in (*swept, *DERIVED)]
+    has_limits = len(on_keys) < len(compared)
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
     with result.unchanging():
         # Read all columns in one pass over the file.
         result.table.columns([by, *per, *compared, *timeouts], also=result.interval_of(by))
-        groups = _groups(result, ranked(result, by, largest=largest, where=where), per)
+        points = ranked(result, by, largest=largest, where=where)
+        groups, places = _groups(result, points, per, on_keys)
+        regions = _sampled_settings(result, per) if per and frontier is None else []
+        if regions and (values := result.table.numbers(by)) is not None:
+            columns = result.table.columns(regions)[-len(regions) :]
+            bins = dict(zip(regions, map(Bins.of, columns), strict=True))
+            first, qualifies = np.array(columns[0], float), np.isin(result["point"], points)
+            for group, own in zip(groups, places, strict=True):
+                group.region = (
+                    safest(bins, first, own, qualifies)
+                    if has_limits
+                    else best_bins(bins, own, values, largest)
+                )
         chosen = [group.points for group in groups]
         if frontier is not None:
             chosen = _frontiers(result, chosen, (by, largest), frontier)
@@ -196,7 +220,8 @@ def rank(
     return Ranking(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
-        needed=more is not None,
+        needed=more is not None, has_limits=has_limits,
+        regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )  # fmt: skip
 
@@ -227,28 +252,50 @@ def _second_column(result: SweepResult, name: str, by: str) -> str:
     return column
 
 
-def _groups(result: SweepResult, points: list[int], per: Sequence[str]) -> list[Group]:
+def _groups(
+    result: SweepResult, points: list[int], per: Sequence[str], on_keys: Sequence[Condition]
+) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    A group is empty if it has finished points but none of them is in `points`. Raises InputError if
-    there are more groups than a table can show.
+    Also return the rows of each group's finished points that meet the conditions `on_keys`. A group
+    is empty if it has finished points but none of them is in `points`. Raises InputError if there
+    are more groups than a table can show.
     """
-    if not per:
-        return [Group({}, points)]
-    numbers, *columns = result.table.columns(["point", *per])
-    groups: dict[object, Group] = {}
-    group_of = {}
-    for point, *values in zip(numbers, *columns, strict=True):
-        name = (*map(comparable, values),)
-        if name not in groups:
-            groups[name] = Group(dict(zip(per, values, strict=True)))
-        group_of[point] = groups[name]
-    if len(groups) > _ROWS_MAX:
-        problem = f"has {len(groups):,} combinations; at most {_ROWS_MAX:,} can be shown"
+    if not per or not result["point"].size:
+        return [] if per else [Group({}, points)], []
+    meets, (_, *columns) = result.table.meet(on_keys, per)
+    bins = [Bins.of(values, 9 if len(per) == 1 else 5) for values in columns]
+    group_of = np.zeros(meets.size, dtype=np.intp)
+    for key in bins:
+        _, firsts, group_of = np.unique(
+            group_of * len(key.values) + key.index, return_index=True, return_inverse=True
+        )
+    if firsts.size > _ROWS_MAX:
+        problem = f"has {firsts.size:,} combinations; at most {_ROWS_MAX:,} can be shown"
         raise Origin("per").wrong(",".join(per), problem)
-    for point in points:
-        group_of[point].points.append(point)
-    return sorted(groups.values(), key=lambda group: [*map(order, group.values.values())])
+
+    def divided(rows: NDArray[np.intp]) -> list[NDArray[np.intp]]:
+        ends = np.bincount(group_of[rows], minlength=firsts.size).cumsum()
+        return np.split(rows[group_of[rows].argsort(kind="stable")], ends[:-1])
+
+    numbers, places = result["point"].astype(np.int64), divided(np.flatnonzero(meets))
+    groups = [
+        Group(
+            {key: x.values[x.index[first]] for key, x in zip(per, bins, strict=True)},
+            numbers[chosen].tolist(),
+        )
+        for first, chosen in zip(firsts, divided(numbers.searchsorted(points)), strict=True)
+    ]
+    return groups, places
+
+
+def _sampled_settings(result: SweepResult, per: Sequence[str]) -> list[str]:
+    """Return the first few settings of a sample, beginning with a numeric timeout."""
+    axes = (x for x in result.spec.parts.axes if any(map(is_sampled, x.columns)))
+    drawn = {key: is_sampled(y) for x in axes for key, y in zip(x.keys, x.columns, strict=True)}
+    keys = [key for key in drawn if key not in per and not key.startswith(ENVIRONMENT)]
+    keys.sort(key=lambda key: (not drawn[key], not key.startswith("timeouts.")))
+    return keys[:_REGIONS_MAX] if keys and drawn[keys[0]] else []
 
 
 def _count_rivals(result: SweepResult, groups: Sequence[Group], by: str) -> None:
@@ -273,7 +320,9 @@ def _frontiers(
     by, largest = first
     numbers = result["point"]
     xs = numbers_of(result, by) * (-1 if largest else 1)
-    ys = numbers_of(result, second, "frontier") * (-1 if is_better_if_larger(second) else 1)
+    ys = numbers_of(result, second, "frontier") * (
+        -1 if Metric.of(second).is_better_if_larger else 1
+    )
     ys[np.isin(numbers, [*result.without_election(second)])] = np.nan
     frontiers = []
     for points in groups:

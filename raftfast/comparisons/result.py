@@ -11,6 +11,8 @@ from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from ..errors import InputError
 from ..statistics.corrections import CORRECTIONS
+from ..statistics.intervals import trials_for
+from ..statistics.metric import Metric
 from ..version import VERSION
 from . import metrics as known
 from .metric_rows import Comparison, Differences, judge
@@ -185,11 +187,13 @@ class Compared(Displayed):
 
         Returns:
             All rows if metrics were requested. Otherwise, the rows for the main metrics, omitting
-            uninformative rows such as those that are 0 on both sides.
+            uninformative rows such as those that are 0 on both sides, and percentiles that need
+            more trials.
         """
         if self.asked:
             return [*pair.rows]
-        return [row for row in pair.rows if known.is_headline(row.metric) and _has_change(row)]
+        main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
+        return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property
     def duels(self) -> tuple[PairwiseResult, ...]:
@@ -245,6 +249,12 @@ class Compared(Displayed):
         }
 
 
+def can_estimate(metric: str, trials: int) -> bool:
+    """Return False for a percentile whose interval needs more trials."""
+    quantile = Metric.of(metric).quantile
+    return quantile in (None, 0.5) or trials >= trials_for(quantile or 0.5)
+
+
 def _has_change(row: Comparison) -> bool:
     """Return whether a row is informative.
 
@@ -254,13 +264,14 @@ def _has_change(row: Comparison) -> bool:
     """
     if row.reference == row.value == 0:
         return False
-    column = row.metric.partition(".")[0]
+    column = Metric.of(row.metric).column
     return column != "leader_changes" or row.ci95 != (0.0, 0.0)
 
 
 def _needs_more_trials(row: Comparison, band: float) -> bool:
     may_fit = abs(row.difference or 0.0) < band * abs(row.reference or 0.0)
-    return row.verdict == "undecided" and (0 < row.p < 1 or may_fit or None in row.ci95)
+    is_open = row.verdict == "undecided" and Metric.of(row.metric).statistic != "max"
+    return is_open and (0 < row.p < 1 or may_fit or None in row.ci95)
 
 
 def check_options(band: float, correction: str, until: str | None) -> None:

@@ -12,12 +12,12 @@ import numpy as np
 from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
 from ..statistics.columns import TIMES
-from ..statistics.differences import ALPHA, Difference, rate_difference
-from ..statistics.intervals import PERCENTILES
+from ..statistics.differences import ALPHA, Difference, maximum_difference, rate_difference
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
+from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import RATES
-from .metrics import AGAINST, COUNTS, ON_REQUEST, Chosen, names, plain
+from .metrics import AGAINST, COUNTS, ON_REQUEST, Chosen, Named, names, plain
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -103,12 +103,15 @@ class TwoSides:
 
         By default, all standard metrics are chosen.
         """
-        for metric in names():
-            column = metric.partition(".")[0]
+        extra = chosen.extra if isinstance(chosen, Named) else ()
+        for metric in (*names(), *extra):
+            column = Metric.of(metric).column
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
             if chosen is None and column == "lost_leases":
                 is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
-            if not is_chosen or (column == "unavailable_ms" and self._repeats_elections):
+            if not is_chosen or (
+                column == "unavailable_ms" and metric not in extra and self._repeats_elections
+            ):
                 continue
             if (difference := self._difference(metric)) is not None:
                 yield metric, difference
@@ -116,13 +119,13 @@ class TwoSides:
     def find(self, metric: str) -> Difference | None:
         """Return the difference in one metric.
 
-        This also works for metrics that `metrics` omits, such as the other quantiles in
-        PERCENTILES. The names "mean" and "restricted_mean" both select whichever of the two the
+        This also works for metrics that `metrics` omits, such as other quantiles.
+        The names "mean" and "restricted_mean" both select whichever of the two the
         sides have. Return None if the sides lack the metric or neither side has a value.
         """
         difference = self._difference(plain(metric))
         if difference is None and metric.endswith("mean"):
-            return self._difference(f"{metric.partition('.')[0]}.restricted_mean")
+            return self._difference(f"{Metric.of(metric).column}.restricted_mean")
         return difference
 
     def column(self, i: int, name: str) -> SideColumn:
@@ -182,15 +185,29 @@ class TwoSides:
 
     def _difference(self, metric: str) -> Difference | None:
         """Like `find`, but never replace a mean by the restricted mean, or vice versa."""
-        name, _, statistic = metric.partition(".")
-        if name == "rate":
-            return self._rate(statistic)
-        if not (both := self._columns(name)):
-            return None
-        if statistic in PERCENTILES:
-            share = PERCENTILES[statistic]
-            return quantile_difference(both[0].sample, both[1].sample, share, **self._how)
-        if metric in AGAINST:
+        named = Metric.of(metric)
+        if named.winner is not None and not self._outlasted:
+            wins = (self._values(i, "leader") == named.winner for i in range(2))
+            return rate_difference(*wins, **self._how)
+        if named.column == "rate":
+            return self._rate(named.statistic)
+        both = self._columns(named.column)
+        return self._statistic(named, both) if both else None
+
+    def _statistic(self, named: Metric, both: list[SideColumn]) -> Difference | None:
+        name, statistic = named.column, named.statistic
+        if named.quantile is not None:
+            return quantile_difference(both[0].sample, both[1].sample, named.quantile, **self._how)
+        if named.over_ms is not None:
+            # A trial that is missing for another reason than the limit had no such event.
+            cut = [np.isnan(x.values) & self._goes_on(i) for i, x in enumerate(both)]
+            if named.over_ms > self.horizon_ms and any(x.any() for x in cut):
+                return None
+            late = ((x.values > named.over_ms) | own for x, own in zip(both, cut, strict=True))
+            return rate_difference(*late, **self._how)
+        if statistic == "max":
+            return maximum_difference(*(None if x.limited else x.values.max() for x in both))
+        if named.name in AGAINST:
             return self._faster(both, statistic)
         kind = "restricted_mean" if any(x.limited for x in both) else "mean"
         return self._mean(both, name) if statistic == kind else None

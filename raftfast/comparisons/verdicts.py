@@ -9,7 +9,7 @@ from statistics import NormalDist
 from .._util.wording import number
 from ..statistics.columns import TIMES
 from ..statistics.differences import ALPHA, Difference, Ends, z_of
-from ..statistics.intervals import PERCENTILES
+from ..statistics.metric import Metric
 from .metrics import is_rate
 
 SIGNIFICANT = 0.05
@@ -132,7 +132,10 @@ def words(
         return f"no difference{beyond}"
     if verdict_name == "undecided":
         return _undecided(metric, difference, more)
-    column, _, statistic = metric.partition(".")
+    statistic, column = (
+        Metric.of(metric).statistic,
+        "rate" if is_rate(metric) else Metric.of(metric).column,
+    )
     if statistic in _SPECIAL:
         return _SPECIAL[statistic](difference, verdict_name)
     lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
@@ -170,11 +173,13 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return f"undecided: about {rounded(more):,} more trials would settle it"
     if is_rate(metric) and difference.value == difference.reference == 0:
         return f"undecided: none on either side, at most {_percent(difference.ci95[1])} apart"
-    statistic = metric.partition(".")[2]
+    statistic = Metric.of(metric).statistic
+    if statistic == "max":
+        return "undecided: a maximum has no interval"
     if statistic == "hazard_ratio" and not difference.testable:
         return "undecided: no trial ends before the limit"
     if None in difference.ci95:
-        which = " for this quantile" if statistic in PERCENTILES else ""
+        which = " for this quantile" if Metric.of(metric).quantile else ""
         return f"undecided: too few trials{which}"
     return "undecided"
 
@@ -183,7 +188,7 @@ def _size(metric: str, difference: Difference) -> str:
     """Format the size of a difference, as a percentage of the reference if possible."""
     if difference.ratio is not None:
         return _apart(difference.ratio)
-    unit = " ms" if metric.partition(".")[0] in TIMES else ""
+    unit = " ms" if Metric.of(metric).is_time else ""
     if difference.difference is not None:
         if is_rate(metric):
             return f"{number(100 * abs(difference.difference), 2)} points"

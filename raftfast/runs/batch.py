@@ -15,6 +15,7 @@ from .._util.interrupts import in_threads
 from ..core import constants
 from ..core.config import EngineConfig
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
+from ..statistics.histograms.counted import CountedTrials
 from .worker import ChunkResults, Worker
 
 
@@ -36,7 +37,7 @@ _PROCESS_MIN_TRIALS = 2000
 class Batch:
     """The results of a batch of trials, with its duration and the number of events handled."""
 
-    columns: Columns
+    columns: Columns | CountedTrials
     elapsed_s: float
     events: int
     jobs: int | None = None  # The number of workers requested.
@@ -50,7 +51,7 @@ def run_batch(
     jobs: int | None = None,
     engine: str | None = None,
     progress: Progress | None = None,
-    onto: Columns | None = None,
+    onto: Columns | CountedTrials | None = None,
 ) -> Batch:
     """Run trials 0 to trials - 1. The columns and events do not depend on `jobs` or `engine`.
 
@@ -140,7 +141,12 @@ def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
 
 
 def _run_threads(
-    config: EngineConfig, seed: int, trials: int, jobs: int, report: Progress, columns: Columns
+    config: EngineConfig,
+    seed: int,
+    trials: int,
+    jobs: int,
+    report: Progress,
+    columns: Columns | CountedTrials,
 ) -> int:
     first_trial = columns.trials
     chunks = Chunks(trials, first_trial)

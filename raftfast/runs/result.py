@@ -5,25 +5,33 @@ from __future__ import annotations
 import math
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
 from msgspec.structs import replace
 
 from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
+from .._util.error_messages import Origin, hint
 from .._util.interrupts import interruptible
 from ..core import constants
 from ..core.config import EngineConfig
 from ..errors import InputError, Interrupted
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
-from ..statistics.columns import Columns
+from ..statistics.columns import COLUMNS, TIMES, Columns
+from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
 from ..statistics.histograms.exact import ExactSummary
+from ..statistics.histograms.on_request import Estimate, estimate
+from ..statistics.histograms.packing import TRIALS_MAX
+from ..statistics.histograms.rows import statistics
+from ..statistics.intervals import INTERVALS
+from ..statistics.metric import Metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
@@ -40,7 +48,6 @@ _INVARIANTS = {
     constants.UNSAFE_TWO_LEADERS: "two leaders in one term",
     constants.UNSAFE_NO_MAJORITY: "a leader without a majority of votes",
 }
-_REPLAYS_MAX = 1000
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
 """The peak memory use per trial in bytes, measured on runs of a million trials or more.
@@ -79,10 +86,11 @@ def run(
             class, "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
 
     Returns:
-        The measurements of every trial, with their summary and digest.
+        The measurements of every trial, with their summary and digest. If the trials do not fit
+            into memory, the result keeps only histograms: see `Result.has_samples`.
 
     Raises:
-        InputError: The scenario or an argument is invalid, or the trials do not fit into memory.
+        InputError: The scenario or an argument is invalid.
         RunError: A trial has exceeded a limit of the simulator.
         RunInterrupted: Ctrl-C was pressed. The exception holds the finished trials.
 
@@ -97,26 +105,62 @@ def run(
         scenario = scenario.replace(seed=seed)
     if engine not in (None, engines.COMPILED, engines.PYTHON):
         raise InputError(f"{engine!r}: must be compiled or python", key="engine")
-    check_memory(scenario.trials, trial_bytes=_TRIAL_BYTES)
+    if scenario.trials > TRIALS_MAX:
+        raise InputError(
+            f"value {scenario.trials}: must be fewer: at most {TRIALS_MAX:,}", key="trials"
+        )
     if strategy is not None:
         scenario = scenario.with_strategy(strategy)
     engine = engine or engines.name()
     config = engine_config(scenario)
     warn_if_unrepeatable(scenario)
-    columns, began = Columns(), time.perf_counter()
+    is_lasting, began = scenario.stop.lasting_ms is not None, time.perf_counter()
+    columns = Columns() if fits_memory(scenario.trials) else CountedTrials(engine, is_lasting)
     try:
         batch = run_batch(
             config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
             onto=columns,
         )  # fmt: skip
     except KeyboardInterrupt:
-        done = columns.without_gaps()
+        done = _without_gaps(columns, Worker(config, engine), scenario.seed)
         if not done.trials:
             raise
         part = Batch(done, time.perf_counter() - began, 0, jobs)
         scenario = scenario.replace(trials=done.trials)
         raise RunInterrupted(Result(scenario, config, part, engine)) from None
     return Result(scenario, config, batch, engine)
+
+
+def _without_gaps(
+    columns: Columns | CountedTrials, worker: Worker, seed: int
+) -> Columns | CountedTrials:
+    if isinstance(columns, Columns):
+        return columns.without_gaps()
+    # Counted trials cannot be taken back, so finish the chunks that the workers had begun.
+    for first, count in columns.gaps():
+        columns.add(first, worker.run(seed, first, count)[0])
+    if columns.histograms.trials != columns.trials:
+        raise KeyboardInterrupt
+    return columns
+
+
+def fits_memory(trials: int) -> bool:
+    """Return whether `run` keeps the measurements of this many trials, or only their histograms."""
+    return trials * _TRIAL_BYTES <= _memory_bytes()
+
+
+def need_samples(trials: int) -> None:
+    """Raise InputError unless `fits_memory`. Call this before a run whose samples are needed."""
+    check_memory(trials, trial_bytes=_TRIAL_BYTES)
+
+
+def check_metrics(names: Sequence[str], key: str) -> None:
+    """Raise InputError for `key` unless `Result.estimate` knows all these metrics."""
+    known = statistics()
+    for name in names:
+        if name not in known and not Metric.of(name).is_computable:
+            examples = "use a name such as election_ms.p99.99, election_ms.over_3s or rate.won_by_0"
+            raise Origin(key).wrong(name, f"unknown metric; {hint(name, known, examples)}")
 
 
 class RunInterrupted(Interrupted):
@@ -193,7 +237,8 @@ class Result(Displayed):
         self.events = batch.events
         self._columns = batch.columns
         self._config = config
-        self._exact = ExactSummary(batch.columns, batch.jobs)
+        columns = batch.columns
+        self._exact = ExactSummary(columns, batch.jobs) if isinstance(columns, Columns) else columns
         self._summary_s = 0.0
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -202,7 +247,7 @@ class Result(Displayed):
         self._config = engine_config(self.scenario)
         if "_exact" not in state:  # 0.2.0 pickles lack these fields.
             self._summary_s = 0.0
-            self._exact = ExactSummary(self._columns, None)
+            self._exact = ExactSummary(self._kept, None)
 
     def __repr__(self) -> str:
         """Return one line with the number of trials, the seed and the main metric."""
@@ -215,12 +260,72 @@ class Result(Displayed):
 
     def _main_metric(self) -> str:
         if self.scenario.stop.on == "duration":
-            return f"unavailable_ms mean {self.samples['unavailable_ms'].mean():.1f}"
-        from ..statistics.quantiles import Sample
-
-        median_ms = Sample.of(self.samples["election_ms"]).quantile(0.5)
+            return f"unavailable_ms mean {self['unavailable_ms.mean']:.1f}"
+        median_ms = self.estimate("election_ms.p50").value
         shown = "beyond the limit" if median_ms is None else f"{median_ms:.1f}"
         return f"election_ms p50 {shown}"
+
+    def __getitem__(self, name: str) -> Any:
+        """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
+        a measurement such as "election_ms". Raises KeyError for any other name."""
+        if name in COLUMNS:
+            return self.samples[name]
+        try:
+            estimated, end = self.estimate(name), Metric.of(name).end
+        except (InputError, AttributeError):
+            raise KeyError(name) from None
+        value = getattr(estimated, end or "value")
+        return math.nan if value is None else value
+
+    __iter__ = None  # A result is no sequence, although it has items.
+
+    def estimate(self, metric: str) -> Estimate:
+        """Return the value of a metric, and the ends of its 95 % interval.
+
+        Args:
+            metric: A name from `summary`, such as "messages.mean" or "rate.censored"; any
+                percentile, such as "election_ms.p99.99"; the share of trials beyond a deadline,
+                such as "election_ms.over_3s"; or a server's share of the wins, such as
+                "rate.won_by_0".
+
+        Returns:
+            The estimate. The share beyond a deadline has only an interval if trials were censored
+                before that deadline.
+
+        Raises:
+            InputError: The metric is unknown.
+        """
+        check_metrics([metric], "metric")
+        named, stop = Metric.of(metric), self.scenario.stop
+        if named.is_computable and named.statistic not in (*INTERVALS, "max"):
+            refine = self._exact.ordered if isinstance(self._exact, ExactSummary) else None
+            is_lasting = stop.lasting_ms is not None
+            return estimate(
+                named, self.histograms(), stop.horizon_ms, is_lasting=is_lasting, refine=refine
+            )
+        whole = self.summary()
+        if named.is_share:
+            rate = whole["rates"].get(named.statistic, {})
+            return Estimate(rate.get("value"), *rate.get("ci95", ()))
+        entry = whole["metrics"][named.column]
+        value = entry.get(named.statistic, entry["mean"] if "mean" in named.statistic else None)
+        return Estimate(value, *entry["ci95"].get(named.statistic) or ())
+
+    @property
+    def has_samples(self) -> bool:
+        """Whether the result has every trial's measurements.
+
+        A run that does not fit into memory keeps only histograms. Its percentiles are then within
+        0.05 %, and its digest, means and rates are still exact.
+        """
+        return isinstance(self._columns, Columns)
+
+    @property
+    def _kept(self) -> Columns:
+        if isinstance(self._columns, Columns):
+            return self._columns
+        problem = f"a run of {self.trials:,} trials keeps only histograms"
+        raise InputError(f"{problem}; use `estimate`, or run fewer trials", key="samples")
 
     def configure(self, scenario: Scenario) -> EngineConfig:
         """Return the simulator's configuration for another scenario, with this run's strategy.
@@ -250,8 +355,8 @@ class Result(Displayed):
         if trials < self.trials:
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
             raise InputError(problem, key="trials")
-        check_memory(trials, trial_bytes=_TRIAL_BYTES)
-        config, engine, columns = self._config, self.backend, self._columns.copy()
+        need_samples(trials)
+        config, engine, columns = self._config, self.backend, self._kept.copy()
         batch = run_batch(
             config, self.seed, trials, jobs=jobs, engine=engine, progress=progress, onto=columns
         )
@@ -277,7 +382,7 @@ class Result(Displayed):
     @property
     def samples(self) -> Mapping[str, Floats]:
         """The values of each measurement, by name. Each lookup creates a new array."""
-        return self._columns
+        return self._kept
 
     @cached_property
     def digest(self) -> str:
@@ -291,19 +396,27 @@ class Result(Displayed):
     @cached_property
     def censored(self) -> int:
         """The number of trials that reached stop.limit_ms before they met their stop rule."""
-        return self._columns.total("censored")
+        return self._total("censored")
 
     @cached_property
     def violations(self) -> int:
         """The total number of violations of Raft's safety invariants in all trials."""
-        return self._columns.total("violations")
+        return self._total("violations")
 
     @cached_property
     def first_violation(self) -> int | None:
         """The number of the first trial with a safety violation, or None."""
-        if not self.violations:
-            return None
-        return int((self.samples["violations"] > 0).argmax())
+        return self._unsafe[0] if self.violations else None
+
+    def _total(self, name: str) -> int:
+        return (self._kept if self.has_samples else self.histograms()).total(name)
+
+    @cached_property
+    def _unsafe(self) -> list[int]:
+        if isinstance(self._columns, CountedTrials):
+            return self._columns.unsafe
+        trials: list[int] = self.samples["violations"].nonzero()[0][:UNSAFE_MAX].tolist()
+        return trials
 
     @cached_property
     def worst_trial(self) -> int:
@@ -312,11 +425,22 @@ class Result(Displayed):
         The slowest trial has the longest election or, if trials have a fixed duration, the longest
         time without a working leader. A censored trial counts as slower than any other trial.
         """
-        if self.scenario.stop.lasting_ms is not None:
-            return int(self.samples["unavailable_ms"].argmax())
-        election_ms = self.samples["election_ms"]
-        election_ms[self.samples["censored"] > 0] = math.inf
-        return int(election_ms.argmax())
+        return self.slowest_trials[0]
+
+    @cached_property
+    def slowest_trials(self) -> list[int]:
+        """The numbers of the five slowest trials, beginning with `worst_trial`."""
+        if isinstance(self._columns, CountedTrials):
+            return self._columns.slowest
+        is_lasting = self.scenario.stop.lasting_ms is not None
+        times_ms = self.samples["unavailable_ms" if is_lasting else "election_ms"]
+        if not is_lasting:
+            times_ms[self.samples["censored"] > 0] = math.inf
+        slowest = []
+        for _ in range(min(SLOWEST, self.trials)):
+            slowest.append(int(times_ms.argmax()))
+            times_ms[slowest[-1]] = -1
+        return slowest
 
     @cached_property
     def broken(self) -> list[str]:
@@ -328,7 +452,7 @@ class Result(Displayed):
             return []
         worker = Worker(self._config, self.backend)
         bits = 0
-        for trial in self.samples["violations"].nonzero()[0][:_REPLAYS_MAX]:
+        for trial in self._unsafe:
             interruptible(partial(worker.run, self.seed, int(trial), 1), worker.stop)
             bits |= worker.ensemble.safety.broken
         return [name for bit, name in _INVARIANTS.items() if bits & bit]
@@ -352,8 +476,11 @@ class Result(Displayed):
         """
         return self._exact.election_histogram(bars)
 
-    def summary(self) -> dict[str, Any]:
+    def summary(self, metrics: Sequence[str] = ()) -> dict[str, Any]:
         """Return the same summary as `raftfast run --format json`.
+
+        Args:
+            metrics: Further metrics to include, as for `estimate`.
 
         Returns:
             A dict that can be serialised as strict JSON. Its "elapsed_s" and "trials_per_s" include
@@ -361,12 +488,22 @@ class Result(Displayed):
         """
         stop = self.scenario.stop
         began = time.perf_counter()
-        metrics, rates = self._exact.summary(
+        entries, rates = self._exact.summary(
             limit_ms=stop.horizon_ms, outage_ms=self.scenario.outage_ms
         )
         if stop.lasting_ms is not None:
-            outages = metrics["unavailable_ms"]
+            outages = entries["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
+        for metric in (x for x in map(Metric.of, metrics) if x.is_computable):
+            value, *ends = self.estimate(metric.name)
+            if metric.winner is not None:
+                rates[metric.statistic] = {"value": value, "ci95": ends}
+                continue
+            entries[metric.column][metric.statistic] = value
+            if metric.statistic != "max":
+                entries[metric.column]["ci95"][metric.statistic] = (
+                    None if ends == [None, None] else ends
+                )
         # Keep the time of the first call, because later calls reuse most of its work.
         self._summary_s = self._summary_s or time.perf_counter() - began
         elapsed_s = self.elapsed_s + self._summary_s
@@ -380,13 +517,21 @@ class Result(Displayed):
             "censored": self.censored,
             "violations": self.violations,
             "digest": self.digest,
-            "metrics": metrics,
+            "metrics": entries,
             "rates": rates,
             "note": self.scenario.note,
             "elapsed_s": elapsed_s,
             "trials_per_s": self.trials / elapsed_s,
             "events": self.events,
+            **({} if self.has_samples else {"slowest_trials": self.slowest_trials}),
         }
+
+    def _frame(self, pandas: Any) -> Any:
+        columns = {name: self.samples[name] for name in COLUMNS}
+        whole = [
+            x for x, values in columns.items() if x not in TIMES and not np.isnan(values).any()
+        ]
+        return pandas.DataFrame(columns | {name: columns[name].astype(np.int64) for name in whole})
 
     def write_samples(self, path: str | Path) -> None:
         """Write the measurements of all trials to a file.
@@ -398,4 +543,4 @@ class Result(Displayed):
             InputError: The suffix is not supported, the file cannot be written, or Parquet is
                 requested and pyarrow is not installed.
         """
-        sample_files.write(self._columns, path)
+        sample_files.write(self._kept, path)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._util import toml
 from .._util.error_messages import Origin
+from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, consistency, named_strategies, rules, settings
 from .caveats import CONDITIONS, late_events
@@ -112,7 +113,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The scenario is invalid.
         """
-        layers = table_layers(tables, source, Path(os.path.abspath(folder)))
+        layers = table_layers(plain_data(tables), source, Path(os.path.abspath(folder)))
         return cls.from_layers(_with_overrides(layers, overrides))
 
     @classmethod
@@ -213,7 +214,7 @@ class Scenario(Simulated):
             >>> Scenario.preset("paper").replace(**{"cluster.nodes": 7}).cluster.nodes
             7
         """
-        return self.layered(keys, source=_REPLACED, folder=".")
+        return self.layered(plain_data(keys), source=_REPLACED, folder=".")
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:
         """Return a copy of the scenario with command-line overrides applied.

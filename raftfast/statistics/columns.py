@@ -6,6 +6,7 @@ import functools
 import hashlib
 import math
 import threading
+import weakref
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
@@ -79,7 +80,22 @@ else:
     class _Arrays(Mapping, dict):
         """A mapping that is also a dict, because pandas needs a dict to build a data frame."""
 
-        __setitem__ = __or__ = __ior__ = update = None  # Keep the mapping read-only.
+        # Keep the mapping read-only.
+        __setitem__ = __delitem__ = __or__ = __ior__ = __ror__ = None
+        update = pop = popitem = clear = setdefault = None
+
+
+class _UnloadedColumn:
+    """What an encoder finds if it looks into the dict directly. It can load its column."""
+
+    def __init__(self, columns: Columns, name: str) -> None:
+        self._columns, self._name = weakref.proxy(columns), name
+
+    def __array__(self, *_: object, **__: object) -> Any:
+        return self._columns[self._name]
+
+    def tolist(self) -> Any:
+        return self._columns[self._name].tolist()
 
 
 class _Memory:
@@ -129,6 +145,8 @@ class Columns(_Arrays):
         self._chunks: dict[int, tuple[int, list[int | NDArray[np.integer]]]] = {}
         self._firsts: list[int] = []  # The keys of `_chunks` in order; see `_pieces`.
         self._memory = _Memory()
+        # Encoders written in C would take an empty dict for empty results.
+        dict.update(self, {x: _UnloadedColumn(self, x) for x in COLUMNS})
 
     def __repr__(self) -> str:
         return f"<Columns of {self.trials} trials: {', '.join(COLUMNS)}>"

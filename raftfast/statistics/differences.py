@@ -86,6 +86,15 @@ def unchanged(number: float | None) -> Difference:
     return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)
 
 
+def maximum_difference(reference: float | None, value: float | None) -> Difference | None:
+    """Return the difference of two maxima. It has no interval, because more trials raise both."""
+    if reference is None or value is None:
+        return None
+    reference, value = float(reference), float(value)
+    ratio = quotient(value, reference)
+    return Difference(reference, value, value - reference, UNKNOWN, 1.0, ratio, testable=False)
+
+
 _STEPS = 42
 """The number of bisection steps. It is enough for a relative error of 1e-11."""
 

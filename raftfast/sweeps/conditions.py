@@ -14,6 +14,7 @@ from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split, whole
 from ..scenarios import settings
 from ..scenarios.range_parts import RANGES
 from ..scenarios.schema import KEYS
+from ..statistics.metric import Metric
 from .specs.axes import comparable, parse_list
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
@@ -120,8 +121,8 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
 
 def _number(column: str, written: str, text: str) -> float:
     """Parse the number in a condition, and convert it to the unit of the column."""
-    is_rate = column.startswith("rate.")
-    if _is_time(column):
+    is_rate = Metric.of(column).is_share
+    if _is_time(column) and not is_rate:
         units, expected = TIMES_MS, "a time, such as 800, 800ms or 1.5s"
     elif is_rate or (column in KEYS and KEYS[column].expected.endswith("between 0 and 1")):
         units, expected = SHARES, "a share, such as 0.01 or 1%"

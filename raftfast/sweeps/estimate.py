@@ -5,9 +5,11 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from .. import engine
+from ..errors import RaftfastError
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.simulated import Simulated
@@ -16,6 +18,7 @@ from .plan import POINT_S
 from .specs.spec import Spec
 
 _POINTS = 5
+_PILOTS, _PILOT_TRIALS = 16, 500
 _POINT_LIMIT_S = 0.25
 
 
@@ -40,6 +43,48 @@ def estimate(spec: Spec, points: Sequence[int]) -> TimeEstimate:
     trial_s = sum(seconds / (trials or 1) for trials, seconds in measured) / len(chosen)
     seconds = len(points) * (trial_s * spec.trials + POINT_S)
     return TimeEstimate(seconds, all(trials for trials, _ in measured), chosen)
+
+
+class TimeLeft:
+    """Estimates the rest of a running sweep from a few trials of some points that are still to
+    come.
+
+    The speed so far says nothing about later points, which may be a thousand times as slow.
+    """
+
+    def __init__(self, spec: Spec, points: Sequence[int]) -> None:
+        self._spec, self._points = spec, points
+        self._trial_s: dict[int, float] = {}
+        """The time of one trial, by position in `points`."""
+
+    def measure(self, done: int) -> None:
+        """Time some of the points after the first `done`. This takes at most a few seconds."""
+        left = len(self._points) - done
+        # Golden-ratio steps reach all values of the grid's fast axes, unlike equal steps.
+        places = (
+            {done + int(left * (i * 0.618034 % 1)) for i in range(_PILOTS)}
+            if left > _PILOTS
+            else {*range(done, done + left)}
+        )
+        for place in sorted(places, reverse=True):
+            with suppress(RaftfastError):  # The sweep itself reports a point that fails.
+                scenario = self._spec.simulated(self._points[place])
+                trials, seconds = _measure(scenario, min(self._spec.trials, _PILOT_TRIALS))
+                self._trial_s = {**self._trial_s, place: seconds / (trials or 1)}
+
+    def seconds(self, trials_left: float, workers: int) -> float:
+        """Return the time for the last `trials_left` trials, or 0 if no point has been timed."""
+        points_left, trials = trials_left / self._spec.trials, self._spec.trials
+        at, known = len(self._points) - points_left, self._trial_s
+        shares = {place: min(1.0, place + 1 - at) for place in known if place + 1 > at}
+        if not shares:
+            return 0.0
+        mean_s = sum(share * known[place] for place, share in shares.items()) / sum(shares.values())
+        # A block of trials runs on one worker.
+        slowest_s = max(
+            min(share * trials, BLOCK) * known[place] for place, share in shares.items()
+        )
+        return max(trials_left * mean_s / workers, slowest_s)
 
 
 def _measure(scenario: Simulated, count: int) -> tuple[float, float]:

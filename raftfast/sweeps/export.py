@@ -41,7 +41,13 @@ def export(
     """
     defaults = result.columns
     if form == "md":
-        defaults = ["point", *result.keys_swept, *MARKDOWN_COLUMNS, *result.table.added[::3]]
+        defaults = [
+            "point",
+            *result.table.named,
+            *result.keys_swept,
+            *MARKDOWN_COLUMNS,
+            *result.table.added[::3],
+        ]
     _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)
 
 
@@ -129,7 +135,9 @@ def _kind(result: SweepResult, name: str) -> type:
     """Return the type of a column: int, float, str, or object for values written as JSON."""
     from ..statistics.histograms.rows import COUNTS
 
-    if name in result.keys_swept or name not in result.columns:
+    if result.table.is_computed(name):
+        return float
+    if name in (*result.keys_swept, *result.table.named) or name not in result.columns:
         kinds = {*map(type, *result.table.columns([name], also=result.keys_swept))} - {type(None)}
         if kinds <= {int, float}:
             return int if kinds == {int} else float

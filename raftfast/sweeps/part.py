@@ -12,6 +12,18 @@ DIGEST_BYTES = 32
 """The size in bytes of the digest for one block of trials."""
 
 
+class Begun(NamedTuple):
+    """The first trials of a block that was interrupted.
+
+    A `Part` cannot save them, because continuing its digest needs every trial of the block.
+    """
+
+    version: str
+    first: int
+    trials: int
+    samples: bytes
+
+
 class Part(NamedTuple):
     """The results of consecutive trials at one point in a sweep.
 

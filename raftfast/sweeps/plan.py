@@ -142,6 +142,7 @@ class Plan:
         if self.done and any(point not in self.done for point in points):
             self.done -= {*self._reproducer.outdated([x for x in self.done if x in points])}
         self._begun = store.trials_begun()
+        self._interrupted = store.begun_trials()
         begun = [point for point in {*self.done, *self._trials, *self._begun} if point in points]
         self._unopened_trials = (len(points) - len(begun)) * spec.trials
         self._unopened_trials += sum(map(self._lacking, begun))
@@ -178,7 +179,7 @@ class Plan:
         if (point.target - first) / self.rate >= _WHOLE_S:
             blocks = max(1, round(seconds * self.rate / BLOCK))
             point.issued = min((first // BLOCK + blocks) * BLOCK, point.target)
-        return Piece(point.point, first, point.issued - first)
+        return Piece(point.point, first, point.issued - first, self._interrupted.get(point.point))
 
     def _open_next(self) -> PointProgress | None:
         for index in self._next:

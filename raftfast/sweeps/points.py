@@ -7,6 +7,7 @@ import math
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -22,8 +23,9 @@ from ..scenarios.simulated import Simulated
 from ..statistics.columns import BLOCK, TRIAL_WEIGHT, weighted_sums
 from ..statistics.histograms.block import Collector, HistogramBlock
 from ..statistics.histograms.histograms import count_block, new_builder
-from ..statistics.histograms.packing import pack, pack_samples
-from .part import Part
+from ..statistics.histograms.packing import pack, pack_samples, unpack_samples
+from ..version import VERSION
+from .part import Begun, Part
 from .point_rows import Rows, rows_of
 from .specs.spec import Spec
 
@@ -38,11 +40,15 @@ _BLOCK_BINS = 250_000
 
 
 class Piece(NamedTuple):
-    """A unit of work: the trials first .. first + trials - 1 of one point."""
+    """A unit of work: the trials first .. first + trials - 1 of one point.
+
+    `begun` holds trials of its first block that need not be run again.
+    """
 
     point: int
     first: int
     trials: int
+    begun: Begun | None = None
 
 
 @dataclass
@@ -57,16 +63,24 @@ class Outcome:
             point's row.
         samples: Tuples of (point, first, count, compressed samples), if the sweep keeps samples.
         failures: The pieces that failed, each with its error message.
+        begun: For each point, the trials of a block that `Runner.stop` interrupted.
     """
 
     parts: list[Part] = field(default_factory=list)
     rows: list[Rows] = field(default_factory=list)
     samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
     failures: list[tuple[Piece, str]] = field(default_factory=list)
+    begun: dict[int, Begun] = field(default_factory=dict)
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Plain tuples are pickled several times as fast as named tuples.
-        return _unpickled, ([*map(tuple, self.parts)], self.rows, self.samples, self.failures)
+        return _unpickled, (
+            [*map(tuple, self.parts)],
+            self.rows,
+            self.samples,
+            self.failures,
+            self.begun,
+        )
 
     def fail(self, piece: Piece, error: Exception) -> None:
         """Record that a piece failed."""
@@ -153,6 +167,8 @@ class Runner:
                 if counted is None:
                     return
                 yield counted
+                if counted.piece.trials < piece.trials:
+                    return
 
     def _scenarios(
         self, pieces: Sequence[Piece], outcome: Outcome
@@ -173,7 +189,7 @@ class Runner:
     def _count(
         self, piece: Piece, scenario: Simulated, worker: Worker, outcome: Outcome
     ) -> _Counted | None:
-        """Run the trials of a piece. Return None if `stop` interrupts them."""
+        """Run the trials of a piece. After `stop`, return only its whole blocks, if it has any."""
         self._builder.clear()
         digests = b""
         samples = []
@@ -181,21 +197,49 @@ class Runner:
         end = piece.first + piece.trials
         for start in range(piece.first - piece.first % BLOCK, end, BLOCK):
             if self.stopped.is_set():
-                return None
+                end = start
+                break
             count, skipped = min(BLOCK, end - start), max(piece.first - start, 0)
             self._trials -= skipped
             began = time.perf_counter_ns()
-            values, handled = worker.run(scenario.seed, start, count)
+            if piece.begun is not None and piece.begun.first == start:
+                values, handled = self._continued(piece.begun, worker, scenario.seed, count)
+            else:
+                values, handled = worker.run(scenario.seed, start, count)
             elapsed_ns += time.perf_counter_ns() - began
-            if values.shape[1] < count:
-                return None
+            if (done := values.shape[1]) < count:
+                if done > 1:
+                    outcome.begun[piece.point] = Begun(VERSION, start, done, pack_samples(values))
+                end = start
+                break
             self._trials += count
             digests += self._count_block(values, skipped)
             events += handled
             if self.samples:
                 samples.append((piece.point, start, count, pack_samples(values)))
+        if end <= piece.first:
+            return None
+        if end < piece.first + piece.trials:
+            piece = piece._replace(trials=end - piece.first)
         outcome.samples += samples
         return _Counted(piece, scenario, digests, elapsed_ns / 1e9, events)
+
+    def _continued(
+        self, begun: Begun, worker: Worker, seed: int, count: int
+    ) -> tuple[NDArray[np.int64], int]:
+        """Run the rest of a block, if its last stored trial can be reproduced, or else all of
+        it."""
+        with suppress(ValueError):
+            stored = unpack_samples(begun.samples, begun.trials)[:, :count]
+            last = stored.shape[1] - 1
+            if begun.version == VERSION and np.array_equal(
+                worker.run(seed, begun.first + last, 1)[0], stored[:, last:]
+            ):
+                self._trials += last
+                rest, events = worker.run(seed, begun.first + last, count - last)
+                self._trials -= last
+                return np.concatenate([stored[:, :last], rest], axis=1), events
+        return worker.run(seed, begun.first, count)
 
     def _count_block(self, values: NDArray[np.int64], skipped: int) -> bytes:
         """Count a block's trials, omitting the first `skipped` trials, and return its digest."""
@@ -212,4 +256,4 @@ def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: O
     """Add the parts and rows for the given pieces to an outcome."""
     pieces, scenarios, digests, *facts = zip(*block, strict=True)
     outcome.rows.append(rows_of(histograms, digests, scenarios))
-    outcome.parts += map(Part, *zip(*pieces, strict=True), pack(histograms), digests, *facts)
+    outcome.parts += map(Part, *[*zip(*pieces, strict=True)][:3], pack(histograms), digests, *facts)

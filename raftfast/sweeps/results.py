@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from copy import deepcopy
 from functools import cached_property, partial
 from itertools import compress
+from numbers import Real
 from typing import Any
 
 import numpy as np
@@ -22,6 +23,7 @@ from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS, Columns
 from ..statistics.histograms.packing import unpack_samples
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
+from ..statistics.metric import Metric
 from .conditions import Condition, order, parse_conditions
 from .part import Part
 from .point_rows import summary_of
@@ -40,7 +42,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     float64 array if all its values are numbers, and an object array otherwise.
 
     The columns are the same as in `raftfast export`. Timeout ranges and their parts, such as
-    timeouts.election_ms.low, are available even if they are not swept. Close the result with
+    timeouts.election_ms.low, are available even if they are not swept. So are the metrics of
+    `Result.estimate`, such as election_ms.over_3s, which come from the histograms. Close it with
     `close`, or use it in a `with` statement.
 
     Example:
@@ -113,18 +116,25 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         Raises:
             InputError: The sweep has no such point.
         """
-        self._check(point)
-        return self.spec.scenario(point)
+        return self.spec.scenario(self._checked(point))
 
-    def _check(self, point: int) -> None:
-        if not 0 <= point < self.spec.size:
+    def _checked(self, point: Any) -> int:
+        """Return the number of a point as an int. `result["point"]` holds floats."""
+        if not (isinstance(point, Real) and 0 <= float(point) < self.spec.size and point % 1 == 0):
             problem = f"{point}: must be from 0 to {self.spec.size - 1}"
             raise InputError(problem, key="point", source=self._store.path)
+        return int(float(point))
+
+    def _has(self, name: str) -> bool:
+        return name in self.columns or name in DERIVED or self.table.is_computed(name)
+
+    def __contains__(self, name: object) -> bool:
+        return isinstance(name, str) and self._has(name)
 
     @cached_property
     def columns(self) -> list[str]:
         """The names of the columns, as in the header of `raftfast export`."""
-        return [*self.table.header, *self.table.added]
+        return [*self.table.header, *self.table.added, *self.table.named]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.columns)
@@ -133,7 +143,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        if name not in self.columns and name not in DERIVED:
+        if not self._has(name):
             raise KeyError(name)
         if (numbers := self.table.numbers(name, also=self.interval_of(name))) is not None:
             return numbers.copy()
@@ -161,7 +171,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         if not columns:
             return (row for block in self.blocks(where) for row in self._dicts(block, self.columns))
         for name in columns:
-            if name not in self.columns and name not in DERIVED:
+            if not self._has(name):
                 raise KeyError(name)
         meets, (_, *values) = self.table.meet(self.conditions(where), columns)
         rows = compress(zip(*values, strict=True), meets)
@@ -199,12 +209,13 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
         Args:
             points: The numbers of the points. Unfinished points are skipped.
-            derived: Timeout ranges, or parts of them, to add as columns if they are not swept.
+            derived: Further columns that are not stored, such as a part of a timeout range.
 
         Returns:
             One dict for each finished point, in the order of `points`.
         """
         names = list(dict.fromkeys([*self.columns, *derived]))
+        points = [int(point) for point in points]
         rows = (row for block in self.table.blocks(points) for row in self._dicts(block, names))
         by_point = {row["point"]: row for row in rows}
         return [by_point[point] for point in points if point in by_point]
@@ -227,16 +238,20 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
                 heads += block.heads
         if not heads:
             return pandas.DataFrame()
-        columns = dict(pandas.DataFrame(heads, columns=self.columns[:size]).items())
-        for name, values in zip(names, numbers, strict=True):
-            is_missing = np.isnan(values)
-            if is_missing.all():
-                columns[name] = np.full(len(heads), None)
-            else:
-                is_whole = name.endswith(".count") and not is_missing.any()
-                columns[name] = values.astype(np.int64) if is_whole else values
-        columns |= {name: self[name] for name in self.table.added}
-        return pandas.DataFrame(columns, copy=False)
+        counts = [
+            i
+            for i, x in enumerate(names)
+            if x.endswith(".count") and not np.isnan(numbers[i]).any()
+        ]
+        others = {name: self[name] for name in (*self.table.added, *self.table.named)}
+        parts = [
+            pandas.DataFrame(heads, columns=self.columns[:size]),
+            pandas.DataFrame(np.delete(numbers, counts, 0).T, columns=np.delete(names, counts)),
+            pandas.DataFrame(numbers[counts].T.astype(np.int64), columns=np.take(names, counts)),
+            pandas.DataFrame(others, index=range(len(heads))),
+        ]
+        # The copy joins the columns of each type into one block.
+        return pandas.concat(parts, axis=1)[self.columns].copy()
 
     def top(
         self,
@@ -305,7 +320,12 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             The columns for the lower and upper ends, or [] if the statistic has no interval.
         """
         ends = [f"{column}.low", f"{column}.high"]
-        return ends if ends[0] in self.columns[self.table.head_size :] else []
+        is_stored = ends[0] in self.columns[self.table.head_size :]
+        return (
+            ends
+            if is_stored or (self.table.is_computed(column) and not Metric.of(column).end)
+            else []
+        )
 
     def unchanging(self) -> AbstractContextManager[None]:
         """Return a context manager in which all reads see the same snapshot of the file.
@@ -330,7 +350,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             return {*self["point"][self._lacks_election(column)].astype(np.int64).tolist()}
 
     def _lacks_election(self, column: str) -> NDArray[np.bool_]:
-        if column.startswith("election_ms.") and not column.endswith(".count"):
+        if Metric.of(column).column == "election_ms" and Metric.of(column).statistic != "count":
             return np.asarray(self["election_ms.max"] == 0)
         return np.zeros(self["point"].size, dtype=bool)
 
@@ -361,7 +381,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         Raises:
             InputError: The name is unknown. The message suggests a similar name if there is one.
         """
-        if name in self.columns or name in DERIVED:
+        if self._has(name):
             return name
         if name in METRICS:
             return f"{name}.mean"
@@ -382,8 +402,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         Raises:
             InputError: The point does not exist or is not finished.
         """
-        self._check(point)
-        stored = self._store.whole(point)
+        stored = self._store.whole(self._checked(point))
         if stored is None:
             raise InputError(f"point {point} is not finished", source=self._store.path)
         return stored
@@ -401,7 +420,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             InputError: The point does not exist or is not finished.
         """
         record = self.whole(point).histograms()
-        metrics, rates = summary_of(record, self.spec.scenario(point))
+        metrics, rates = summary_of(record, self.scenario(point))
         return {"metrics": metrics, "rates": rates}
 
     def samples(self, point: int) -> Columns:
@@ -417,7 +436,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
             InputError: The sweep did not keep the samples of all trials, or the samples need more
                 memory than this machine has.
         """
-        kept = self._store.samples(point)
+        kept = self._store.samples(self._checked(point))
         if not kept:
             problem = f"point {point} has no samples; run the sweep with --samples to keep them"
             raise InputError(problem, source=self._store.path)

@@ -20,7 +20,7 @@ from ..runs.strategy_config import check_loaded
 from ..statistics.histograms.histograms import block_of
 from ..version import VERSION
 from .executors import Executor, SchedulerLostError, make
-from .part import Part
+from .part import Begun, Part
 from .plan import Plan, join
 from .point_rows import rows_of
 from .points import Outcome, Piece
@@ -211,6 +211,7 @@ class _Unsaved:
     parts: list[Part] = field(default_factory=list)
     samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
     failures: list[tuple[int, str]] = field(default_factory=list)
+    begun: dict[int, Begun] = field(default_factory=dict)
 
 
 @dataclass(eq=False)
@@ -339,8 +340,13 @@ class _Sweep:
             return
         self._take(outcome)
         # A worker returns only some pieces if it was asked to stop or its task is overdue.
-        received = {part[:3] for part in outcome.parts} | {piece for piece, _ in outcome.failures}
-        left = [piece for piece in task.pieces if piece not in received]
+        received = {part[:2]: part.trials for part in outcome.parts}
+        received |= {piece[:2]: piece.trials for piece, _ in outcome.failures}
+        left = [
+            piece._replace(first=piece.first + done, trials=piece.trials - done)
+            for piece in task.pieces
+            if (done := received.get(piece[:2], 0)) < piece.trials
+        ]
         for half in filter(None, (left[::2], left[1::2])):
             self._submit(replace(task, pieces=half))
         parts = outcome.parts
@@ -365,6 +371,9 @@ class _Sweep:
         """Record the results of a task, except for points that have a failed piece."""
         for piece, error in outcome.failures:
             self._fail(piece.point, error)
+        for index, begun in outcome.begun.items():  # A resumed point needs its first block first.
+            both = begun, self.unsaved.begun.get(index, begun)
+            self.unsaved.begun[index] = min(both, key=lambda x: x.first)
         self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
         rows = (row for x in outcome.rows for row in zip(x.counts, x.statistics, strict=True))
         finished: list[_Whole] = []
@@ -422,6 +431,7 @@ class _Sweep:
             if part.point not in finished or part.first >= finished[part.point].whole.trials
         ]
         with self.store.writing(_LOCK_TIMEOUT_S):
+            self.store.keep_begun(unsaved.begun)
             self.store.finish([finished[point] for point in sorted(finished)])
             self.store.keep_parts(parts)
             self.store.keep_samples(unsaved.samples)

@@ -144,7 +144,7 @@ def test_the_example_has_the_default_thresholds(here: Folder) -> None:
             '[measured.thresholds]\n"messages.mean" = "<= +0%"\n',
             ["--measured", "after.csv"],
             2,
-            "thresholds.messages.mean: is not measured; use election_ms.mean, election_ms.p10",
+            "thresholds.messages.mean: is not measured; use election_ms.mean",
         ),
     ],
 )

@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast.checks import git
-from raftfast.checks.history import in_numeric_order
+from raftfast.checks.history_api import in_numeric_order
 
 from ..support.command import raftfast as command
 

@@ -67,8 +67,8 @@ def test_help_lists_every_command() -> None:
     out = raftfast("--help").stdout
     listed = out.partition("Commands:\n")[2].partition("\n\n")[0].splitlines()
     assert [line.split()[0] for line in listed] == [
-        "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "check",
-        "history", "init", "trace", "live", "strategies", "presets", "info",
+        "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "measure",
+        "check", "history", "init", "trace", "live", "strategies", "presets", "info",
     ]  # fmt: skip
     assert all(len(line.split()) > 2 for line in listed)
 

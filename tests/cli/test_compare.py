@@ -157,7 +157,7 @@ def test_markdown(here, capsys):
     assert lines[head + 2].startswith("| `election_ms.mean` | ")
     assert all(line.count(" | ") == 6 for line in lines[head : head + 4])
     assert lines[-1] == "    raftfast compare before.toml after.toml -n 300 -s 5"
-    more = compare(capsys, "paper", "etcd-3.5", "consul", "-n", "300", "--format", "md")
+    more = compare(capsys, "paper", "etcd-3.5", "consul", "-n", "400", "--format", "md")
     assert more.startswith("**paper has the shortest election time (mean")
     assert "|  | `election_ms.mean` | `election_ms.p99` |" in more
     labels = compare(capsys, "-L", "cluster.nodes=3,5", "-n", "300")
@@ -309,7 +309,7 @@ def test_two_files_of_measured_elections(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
     assert re.search(r"after.csv is \d+ % slower than before.csv \(95 % interval: \d+ to", words)
-    assert re.search(r"At p99, it is [\d.]+ % (slower|faster)\. An interval for p99", words)
+    assert "At p99" not in words and "An estimate of p99 needs 368" in words
     assert "█" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     assert compare(capsys, "--measured", *two_files).partition("To repeat")[0] in out
@@ -376,7 +376,7 @@ BAD = {
     "stop": (["paper", "figure16"], "stop.on: leader in paper but followed in figure16"),
     "duration": (["paper", "consul", "--scenario", "deaf"], "stop.duration_ms: 18000 in paper"),
     "reference": (["paper", "consul", "--reference", "papr"], "did you mean paper"),
-    "metric": (["paper", "consul", "--metrics", "election_ms.p9"], "did you mean election_ms.p99"),
+    "metric": (["paper", "consul", "--metrics", "election_ms.p999"], "mean election_ms.p99"),
     "no metric": (["paper", "consul", "--metrics", ","], "unknown metric"),
     "not measured": (
         ["paper", "consul", "-n", "9", "--metrics", "rate.availability"],
@@ -483,3 +483,12 @@ def test_metrics_without_words_give_no_sentence(here, capsys):
     out = capsys.readouterr().out
     assert "election_ms.faster" in out
     assert "against etcd-3.4: ." not in out
+
+
+def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
+    same = compare(capsys, "-L", "stop.limit_ms=9000,20000", "-n", "400")
+    assert "give identical results" in same and "difference (95 %)" not in same
+    lines = compare(capsys, "etcd-3.5", "--strategy", "all", "-n", "50").splitlines()
+    assert max(map(len, lines)) <= 80
+    assert sum("undecided" in line for line in lines) == 1
+    assert sum(line.startswith("slots  ") for line in lines) == 1

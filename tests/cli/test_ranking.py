@@ -62,12 +62,13 @@ def test_what_all_points_simulate():
 
 @pytest.mark.parametrize("points", [1, 3, 10])
 def test_a_column_per_point_if_lines_are_too_long(points: int):
-    lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=6))
+    lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=7))
     assert lines[0] == f"The points with the smallest {P99}"
     assert max(map(len, lines)) <= WIDTH
-    shown = [word for line in lines if line.startswith("point") for word in line.split()[1:]]
-    assert shown == [str(i) for i in range(points)]
-    assert not lines[-1].startswith("~")
+    (head,) = (line for line in lines if line.lstrip().startswith("point"))
+    shown = head.split()[1::2]
+    assert shown == [str(i) for i in range(min(points, 4))]
+    assert (lines[-1] == "To see 6 more columns, add --format md.") == (points == 10)
 
 
 def test_common_keys_are_listed_once():
@@ -235,7 +236,7 @@ def test_which_keys_matter(swept: str) -> None:
         ("cluster.nodes=", "must be a comparison such as"),
         ("election_ms.p99<fast", "must be compared with a time"),
         ("election_ms.p99<nan", "must be compared with a time"),
-        ("election_ms.p98<5", "unknown column; did you mean election_ms.p9"),
+        ("election_ms.p999<5", "unknown column; did you mean election_ms.p9"),
         ("election_ms.p99<5%", "must be compared with a time"),
         ("rate.censored<5", "a rate is from 0 to 1; for a percentage"),
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),

@@ -93,9 +93,10 @@ def test_metrics_are_chosen_by_name_column_or_group():
 
 
 def test_headline_metrics_leave_out_what_never_happens():
-    found = raftfast.compare(PAPER, LATER, trials=300)
+    found = raftfast.compare(PAPER, LATER, trials=400)
     shown = [row.metric for row in found.shown_rows(found.pairs[0])]
-    assert shown[:3] == ["election_ms.mean", "election_ms.p99", "election_ms.p99.9"]
+    assert shown[:2] == ["election_ms.mean", "election_ms.p99"]
+    assert "election_ms.p99.9" in {row.metric for row in found.pairs[0].rows} - {*shown}
     assert "messages.mean" in shown
     assert "rate.censored" not in shown
     assert "leader_changes.mean" not in shown

@@ -146,22 +146,18 @@ def test_details_fit_a_terminal():
         row("election_ms.hazard_ratio", words="at any moment 2.5 times as likely to end"),
     ]
     lines = on_terminal(metrics.details(wide, 80))
-    assert max(map(len, lines)) <= 95
-    assert " ".join(" ".join(line[-20:].split()) for line in lines[2:]).endswith("likely to end")
-
-
-def test_a_wide_table_is_split():
-    names = [f"{x}.mean" for x in ("campaigns", "messages", "needless_campaigns", "split_terms")]
-    made = PairwiseResult("b" * 30, {}, 100, True, tuple(row(name) for name in names))
-    lines = on_terminal(*metrics.SideTable("a", [made], lambda pair: pair.rows).items(80))
     assert max(map(len, lines)) <= 80
-    assert lines.count("") == 1
-    assert sum("b" * 30 in line for line in lines) == 2
+    assert lines[-1] == "To see ratio, add --format md."
+    assert " ".join(" ".join(x[-20:].split()) for x in lines[2:-1]).endswith("likely to end")
 
 
-def test_only_the_first_undecided_rows_are_listed():
-    rows = [row(f"x{i}", verdict="undecided", words=f"undecided {i}") for i in range(9)]
-    lines = metrics.undecided([("b", rows)])
-    assert lines[0] == "For b, x0 is undecided 0"
-    assert lines[-1] == "4 more results are undecided"
-    assert len(lines) == 6
+@pytest.mark.parametrize("count", [4, 7])
+def test_a_wide_table_shortens_names_and_drops_columns(count):
+    names = [f"{x}.mean" for x in ("campaigns", "messages", "needless_campaigns", "split_terms")]
+    rows = tuple(map(row, [*names, "lost.mean", "terms.mean", "pre_campaigns.mean"][:count]))
+    pairs = [PairwiseResult(f"{'b' * 30}{i}{'b' * 40}", {}, 100, True, rows) for i in range(2)]
+    pairs += [PairwiseResult("c" * 90, {}, 100, True, rows)]
+    lines = on_terminal(*metrics.SideTable("a", pairs, lambda pair: pair.rows).items(80))
+    assert max(map(len, lines)) <= 80 and "" not in lines
+    assert len({line.split()[0] for line in lines if line.startswith("b")}) == 2
+    assert "add --format md" in " ".join(lines)

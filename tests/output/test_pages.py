@@ -12,8 +12,6 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from raftfast.output.reports import ranking
-
 from ..support.command import raftfast
 
 NAME = '</script><b>"$x" &amp; *y*'
@@ -32,6 +30,9 @@ AMOUNTS = {
 """Cells of tables, and by what they are sorted."""
 VIOLATIONS = {"resultTypes": ["violations"]}
 AUDIT = "options => axe.run(options).then(results => results.violations)"
+CLIPPED = """[...document.querySelectorAll("main, .scroll, pre")]
+    .filter(x => x.scrollWidth > x.clientWidth + 1 || x.scrollHeight > x.clientHeight + 1)
+    .map(x => x.outerHTML.slice(0, 80))"""
 OFFLINE = (
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
     "--no-first-run",
@@ -72,8 +73,11 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
         page.goto(path.as_uri())
         page.keyboard.press("Tab")
         step_through(page) if name == "trace" else read_values_and_sort(page)
-        for width in (1800, 1000, 400):
+        assert page.locator("h2").count(), name
+        for width in (1600, 1000, 700, 400):
             page.set_viewport_size({"width": width, "height": 800})
+            page.evaluate("fitTables()")
+            assert page.evaluate(CLIPPED) == [], (name, width)
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
         page.evaluate(Axe().axe_script)
         violations = page.evaluate(AUDIT, VIOLATIONS)
@@ -132,12 +136,13 @@ def test_a_page_has_the_words_the_scenario_and_the_command(tmp_path: Path) -> No
 def test_a_page_of_many_points_has_the_best(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(ranking, "_ON_PAGE", 2)
+    monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     assert "The 2 of 6 points with the smallest election_ms.p99" in text
-    best, matters = text.split("has the largest effect on", 1)
-    assert best.count("<tr>") == 3
-    assert matters.count("<tr>") == 3
+    first, effects, environments, best, _ = text.split("<h2>")
+    assert re.search(r"<h1>.*has the largest effect.*the best point has.*</h1>", first, re.I)
+    assert "<svg" in first and effects.startswith("Effects of the keys")
+    assert [x.count("<tr>") for x in (effects, environments, best)] == [3, 3, 3]
 
 
 def test_a_sweep_over_seeds_is_repeated_without_another_one(tmp_path: Path) -> None:

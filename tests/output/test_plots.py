@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import itertools
 import subprocess
 import sys
 from pathlib import Path
@@ -12,7 +11,6 @@ from typing import Any
 import matplotlib
 import numpy as np
 import pytest
-from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 from matplotlib.text import Text
 
@@ -31,6 +29,7 @@ from raftfast.sweeps.specs.axes import parse_list
 from raftfast.sweeps.specs.spec import Spec
 
 from ..support.command import environment, raftfast
+from ..support.figures import assert_fits
 
 ETCD: dict[str, Any] = {"preset": "etcd-3.5"}
 CUT = {**ETCD, "stop": {"limit_ms": 1100}}
@@ -44,24 +43,6 @@ LONG = f"A finding that costs ${'; with many words' * 20}, and another $."
 def written(figure: Figure) -> list[str]:
     """All texts of a figure."""
     return [text.get_text() for text in figure.findobj(Text) if text.get_text()]  # type: ignore[attr-defined]
-
-
-def assert_fits(figure: Figure) -> None:
-    """Nothing is cut off at the edges, and title, axes with their labels, and facts are apart."""
-    canvas = FigureCanvasAgg(figure)
-    with style.style():
-        canvas.draw()
-    pixels = np.asarray(canvas.buffer_rgba())
-    edges = (pixels[:2], pixels[-2:], pixels[:, :2], pixels[:, -2:])
-    assert all((edge == 255).all() for edge in edges)
-    renderer = canvas.get_renderer()
-    parts = [figure._suptitle, figure._supxlabel]  # type: ignore[attr-defined]
-    boxes = [part.get_window_extent(renderer) for part in parts]
-    boxes += [axes.get_tightbbox(renderer) for axes in figure.axes if axes.get_visible()]
-    for one, other in itertools.combinations(boxes, 2):
-        width = min(one.x1, other.x1) - max(one.x0, other.x0)
-        height = min(one.y1, other.y1) - max(one.y0, other.y0)
-        assert min(width, height) < 2, (one, other)
 
 
 def test_a_run_is_its_cumulative_distribution() -> None:
@@ -282,16 +263,18 @@ SAMPLE = {
 }
 
 
-def test_random_points_are_drawn_over_every_key() -> None:
-    with swept(sample=SAMPLE) as result:
+def test_random_points_are_drawn_as_the_median_of_bins() -> None:
+    with swept(sample={**SAMPLE, "points": 400}, trials=10) as result:
         panels = draw_sweep(result, "messages.mean", "", "").axes
-        columns = [result[key] for key in SAMPLE["keys"]]  # type: ignore[attr-defined]
+        nodes, messages = result["cluster.nodes"], result["messages.mean"]
+        layout = Layout("network.loss", "cluster.nodes", "timeouts.timer")
+        assert_fits(maps := draw_sweep(result, "messages.mean", "", "", layout=layout))
     assert [axes.get_xlabel() for axes in panels] == [*SAMPLE["keys"]]  # type: ignore[misc]
-    for axes, column in zip(panels[:2], columns, strict=False):
-        assert axes.collections[-1].get_offsets()[:, 0].tolist() == column.tolist()
     assert [axes.get_xscale() for axes in panels] == ["log", "linear", "linear"]
-    ticks = [tick.get_text() for tick in panels[2].get_xticklabels()]
-    assert {*ticks} == {"keep", "redraw"}
+    medians = [np.quantile(messages[nodes == x], 0.5, method="nearest") for x in (3, 4, 5)]
+    assert panels[1].lines[0].get_ydata().tolist() == medians
+    assert {tick.get_text() for tick in panels[2].get_xticklabels()} == {"keep", "redraw"}
+    assert {"timer = keep", "0.001\N{EN DASH}0.002"} <= {*written(maps)}
 
 
 @pytest.mark.parametrize(

@@ -211,7 +211,7 @@ def test_programs_work_as_before(here: Path) -> None:
             if text not in programs:
                 continue
             then, changed = programs[text], CORRECTED.get(release, frozenset())
-            if text.startswith("compare"):
+            if "compare" in text:
                 changed |= PREDICTIONS
             if not is_command:
                 assert record.is_contained(then, now, changed), (release, text)

@@ -12,17 +12,6 @@ from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.summary import FLAGS
 
 
-def test_more_trials_than_fit_into_memory_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    sizes = {"SC_PHYS_PAGES": 20, "SC_PAGE_SIZE": 30}
-    monkeypatch.setattr(os, "sysconf", sizes.__getitem__)
-    scenario = Scenario.from_dict({})
-    assert run(scenario, trials=10).trials == 10
-    with pytest.raises(InputError, match=r"^trials: value 11: must be fewer"):
-        run(scenario, trials=11)
-    with pytest.raises(InputError, match=r"^trials: value 11: must be fewer"):
-        run(scenario.replace(trials=11))
-
-
 @pytest.mark.parametrize("error", [AttributeError, ValueError, OSError])
 def test_an_unknown_memory_size_is_no_limit(
     error: type[Exception], monkeypatch: pytest.MonkeyPatch

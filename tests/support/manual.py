@@ -12,9 +12,9 @@ from raftfast import cli
 
 GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
 MAIN = (
-    "run", "compare", "rank", "sweep", "measure", "check", "tune", "Scenario", "Result",
-    "Compared", "Failovers", "Leaderboard", "Spec", "SweepResult", "Verdict", "Recommendation",
-    "Draw", "Raft",
+    "run", "compare", "rank", "sweep", "measure", "check", "history", "trace", "tune", "Scenario",
+    "Result", "Compared", "Failovers", "Leaderboard", "Spec", "SweepResult", "Verdict",
+    "Recommendation", "Draw", "Raft",
 )  # fmt: skip
 
 

@@ -124,8 +124,12 @@ def test_a_frame_has_the_values_and_types_of_the_rows(mixed):
     frame, expected = mixed.to_pandas(), pd.DataFrame(mixed.rows())
     plain = [name for name in mixed.columns if name not in mixed.keys_swept]
     assert [*frame] == mixed.columns
-    pd.testing.assert_frame_equal(frame[plain], expected[plain])
-    assert frame["followed_ms.mean"][0] is None
+    missing = {name: float for name in plain if expected[name].isna().all()}
+    pd.testing.assert_frame_equal(frame[plain], expected[plain].astype(missing))
+    assert "followed_ms.mean" in missing
+    frame["one more"] = 1  # pandas warns if the frame is fragmented.
+    varying = mixed.to_pandas(drop_constant=True)
+    assert "election_ms.p50" in varying and "violations" not in varying
 
 
 @settings(max_examples=examples(25))

@@ -126,7 +126,13 @@ def _quantities(text):
     limit = "stop.limit_ms"
     yield lambda: Scenario.from_dict({"stop": {"limit_ms": text}}).stop.limit_ms
     yield lambda: parse_range(f"{limit}={text}..{text}:1s").columns[0][0]
-    yield lambda: thresholds.read_measured({"election_ms.p99": f"<= {text}"}, None)[-1].high
+    yield (
+        lambda: (
+            thresholds.read_measured({"election_ms.p99": f"<= {text}"}, None)["election_ms.p99"][
+                -1
+            ].high
+        )
+    )
     yield lambda: parse_conditions(f"election_ms.p99<{text}", str, ())[0].operand
     yield lambda: 1000 * seconds(text)
     yield lambda: lengths_ms(text)[0]

@@ -12,11 +12,23 @@ from shutil import get_terminal_size
 import click
 
 from ..._util.printable import in_line
-from ..._util.wording import decimals
-from ..reports.document import Aside, Chart, CodeText, Heading, Item, Lines, Report, Strong, Table
+from ..._util.wording import decimals, joined, shorten
+from ..reports.document import (
+    Aside,
+    Chart,
+    CodeText,
+    Heading,
+    Item,
+    Lines,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
 from ..reports.words import WIDTH
 
-_WIDTH_MIN = 40
+_WIDTH_MIN, _NAME_MIN = 40, 12
+_NAMED_MAX = 4
 _PROSE_MIN, _PROSE_MAX = 15, 120
 
 
@@ -35,6 +47,8 @@ def text(report: Report) -> str:
 
 
 def _lines(item: Item, width: int) -> list[str]:
+    if isinstance(item, Topic):
+        return []
     if isinstance(item, Table):
         return _table(item, width)
     if isinstance(item, Chart):
@@ -56,40 +70,67 @@ def _styled(line: str, kind: type[str]) -> str:
 
 
 def _table(table: Table, width: int) -> list[str]:
-    """Return the lines of a table. Columns that do not fit move to a second table, which repeats
-    the first column."""
+    """Return the lines of a table, with shorter names and fewer columns if it is too wide."""
     heads = [
         ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
         for head in table.header
     ]
     top = [row for row in zip(*heads, strict=True) if any(row)]
-    rows = [[*map(in_line, row)] for row in (*top, *table.rows)]
+    columns = [[*map(in_line, x)] for x in zip(*top, *table.rows, strict=True)]
+    if not columns:
+        return []
+    dropped = _fit(table, columns, width)
+    kept = [k for k in range(len(columns)) if k not in dropped]
+    rows = [[*row] for row in zip(*(columns[k] for k in kept), strict=True)]
     if table.is_prose:
-        others = zip(*(row[:-1] for row in rows), strict=True)
-        left = width - sum(max(map(len, column)) + table.gap for column in others) - 1
+        left = width - sum(max(map(len, columns[k])) + table.gap for k in kept[:-1]) - 1
         rows = [
             [*(cell if i == 0 else "" for cell in row[:-1]), f" {line}"]
             for row in rows
             for i, line in enumerate(textwrap.wrap(row[-1], max(_PROSE_MIN, left)) or [""])
         ]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    parts = [[0]]
-    for k, size in enumerate(widths[1:], 1):
-        before = sum(widths[i] + table.gap for i in parts[-1])
-        if len(parts[-1]) > 1 and before + size > width and not table.is_prose:
-            parts.append([0])
-        parts[-1].append(k)
     words = {*range(next(k for k in count() if k not in table.left))}
-    words |= {len(widths) - 1} if table.is_prose else set()
-    lines: list[str] = []
-    for part in parts:
-        lines += [""] if lines else []
-        for i, row in enumerate(rows):
-            cells = (f"{row[k]:{'<' if k in words else '>'}{widths[k]}}" for k in part)
-            # An indented row belongs to the one above.
-            kind = Aside if i < len(top) or row[0].startswith("  ") else str
-            lines.append(_styled((" " * table.gap).join(cells).rstrip(), kind))
+    words |= {kept[-1]} if table.is_prose else set()
+    lines = []
+    for i, row in enumerate(rows):
+        cells = zip(kept, row, widths, strict=True)
+        line = (" " * table.gap).join(f"{x:{'<' if k in words else '>'}{n}}" for k, x, n in cells)
+        # An indented row belongs to the one above.
+        lines.append(_styled(line.rstrip(), Aside if i < len(top) or row[0][:2] == "  " else str))
+    if names := [x for k in sorted(dropped) if table.header and (x := table.header[k].strip())]:
+        some = joined(names) if len(names) <= _NAMED_MAX else f"{len(names)} more columns"
+        lines += _lines(Aside(f"To see {some}, add --format md."), width)
     return lines
+
+
+def _fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
+    """Shorten the columns of text in place, and return the columns that must be dropped."""
+    last = len(columns) - 1
+    dropped: list[int] = []
+
+    def excess() -> int:
+        sizes = [max(map(len, x)) for k, x in enumerate(columns) if k not in dropped]
+        if table.is_prose:
+            sizes[-1] = min(sizes[-1], _PROSE_MIN) + 1
+        return sum(sizes) + table.gap * (len(sizes) - 1) - width
+
+    def shorten_texts(least: int) -> None:
+        for k in {k % len(columns) for k in table.left} - ({last} if table.is_prose else set()):
+            longest = max(map(len, columns[k]))
+            for most in range(max(least, longest - excess()), longest):
+                # Names that differ must still differ.
+                if len({*(short := [shorten(x, most) for x in columns[k]])}) == len({*columns[k]}):
+                    columns[k] = short
+                    break
+
+    shorten_texts(width // 3)
+    others = range(last - 1 if table.is_prose else last, 1, -1)
+    for k in dict.fromkeys((*table.spare, *others)):
+        if excess() > 0:
+            dropped.append(k)
+    shorten_texts(_NAME_MIN)
+    return dropped
 
 
 def _bars(chart: Chart) -> list[str]:

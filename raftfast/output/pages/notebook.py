@@ -3,26 +3,31 @@
 from __future__ import annotations
 
 import importlib
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
 import numpy as np
 
+from ...checks.history import History
 from ...comparisons.failovers import Failovers
 from ...comparisons.leaderboard.result import Leaderboard
 from ...comparisons.ranking import rank
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
 from ...runs.result import Result
+from ...runs.traces.trace import Transcript
 from ...sweeps.results import SweepResult
 from ..formats import table
 from ..reports.comparison import ComparisonReport
 from ..reports.failovers import FailoversReport
+from ..reports.history import HistoryReport
 from ..reports.leaderboard import LeaderboardReport
 from ..reports.measured import FilesReport
 from ..reports.ranking import RankingReport
 from ..reports.run import RunReport
+from ..reports.trace import TraceReport
 from ..reports.tuning import TuningReport
 from .html import fragment
 
@@ -32,20 +37,24 @@ if TYPE_CHECKING:
 
     from ..reports.document import Report
 
+_REPORTS: dict[type, Callable[[Any], Report]] = {
+    Result: RunReport,
+    Failovers: FailoversReport,
+    History: HistoryReport,
+    Transcript: TraceReport,
+    Leaderboard: LeaderboardReport,
+}
+
 
 def report(result: Any) -> Report:
     """Return the report that a command would print for this result."""
-    if isinstance(result, Result):
-        return RunReport(result)
     if isinstance(result, Compared):
         return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
-    if isinstance(result, Failovers):
-        return FailoversReport(result)
-    if isinstance(result, Leaderboard):
-        return LeaderboardReport(result)
     if isinstance(result, SweepResult):
         return RankingReport(result, rank(result))
-    return TuningReport(result)
+    return next((x for kind, x in _REPORTS.items() if isinstance(result, kind)), TuningReport)(
+        result
+    )
 
 
 def html(result: Any) -> str | None:
@@ -71,6 +80,6 @@ def plot(result: Any) -> Axes | NDArray[np.object_]:
     shown = [
         axes
         for axes in figure.axes
-        if axes.axison and axes.get_visible() and axes.get_label() != "<colorbar>"
+        if axes.axison and axes.get_visible() and axes.get_label() not in ("<colorbar>", "<tail>")
     ]
     return shown[0] if len(shown) == 1 else np.array(shown, dtype=object)

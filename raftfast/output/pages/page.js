@@ -38,6 +38,21 @@ for (const heading of document.querySelectorAll("th")) {
   heading.append(button);
 }
 
+function fitTables() {
+  for (const box of document.querySelectorAll(".table")) {
+    box.classList.remove("stacked");
+    if (box.scrollWidth <= box.clientWidth) continue;
+    const [headings, ...rows] = box.querySelectorAll("tr");
+    for (const cell of rows.flatMap((row) => [...row.cells])) {
+      cell.dataset.heading = headings.cells[cell.cellIndex].textContent;
+    }
+    box.classList.add("stacked");
+  }
+}
+
+fitTables();
+addEventListener("resize", fitTables);
+
 // The plot: show the values of the point selected with the mouse or the arrow keys.
 
 const picture = document.getElementById("picture");
@@ -56,8 +71,8 @@ if (picture) {
     mark.style.left = `${100 * x}%`;
     mark.style.top = `${100 * y}%`;
     words.textContent = text;
-    const left = Math.min(x * width + 12, box.scrollLeft + box.clientWidth - words.offsetWidth);
-    words.style.left = `${Math.max(left, box.scrollLeft)}px`;
+    const left = Math.min(x * width + 12, width - words.offsetWidth);
+    words.style.left = `${Math.max(left, 0)}px`;
     const below = y * height + 12;
     words.style.top =
       `${below + words.offsetHeight < height ? below : below - 24 - words.offsetHeight}px`;
@@ -66,8 +81,6 @@ if (picture) {
 
   function choose(found) {
     chosen = found;
-    const [x] = series[chosen[0]][chosen[1]];
-    box.scrollLeft = x * picture.clientWidth - box.clientWidth / 2;
     show(chosen);
   }
 

@@ -29,7 +29,7 @@ def write_page(path: str | os.PathLike[str], report: Report, figure: Figure) -> 
     The file shows the headline, the plot, the rest of the report, and the collapsed scenario files.
     Raises InputError if it cannot be written.
     """
-    headline, about, items = report.document().as_page()
+    headline, about, items = report.document().as_page(has_topics=True)
     title = _BEFORE_UNIT.sub("\N{NO-BREAK SPACE}", escape(str(headline)))
     content = [f"<h1>{title}</h1>", f"<p>{escape(about)}</p>" if about else ""]
     content.append(to_html(figure, title))

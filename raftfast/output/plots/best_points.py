@@ -11,13 +11,15 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.array_types import Floats
-from ..._util.wording import number
+from ..._util.wording import number, shorten
+from ...comparisons.bins import is_logarithmic
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import PointRow, Ranking
+from ...comparisons.ranking import Group, PointRow, Ranking
+from ...comparisons.regions import Region
 from ...scenarios.range_parts import short_name
 from ...sweeps.results import SweepResult
 from .readouts import explain
-from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, shorten, style
+from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, style, with_unit
 from .sweep_columns import Dimension, label_of
 
 _ROWS_MAX = 40
@@ -33,12 +35,14 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
     `title` and `facts` are passed to `new_figure`.
     """
     facts += "".join(f"; only {condition}" for condition in ranking.where)
-    facts += "; with 95 % intervals" if ranking.ends else ""
     groups = ranking.groups
     if len(groups) > _ROWS_MAX:
         facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
         groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
+    if ranking.regions and any(group.region for group in groups):
+        return _draw_regions(ranking, groups, title, facts)
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
+    facts += "; with 95 % intervals" if ranking.ends else ""
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = figure.subplots()
     values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
@@ -47,7 +51,10 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
         low, high = (np.where(np.isnan(end), values, end) for end in ends)
         axes.hlines(places, low, high, color=COLOURS[0])
     axes.scatter(values, places, 24, COLOURS[0], zorder=3)
-    axes.set_xlim(left=0)
+    if is_logarithmic(values[np.isfinite(values)]):
+        plain_log_axis(axes)
+    else:
+        axes.set_xlim(left=0)
     axes.set_xlabel(metric_name(ranking.by))
     names = [_label(group.values, ranking.per) for group in groups]
     settings = [_label(row, ranking.settings) if row else "no point qualifies" for row in best]
@@ -63,6 +70,38 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
     texts = [_words(best[i], ranking, [ranking.by]) for i in known]
     explain(axes, values[known], places[known], texts)
     return figure
+
+
+def _draw_regions(ranking: Ranking, groups: Sequence[Group], title: str, facts: str) -> Figure:
+    """Draw the range of the first sampled setting as a bar for each group."""
+    key = ranking.regions[0]
+    spans = {y: x.region.values[key] for y, x in enumerate(groups) if x.region}
+    figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
+    axes = figure.subplots()
+    low, high = np.array([*spans.values()]).T
+    axes.barh([*spans], high - low, 0.5, low, color=COLOURS[0])
+    axes.use_sticky_edges = False
+    if 0 < _LOG_RATIO / 4 * low.min() < high.max():
+        plain_log_axis(axes)
+    texts = [_region_label(group.region, ranking) for group in groups]
+    axes.set_title(f"best {_names(ranking.regions)}", loc="right")
+    names = [_label(group.values, ranking.per) for group in groups]
+    for side, labels in ((axes, names), (axes.secondary_yaxis("right"), texts)):
+        side.set_yticks(range(len(groups)), labels)
+        side.tick_params(axis="y", length=0)
+    axes.set_ylim(len(groups) - 0.5, -0.5)
+    axes.set_xlabel(with_unit(key))
+    axes.set_ylabel(shorten(_names(ranking.per), _LABEL_MAX))
+    explain(axes, (low + high) / 2, [*spans], [f"{key} = {texts[y]}" for y in spans])
+    return figure
+
+
+def _region_label(region: Region | None, ranking: Ranking) -> str:
+    if region is None:
+        return "none"
+    values = _label({x: region.values.get(x, "any") for x in ranking.regions}, ranking.regions)
+    share = math.floor(100 * region.outcome + 1e-9)
+    return f"{values}: {share} % qualify" if ranking.has_limits else values
 
 
 @style()

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from ..._util.wording import shorten
 from ...checks.thresholds import BREACHED
-from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, shorten, style
+from ...statistics.metric import Metric
+from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, style
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,7 +35,7 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     figure = new_figure(title, facts, 1.6 + 1.45 * len(trends), made="Compared")
     panels = figure.subplots(len(trends), sharex=True, squeeze=False)[:, 0]
     for axes, trend in zip(panels, trends, strict=True):
-        scale = 100 if trend.metric.startswith("rate.") else 1
+        scale = 100 if Metric.of(trend.metric).is_share else 1
         x = [point.version for point in trend.points]
         values, lows, highs = scale * np.array([(p.value, *p.ends) for p in trend.points], float).T
         axes.fill_between(x, lows, highs, color=COLOURS[0], alpha=0.18, linewidth=0)

@@ -9,13 +9,13 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number
+from ..._util.wording import number, shorten
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
 from .cumulative import column_of, draw_curve, mark_limits, sample_of, set_axes
 from .readouts import explain
-from .style import FAINT, draw_interval, line_style, metric_name, new_figure, shorten, style
+from .style import FAINT, draw_interval, line_style, metric_name, new_figure, style
 
 _METRICS_MAX, _VALUES_MAX, _LABEL_MAX = 6, 20, 24
 _COLUMNS = 2

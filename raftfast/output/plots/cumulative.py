@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 
 from ..._util.wording import number
 from ...runs.result import Result
+from ...statistics.histograms.on_request import Estimate
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .readouts import explain
@@ -18,6 +19,9 @@ from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_
 
 _POSITIONS = 600
 """The number of points on a curve. They are about a hundredth of an inch apart."""
+
+_STAND_INS = 1_000_000
+"""The number of evenly spaced ranks that stand for a run without samples."""
 
 _TEXT_SHARE = 0.5
 """The room for text to the right of p99 or the time limit, relative to the width on its left."""
@@ -41,6 +45,13 @@ def column_of(result: Result) -> str:
 def sample_of(result: Result, column: str) -> Sample:
     """Return the times in a column, including censored trials. Trials without a time are left out,
     unless no trial has one."""
+    if not result.has_samples:
+        ended = result.histograms().both(column)[0]
+        ranks = np.linspace(1, max(1, ended.size + result.censored), _STAND_INS).astype(np.int64)
+        times = np.full(_STAND_INS, np.nan)
+        if ended.size:
+            times[ranks <= ended.size] = ended.ordered().pick(ranks[ranks <= ended.size])
+        return Sample.of(times, result.scenario.stop.horizon_ms)
     times = result.samples[column]
     counted = ~np.isnan(times) | (result.samples["censored"] > 0)
     return Sample.of(times[counted] if counted.any() else times, result.scenario.stop.horizon_ms)
@@ -117,10 +128,10 @@ def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
             write_beside(axes, limit, 100, f"trials end {end}", f"{missing} % were still electing")
 
 
-def mark_quantile(axes: Axes, sample: Sample, share: float, words: str) -> None:
+def mark_quantile(axes: Axes, estimate: Estimate, share: float, words: str) -> None:
     """Mark and label a quantile and its interval. Nothing is drawn if the quantile is 0, or if
     there are too few trials for an interval."""
-    value, ends = sample.quantile(share), sample.interval(share)
+    value, ends = estimate.value, (estimate.low, estimate.high)
     if value and None not in ends:
         draw_interval(axes, 100 * share, value, ends, color=INK)
         between = " to ".join(number(end) for end in ends if end is not None)
@@ -144,17 +155,45 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
 
     `title` and `facts` are passed to `new_figure`.
     """
-    figure = new_figure(title, f"{facts}; shaded: 95 % confidence")
-    axes = figure.subplots()
+    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", 6.8)
+    axes, below = figure.subplots(2, height_ratios=(4, 3))
     column = column_of(result)
     sample = sample_of(result, column)
     set_axes(axes, [sample], [result])
     draw_curve(axes, sample, **line_style(0))
     within = "at most" if column == "unavailable_ms" else "within"
-    mark_quantile(axes, sample, 0.5, f"half {within}")
-    mark_quantile(axes, sample, 0.99, f"99 % {within}")
+    mark_quantile(axes, result.estimate(f"{column}.p50"), 0.5, f"half {within}")
+    mark_quantile(axes, result.estimate(f"{column}.p99"), 0.99, f"99 % {within}")
     mark_limits(axes, [sample])
     if column == "unavailable_ms":
-        always = 100 * float((result.samples[column] == 0).mean())
+        always = 100 * float((sample.ascending == 0).mean())
         write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
+    below.set_label("<tail>")  # `Result.plot` returns only the main axes.
+    _draw_tail(below, result, column)
     return figure
+
+
+def _draw_tail(axes: Axes, result: Result, column: str) -> None:
+    """Draw the share of slower trials on a logarithmic axis, as far as the slowest one."""
+    ended, cut = result.histograms().both(column)
+    parts = [x.ordered() for x in (ended, cut) if x.size]
+    size = ended.size + cut.size + cut.missing or result.trials
+    high = max((x.at(x.size) for x in parts), default=0.0)
+    high = result.scenario.stop.horizon_ms if cut.missing else high or 1.0
+    low = min((x.at(1) for x in parts), default=0.0)
+    if low > 0 and high > _LOG_RATIO**2 * low:
+        plain_log_axis(axes)
+        times = np.geomspace(low, high, _POSITIONS)
+    else:
+        times = np.linspace(0, high, _POSITIONS)
+    slower = sum((x.size - x.below(times) for x in parts), np.full(times.size, cut.missing))
+    share, least, most = (100 * part for part in wilson(slower, size))
+    plain_log_axis(axes, is_vertical=True)
+    axes.set_ylim(30 / size, 150)
+    axes.fill_between(times, least, most, color=line_style(0)["color"], alpha=0.25, lw=0)
+    axes.plot(times, np.where(slower, share, np.nan), **line_style(0))
+    axes.set_xlabel("time (ms)")
+    axes.set_ylabel("slower trials (%, logarithmic)")
+    shown = np.flatnonzero(slower)[::10]
+    texts = [f"{number(share[i])} % take over {number(times[i], 4)} ms" for i in shown]
+    explain(axes, times[shown], share[shown], texts)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -15,15 +15,17 @@ from matplotlib.cm import ScalarMappable
 from matplotlib.colors import LogNorm, Normalize
 from matplotlib.figure import Figure
 from matplotlib.patches import Rectangle
-from matplotlib.ticker import LogLocator
 from numpy.typing import NDArray
 
 from ..._util.error_messages import show, suggestion
-from ..._util.wording import number
+from ..._util.wording import number, shorten
+from ...comparisons.bins import Bins, is_sampled
 from ...errors import InputError
 from ...scenarios.range_parts import short_name
+from ...statistics.metric import Metric
 from ...sweeps.specs.axes import Axis
-from .style import COLOURS, MISSING, WIDTH_IN, new_figure, shorten
+from .legibility import plain_log_ticks
+from .style import COLOURS, MISSING, WIDTH_IN, new_figure
 from .sweep_columns import Dimension, PlottedColumn
 
 _TOGETHER_MAX = 12
@@ -78,27 +80,31 @@ class Layout:
     def check(self, axes: Sequence[Axis]) -> None:
         """Raise InputError if a chosen key is not varied independently, or is chosen twice."""
         varying = [axis for axis in axes if len(axis) > 1]
+        if has_bins := any(map(is_scattered, varying)):
+            varying = [x for axis in varying for x in _each_key(axis)]
         chosen: dict[int, str] = {}
         for option, key in self.chosen.items():
             names = [name for axis in varying for name in axis.keys]
             if key not in names:
                 near = suggestion(key, names)
                 meant = f"did you mean {near}?" if near else f"{' and '.join(names)} vary"
-                meant += "; to plot a metric, use --by" if not near and "_ms.p" in key else ""
+                meant += (
+                    "; to plot a metric, use --by"
+                    if not near and Metric.of(key).is_computable
+                    else ""
+                )
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
             place = next(i for i, axis in enumerate(varying) if key in axis.keys)
-            if is_scattered(varying[place]):
-                problem = "varies together with others; the plot has a panel for each key"
-                raise InputError(f"value {show(key)}: {problem}", key=option)
             if place in chosen:
                 problem = f"value {show(key)}: varies together with the key of {chosen[place]}"
                 raise InputError(problem, key=option)
-            if option == "--facet" and len(varying[place]) > _PANELS_MAX:
-                problem = f"has {len(varying[place])} values; at most {_PANELS_MAX} panels fit"
+            size = len(Bins.of(varying[place].columns[0]).values if has_bins else varying[place])
+            if option == "--facet" and size > _PANELS_MAX:
+                problem = f"has {size} values; at most {_PANELS_MAX} panels fit"
                 raise InputError(f"value {show(key)}: {problem}", key=option)
             chosen[place] = option
         needed = 3 if self.facet else 2
-        if chosen and len(varying) < needed:
+        if chosen and len(varying) < needed and not has_bins:
             problem = f"needs {needed} keys that vary, not {len(varying)}"
             raise InputError(problem, key=next(reversed(chosen.values())))
 
@@ -138,9 +144,13 @@ class Layout:
 
 
 def is_scattered(axis: Axis) -> bool:
-    """Return whether an axis varies several keys together and has too many values for a heat
-    map."""
-    return len(axis.keys) > 1 and len(axis) > _TOGETHER_MAX
+    """Return whether an axis has random points, or too many values of keys that vary together."""
+    return (len(axis.keys) > 1 and len(axis) > _TOGETHER_MAX) or is_sampled(axis.columns[0])
+
+
+def _each_key(axis: Axis) -> list[Axis]:
+    pairs = zip(axis.keys, axis.columns, strict=True)
+    return [replace(axis, keys=(key,), columns=(values,)) for key, values in pairs]
 
 
 def draw_heat_maps(
@@ -191,8 +201,7 @@ def draw_heat_maps(
     _label([*grid.flat[: len(panels)]], columns, dimensions[across], dimensions[up])
     bar = figure.colorbar(cells.scale, ax=grid, label=column.label, format=lambda x, _: number(x))
     if isinstance(cells.scale.norm, LogNorm):
-        bar.set_ticks(LogLocator(subs=(1, 2, 5)))
-        bar.minorticks_off()
+        plain_log_ticks(bar.ax.yaxis)
     elif column.best < 0:
         bar.set_ticks([])
     return figure
@@ -207,10 +216,15 @@ class _Cells:
         norm = LogNorm if 0 < _LOG_RATIO * low < high else Normalize
         self.scale = ScalarMappable(norm(low, high), colormaps["Blues"])
         self.column = column
-        self.best = column.best
-        self.unsure = column.may_be_best
-        self.has_text = width_in >= _TEXT_IN and height_in >= 0.2
-        self.has_intervals = width_in >= _INTERVAL_IN and height_in >= 0.4
+        self.best = column.best if column.ranked else -1
+        self.unsure = column.may_be_best & column.has_intervals
+        size = max(len(number(x)) for x in (low, high))
+        self.has_text = width_in >= max(_TEXT_IN, _CHARACTER_IN * (size + 2)) and height_in >= 0.2
+        self.has_intervals = (
+            width_in >= max(_INTERVAL_IN, _CHARACTER_IN * (2 * size + 3))
+            and height_in >= 0.4
+            and column.has_intervals
+        )
 
     @property
     def explanation(self) -> str:
@@ -261,7 +275,7 @@ def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimensio
     for k, axes in enumerate(panels):
         axes.set_xticks([i + 0.5 for i in x], names, **(slanted if is_long else {}))
         axes.set_yticks([i + 0.5 for i in y], [up.labels[i] for i in y])
-        if up.numbers is None:
+        if up.numbers is None and not up.labels[0][:1].isdigit():
             axes.set_ylim(len(up), 0)
         if k + columns >= len(panels):
             axes.tick_params(labelbottom=True)

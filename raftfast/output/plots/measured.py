@@ -8,10 +8,11 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..._util.wording import shorten
 from ...comparisons.elections import Elections, changes_by_length
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
-from .style import draw_interval, line_style, new_figure, shorten, style
+from .style import draw_interval, line_style, new_figure, style
 
 _NAME_MAX = 40
 

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from ..._util.files import whole_file
 from ..._util.printable import in_line
+from ..._util.wording import shorten
 from ...scenarios.settings import is_time
+from ...statistics.metric import RATE, Metric
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -100,6 +102,8 @@ def new_figure(
     """
     from matplotlib.figure import Figure
 
+    from .legibility import LegibleLayout
+
     while len(title) > _TITLE_MAX and (end := max(map(title.rfind, ("; ", ". ")))) > 0:
         title = f"{title[:end]}."
     # Keep a number on the same line as its unit, and a key on the same line as its value.
@@ -107,7 +111,7 @@ def new_figure(
     title += f" {shorten(held, _TITLE_MAX)}" if held else ""
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
-    figure = Figure(figsize=(WIDTH_IN, height_in))
+    figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
     # When matplotlib wraps text, it treats an unescaped "$" as the start of a formula.
     facts = facts and f"{made} with raftfast: {in_line(facts)}"
     title, facts = (text.replace("$", "\\$") for text in (title, facts))
@@ -142,23 +146,12 @@ def draw_interval(axes: Axes, y: float, value: float | None, ends: Ends, **style
         axes.plot(value, y, marker="o", markersize=5, **style)
 
 
-def plain_log_axis(axes: Axes) -> None:
-    """Make the horizontal axis logarithmic, with ticks such as 100, 300 and 1000."""
-    from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+def plain_log_axis(axes: Axes, *, is_vertical: bool = False) -> None:
+    """Make an axis logarithmic, with ticks such as 100, 300 and 1000."""
+    from .legibility import plain_log_ticks
 
-    axes.set_xscale("log")
-    axes.xaxis.set_major_locator(LogLocator(subs=(1, 3)))
-    axes.xaxis.set_minor_locator(NullLocator())
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
-
-
-def shorten(text: str, most: int) -> str:
-    """Return a string as one line of at most `most` characters, cutting out its middle if
-    necessary."""
-    text = in_line(text)
-    if len(text) <= most:
-        return text
-    return f"{text[: most - most // 2 - 1]}\N{HORIZONTAL ELLIPSIS}{text[-(most // 2) :]}"
+    (axes.set_yscale if is_vertical else axes.set_xscale)("log")
+    plain_log_ticks(axes.yaxis if is_vertical else axes.xaxis)
 
 
 def with_unit(key: str) -> str:
@@ -168,11 +161,12 @@ def with_unit(key: str) -> str:
 
 def metric_name(metric: str) -> str:
     """Return the name of a metric with its unit, such as "election time, p99 (ms)"."""
-    column, _, statistic = metric.partition(".")
-    if column == "rate":
-        return f"{statistic.replace('_', ' ')} (%)"
-    name = f"{column.replace('_ms', ' time')}, {statistic}".removesuffix(", ").replace("_", " ")
-    return f"{name}{' (ms)' * column.endswith('_ms')}"
+    named = Metric.of(metric)
+    words = [named.column.replace("_ms", " time"), named.statistic]
+    name = ", ".join(filter(None, words[1:] if named.column == RATE else words)).replace("_", " ")
+    if named.is_share:
+        return f"{name} (%)"
+    return f"{name} (ms)" if named.column.endswith("_ms") else name
 
 
 def write(figure: Figure, path: str | os.PathLike[str]) -> None:

@@ -14,18 +14,19 @@ from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
-from ..._util.wording import number
+from ..._util.wording import number, shorten
 from ...comparisons.selection import FILTERED
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
-from .style import COLOURS, MISSING, new_figure, shorten, style
+from .sampled import draw_sampled
+from .style import COLOURS, MISSING, new_figure, plain_log_axis, style
 from .sweep_columns import Dimension, PlottedColumn
 
 ROWS_MAX = 30
 """The maximum number of points in a plot with one row for each point. The best points are shown."""
 
-_PANELS_MAX, _LABEL_MAX = 9, 40
+_LABEL_MAX = 40
 _INTERVALS_MAX, _VECTORS_MAX = 500, 5000
 
 
@@ -43,7 +44,7 @@ def draw_sweep(
     """Draw a column of the results, with its intervals, over the swept keys.
 
     One numeric key gives a line plot, and any other single key gives one row for each value. Two or
-    more keys give heat maps, and random points give one panel for each key. Raises InputError if
+    more keys give heat maps, and random points are put into bins. Raises InputError if
     the column is not numeric.
 
     Args:
@@ -84,7 +85,7 @@ def draw_sweep(
     facts += f"; beside the grid: {', '.join(others)}" if others else ""
     column = column.at(slice(size))
     if scattered:
-        return _draw_by_key(varying, column, title, facts + intervals, layout.order)
+        return draw_sampled(varying, column, title, facts, layout)
     if only is None:
         return draw_heat_maps(varying, column, title, facts, layout)
     figure = new_figure(title, facts + intervals)
@@ -134,7 +135,7 @@ def _draw_rows(
     axes.set_yticks(range(shown.size), [shorten(labels[i], _LABEL_MAX) for i in shown])
     axes.set_xlabel(column.label)
     axes.set_title(name)
-    axes.locator_params(axis="x", nbins=7)
+    axes.locator_params(axis="x", nbins=7)  # A logarithmic axis replaces this.
     _draw_values(axes, np.arange(shown.size, dtype=np.float64), column, upright=False)
     for y in np.flatnonzero(column.is_missing):
         axes.axhspan(y - 0.4, y + 0.4, **MISSING)
@@ -149,6 +150,8 @@ def _draw_values(
     An arrow at the edge of the plot stands for a value or an interval that exceeds the time limit
     of the trials.
     """
+    if column.is_logarithmic:
+        plain_log_axis(axes, is_vertical=upright)
     (axes.set_ylim if upright else axes.set_xlim)(column.range)
     if column.best < 0:
         (axes.set_yticks if upright else axes.set_xticks)([])
@@ -187,26 +190,3 @@ def _draw_line(axes: Axes, dimension: Dimension, column: PlottedColumn) -> None:
     edges = [left, *(x[order][1:] + x[order][:-1]) / 2, right]
     for k in np.flatnonzero(column.is_missing[order]):
         axes.axvspan(edges[k], edges[k + 1], **MISSING)
-
-
-def _draw_by_key(
-    varying: Sequence[Axis], column: PlottedColumn, title: str, facts: str, order: Sequence[str]
-) -> Figure:
-    """Draw one panel for each key, in the given order. Every panel shows all points."""
-    positions = np.unravel_index(np.arange(column.value.size), [len(axis) for axis in varying])
-    keys = [
-        (Dimension.of((key,), (values,)), at)
-        for axis, at in zip(varying, positions, strict=True)
-        for key, values in zip(axis.keys, axis.columns, strict=True)
-    ]
-    keys.sort(key=lambda line: order.index(line[0].name) if line[0].name in order else len(order))
-    keys = keys[:_PANELS_MAX]
-    rows = math.ceil(len(keys) / 3)
-    figure = new_figure(title, facts, 1.2 + 2.6 * rows)
-    panels = figure.subplots(rows, min(3, len(keys)), sharey=True, squeeze=False)
-    for axes, (dimension, at) in zip(panels.flat, keys, strict=False):
-        _draw_values(axes, dimension.set_x_axis(axes)[at], column, upright=True)
-    for axes in panels.flat[len(keys) :]:
-        axes.set_visible(False)
-    figure.supylabel(column.label, fontsize=10)
-    return figure

@@ -14,14 +14,15 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.toml import inline
-from ..._util.wording import number
+from ..._util.wording import number, shorten, typed
+from ...comparisons.bins import is_logarithmic
 from ...comparisons.metrics import is_rate
 from ...comparisons.selection import MISSING, GridColumn
 from ...scenarios.range_parts import short_name
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.spec import Spec
 from .readouts import explain
-from .style import COLOURS, metric_name, plain_log_axis, shorten, with_unit
+from .style import COLOURS, metric_name, plain_log_axis, with_unit
 
 _EXPLAINED_MAX = 1000
 
@@ -93,10 +94,23 @@ class PlottedColumn(GridColumn):
         return np.where(np.arange(self.value.size) == self.best, COLOURS[1], COLOURS[0])
 
     @property
+    def has_intervals(self) -> bool:
+        """Whether any value has an interval."""
+        return not np.array_equal(self.low, self.high, equal_nan=True)
+
+    @property
+    def is_logarithmic(self) -> bool:
+        """Whether the values need a logarithmic axis."""
+        return is_logarithmic(self.value[np.isfinite(self.value)])
+
+    @property
     def range(self) -> tuple[float, float]:
         """The ends of an axis that shows all values and intervals."""
         known = np.concatenate([x[np.isfinite(x)] for x in (self.value, self.low, self.high)])
         low, high = (float(known.min()), float(known.max())) if known.size else (0.0, 1.0)
+        if self.is_logarithmic:
+            low = float(known[known > 0].min())
+            return low / (high / low) ** 0.04, high * (high / low) ** 0.04
         margin = 0.06 * (high - low) or 0.1 * abs(high) or 1.0
         return low - margin, high + margin
 
@@ -129,12 +143,12 @@ class PlottedColumn(GridColumn):
 
 _LABEL_MAX = 28
 _TICKS_MAX = 8
-_LOG_RATIO = 10
 
 
 def label_of(value: Any) -> str:
     """Return the value of a key as a short label. A range is written with a dash between its
     ends."""
+    value = typed(value)
     if isinstance(value, list) and len(value) == 2 and all(map(_is_number, value)):
         return f"{value[0]:g}\N{EN DASH}{value[1]:g}"
     if isinstance(value, str):
@@ -171,13 +185,6 @@ class Dimension:
         """The axis label, with the unit."""
         return with_unit(self.name)
 
-    def _is_logarithmic(self) -> bool:
-        """Return whether the numbers are spread more evenly on a logarithmic axis."""
-        if self.numbers is None or not 0 < _LOG_RATIO * min(self.numbers) < max(self.numbers):
-            return False
-        low, high, median = min(self.numbers), max(self.numbers), float(np.median(self.numbers))
-        return median**2 < math.sqrt(low * high) * (low + high) / 2
-
     def set_x_axis(self, axes: Axes) -> NDArray[np.float64]:
         """Label the horizontal axis, and return the position of each value on it.
 
@@ -186,14 +193,14 @@ class Dimension:
         labels = {label: place for place, label in enumerate(dict.fromkeys(self.labels))}
         places = np.array(self.numbers or [*map(labels.__getitem__, self.labels)], dtype=np.float64)
         low, high = places.min(), places.max()
-        if self._is_logarithmic():
+        if self.numbers and is_logarithmic(places):
             plain_log_axis(axes)
             margin = (high / low) ** 0.04
             axes.set_xlim(low / margin, high * margin)
         else:
             margin = 0.04 * (high - low) or 0.5
             axes.set_xlim(low - margin, high + margin)
-        if len(labels) <= _TICKS_MAX:
+        if labels and (len(labels) <= _TICKS_MAX or not self.numbers):
             axes.set_xticks([places[self.labels.index(label)] for label in labels], labels)
         axes.set_xlabel(self.label)
         return places

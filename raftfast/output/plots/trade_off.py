@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 
 from matplotlib.figure import Figure
 
-from ..._util.wording import joined, number
+from ..._util.wording import joined, number, shorten
 from ...comparisons.prices import Price
 from ...runs.long_run.expectation import Expectation
 from ...tuning.recommendation import Option, Recommendation
 from .labels import label_points
 from .readouts import explain
-from .style import COLOURS, FAINT, new_figure, plain_log_axis, shorten, style, with_unit
+from .style import COLOURS, FAINT, new_figure, plain_log_axis, style, with_unit
 
 _LEAST = 0.01
 """The left edge of the logarithmic axis, in needless elections a month. Lower rates are drawn

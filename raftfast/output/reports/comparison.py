@@ -10,13 +10,15 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import counted, joined, plural, time
 from ...comparisons.api import MAX_TRIALS
-from ...comparisons.metrics import is_rate
+from ...comparisons.metrics import OF_LEASES, is_rate
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averages, text_of
+from ...comparisons.verdicts import rounded
 from ...scenarios.range_parts import short_name
+from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import metrics
-from .document import Aside, Document, Figure, Item, Report, Strong, Table
+from .document import Aside, Document, Figure, Item, Report, Strong, Table, Topic
 from .fairness import warnings_about
 from .rates import crashes_text, often, stalls_text, without_leader
 from .words import describe
@@ -84,7 +86,7 @@ class ComparisonReport(Report):
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
-        sections += [self._left_out(width), self._notes(), self.repeat()]
+        sections += [self._left_out(width), [Topic("Notes"), *self._notes()], self.repeat()]
         return Document(sections, [*self.about, self._pairing()])
 
     def json(self) -> object:
@@ -147,15 +149,26 @@ class ComparisonReport(Report):
     def _sentences(self) -> list[str]:
         """Return the findings as sentences, the most important first."""
         pairs = self.compared.pairs
+        groups = [[*map(self._label, names)] for names in self._identical()]
+        same = [f"{joined(names)} give identical results, trial for trial." for names in groups]
+        if groups and len(groups[0]) == len(self.compared.sides):
+            return same
         best = self._sides(pairs).best_sentence() or "No scenario is clearly the best."
-        findings = map(self._finding, pairs if len(pairs) <= _DETAILED_MAX else ())
-        return [*([best] if len(pairs) > 1 else []), *findings]
+        detailed = pairs if len(pairs) <= _DETAILED_MAX else ()
+        findings = (self._finding(x) for x in detailed if not self._repeats_reference(x))
+        return [*([best] if len(pairs) > 1 else []), *findings, *same]
 
     def _scenarios(self, width: int | None) -> list[Section]:
         pairs = self.compared.pairs
         # With only two scenarios, an HTML report shows their values in the table of differences.
         sides = self._sides(pairs).items(width) if width or len(pairs) > 1 else []
-        return [[*map(Strong, self._sentences())], sides, *self._differences(pairs, width)]
+        first, *others = self._differences(pairs, width) or [[]]
+        return [
+            [*map(Strong, self._sentences())],
+            [Topic("Values"), *sides],
+            [Topic("Differences"), *first],
+            *others,
+        ]
 
     def _differences(self, pairs: Pairs, width: int | None) -> list[Section]:
         """Return a table of differences for each pair, unless there are too many pairs."""
@@ -170,6 +183,7 @@ class ComparisonReport(Report):
             ]
             for pair in pairs
             if pair in (few if width else every[:_GROUPS_MAX])
+            and not (width and self._repeats_reference(pair))
         ]
 
     def _left_out(self, width: int | None) -> Section:
@@ -205,7 +219,7 @@ class ComparisonReport(Report):
                 sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]
             else:
                 sections.append(texts)
-        sections.append([self._verdict_counts()])
+        sections.append([Topic("Groups of points"), self._verdict_counts()])
         # More tables would push the averages out of sight.
         for common, pairs in groups.items() if len(groups) <= _GROUPS_MAX else ():
             title = [Strong(common)] if common else []
@@ -314,20 +328,36 @@ class ComparisonReport(Report):
         return notes + [f"{text}." for text in self._open()]
 
     def _open(self) -> list[str]:
+        """Return one line of advice if any verdict is undecided."""
         compared = self.compared
         pairs = self._averages if len(self.groups) > _GROUPS_MAX else compared.pairs
-        shown = [(pair, compared.shown_rows(pair)) for pair in pairs]
-        lines = metrics.undecided(
-            (f"{self._label(pair.name)}{f' ({_common(pair.group)})' if pair.group else ''}", rows)
-            for pair, rows in shown
-        )
-        more = [x.more_trials for _, rows in shown for x in rows if x.more_trials is not None]
-        is_in_reach = more and compared.trials + min(more) <= MAX_TRIALS
-        if lines and compared.by is not None:
-            lines.append("To add trials, repeat the sweep with a larger -n")
-        elif self.results and compared.looks == 1 and is_in_reach:
-            lines.append("To run trials until every verdict is decided, add --until decided")
-        return lines
+        rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
+        if not rows:
+            return []
+        if all(Metric.of(row.metric).statistic == "max" for row in rows):
+            return ["A maximum has no interval, so it gets no verdict"]
+        more = [row.more_trials for row in rows if row.more_trials is not None]
+        start = f"{len(rows):,} verdicts are" if len(rows) > 1 else "One verdict is"
+        if len(more) == len(rows):
+            advice = f"about {rounded(max(more)):,} more trials would settle"
+            return [f"{start} undecided; {advice} {'them' if len(rows) > 1 else 'it'}"]
+        if compared.by is not None:
+            return [f"{start} undecided; to add trials, repeat the sweep with a larger -n"]
+        can_go_on = compared.looks == 1 and compared.trials < MAX_TRIALS and not compared.is_settled
+        return [f"{start} undecided; to add trials, use {'--until decided' if can_go_on else '-n'}"]
+
+    def _identical(self) -> list[list[str]]:
+        """Return the groups of scenarios whose trials are all the same."""
+        groups: dict[str, list[str]] = {}
+        for side in self.compared.sides:
+            if side.result is not None:
+                # The digest leaves out the leases.
+                leases = [side.result.histograms().total(x) for x in OF_LEASES]
+                groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
+        return [names for names in groups.values() if len(names) > 1]
+
+    def _repeats_reference(self, pair: PairwiseResult) -> bool:
+        return any({pair.name, self.compared.reference} <= {*x} for x in self._identical())
 
 
 def _common(group: Mapping[str, Any]) -> str:

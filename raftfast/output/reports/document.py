@@ -23,6 +23,10 @@ class Aside(str):
     """Secondary text, such as the key to the marks in a table."""
 
 
+class Topic(str):
+    """The heading that a section has in an HTML report. It is dropped if the section is empty."""
+
+
 class CodeText(str):
     """The name of a metric or key in a cell or heading, optionally followed by text in brackets."""
 
@@ -41,6 +45,7 @@ class Table(NamedTuple):
         left: The indices of the columns that hold text. The other columns hold numbers.
         gap: The number of spaces between columns on a terminal.
         is_prose: Whether the last column holds sentences, which may be wrapped.
+        spare: The columns that a narrow terminal drops first. The others follow from the right.
     """
 
     header: Sequence[str]
@@ -48,6 +53,7 @@ class Table(NamedTuple):
     left: Collection[int] = (0,)
     gap: int = 2
     is_prose: bool = False
+    spare: Sequence[int] = ()
 
 
 class Chart(NamedTuple):
@@ -89,12 +95,17 @@ class Document(NamedTuple):
     sections: Sequence[Sequence[Item]]
     about: Sequence[str] = ()
 
-    def as_page(self) -> tuple[Any, str, list[OnPage]]:
+    def as_page(self, *, has_topics: bool = False) -> tuple[Any, str, list[OnPage]]:
         """Return the headline, a sentence about what was simulated (or ""), and all other items
         except charts."""
-        headline, *items = (item for section in self.sections for item in section)
-        about = f"{'; '.join(self.about)}." if self.about else ""
-        return headline, about, [item for item in items if not isinstance(item, Chart)]
+        parts = [[x for x in section if not isinstance(x, Chart)] for section in self.sections]
+        headline, *items = (
+            Heading(item) if isinstance(item, Topic) else item
+            for part in parts
+            for item in part
+            if not isinstance(item, Topic) or (has_topics and len(part) > 1)
+        )
+        return headline, f"{'; '.join(self.about)}." if self.about else "", items
 
 
 class Report:
@@ -129,7 +140,11 @@ class Report:
 
     def repeat(self) -> list[Item]:
         """Return the lines that show how to reproduce the result."""
-        return ["To repeat:", Lines(shell(self.command))] if self.command else []
+        return (
+            [Topic("Command and scenario"), "To repeat:", Lines(shell(self.command))]
+            if self.command
+            else []
+        )
 
 
 @dataclass

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ..._util.wording import between, counted, decimals, joined, number, numbers
 from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
 from ...readers.reading import readings
+from ...statistics.intervals import trials_for
 from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
@@ -74,10 +75,12 @@ class Fit:
             f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
             f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
         )
+        fewest = min(best.measured, best.simulated)
+        known = [x for x in best.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
         # An HTML report must begin with its headline.
         return [
             *(first if width else first[::-1]),
-            [Table(header, [*map(_quantile, best.quantiles)])],
+            [Table(header, [*map(_quantile, known)])],
             [distance],
         ]
 

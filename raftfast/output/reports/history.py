@@ -13,9 +13,6 @@ from ...statistics.differences import UNKNOWN
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
 
 _STEPS_SHOWN = 8
-_CSV_HEADER = (
-    "scenario", "metric", "version", "date", "subject", "value", "ci95_low", "ci95_high", "is_step"
-)  # fmt: skip
 
 
 @dataclass
@@ -43,14 +40,8 @@ class HistoryReport(Report):
         }
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        rows = []
-        for trend in self.history.trends:
-            steps = {step.version for step in trend.steps}
-            for i, value, ends in trend.points:
-                version = self.history.versions[i]
-                about = [version.name, version.date, version.subject]
-                rows.append([trend.name, trend.metric, *about, value, *ends, i in steps])
-        return _CSV_HEADER, rows
+        rows = self.history.rows()
+        return [*rows[0]], [[*row.values()] for row in rows]
 
     def figure(self) -> Figure:
         from ..plots.checks import draw_history

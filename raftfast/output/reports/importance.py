@@ -8,11 +8,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, joined, number
+from ..._util.wording import between, counted, decimals, joined, number, shorten, typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import short_name
+from ...statistics.metric import Metric
 from ...sweeps.export import as_text
-from ..plots.style import shorten
 from .document import Document, Item, Report, Strong, Table
 from .words import WIDTH
 
@@ -24,7 +24,7 @@ _UNSURE = "~"
 _MOST = "up to"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
-_VALUE_MIN, _KEY_MAX = 7, 32
+_KEY_MAX = 32
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
 _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 
@@ -71,20 +71,28 @@ def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[S
     header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(
         ranking, _KEY_MAX if width else WIDTH
     )
-    widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
-    if width and _MOST in header and sum(widths) + 2 * (len(widths) - 1) > width:
-        # Drop the "up to" column: the others matter more, and the headline has the largest effect.
-        header, *rows = (row[:-3] + row[-2:] for row in (header, *rows))
-        del widths[-3]
-    numbers = len(header) - 2
-    if width:
-        # Long values share the width that is left after the numeric columns.
-        space = max(2 * _VALUE_MIN, width - sum(widths[:numbers]) - 2 * (numbers + 1))
-        most = max(space // 2, space - min(widths[numbers:]))
-        rows = [
-            [*row[:numbers], *(shorten(value, most) for value in row[numbers:])] for row in rows
-        ]
-    return [[Strong(first)], [Table(header, rows, (0, numbers, numbers + 1))], notes]
+    last = len(header) - 1
+    # The headline has the largest effect, so the "up to" column matters least.
+    table = Table(header, rows, (0, last - 1, last), spare=[3] if _MOST in header else ())
+    return [[Strong(first)], [table], notes]
+
+
+def _top(ranking: Importance) -> Effect | None:
+    """Return the largest effect that is clearly more than chance."""
+    known = [effect for effect in ranking.effects if effect.difference is not None]
+    has_intervals = any(effect.ci95 != (None, None) for effect in known)
+    comparable = (effect for effect in known if effect.ci95[0] is not None or not has_intervals)
+    top = next((effect for effect in comparable if not _may_be_chance(effect)), None)
+    return top if top and top.difference else None
+
+
+def largest_effect(ranking: Importance) -> str:
+    """Return a sentence that names the most important key."""
+    if (top := _top(ranking)) is None:
+        return f"No key has an effect on {ranking.by} that is clearly more than chance."
+    first = next(effect for effect in ranking.effects if effect.difference is not None)
+    how = "has the largest effect" if top is first else "has a clear effect"
+    return f"{_names(top.best)} {how} on {ranking.by}."
 
 
 def sentences(ranking: Importance, *, largest: bool) -> list[str]:
@@ -92,13 +100,9 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     and the points that were left out."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
     has_intervals = any(effect.ci95 != (None, None) for effect in known)
-    comparable = (effect for effect in known if effect.ci95[0] is not None or not has_intervals)
-    top = next((effect for effect in comparable if not _may_be_chance(effect)), None)
-    if top is None or not top.difference:
-        notes = [f"No key has an effect on {ranking.by} that is clearly more than chance."]
-    else:
-        how = "has the largest effect" if top is known[0] else "has a clear effect"
-        notes = [f"{_names(top.best)} {how} on {ranking.by}. {_change(ranking.by, top, largest)}"]
+    notes = [largest_effect(ranking)]
+    if top := _top(ranking):
+        notes[0] += f" {_change(ranking.by, top, largest)}"
         if little := [effect for effect in known if effect.negligible and effect is not top]:
             most = _number(ranking.by, max(effect.ci95[1] or 0.0 for effect in little))
             if _is_relative(ranking):
@@ -206,7 +210,7 @@ def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
         [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects
     ]
     places = decimals(ends, least=0)
-    unit_of_all = "in ms" if "_ms." in ranking.by else ""
+    unit_of_all = "in ms" if Metric.of(ranking.by).is_time else ""
     rows = [
         [
             f"{_UNSURE * (effect.ci95[0] == 0)}{shorten(_names(effect.best), key_max)}",
@@ -232,6 +236,7 @@ def _values(values: Mapping[str, Any]) -> str:
 
 
 def _value(value: Any) -> str:
+    value = typed(value)
     if isinstance(value, float):
         return f"{value:.4g}"
     return value if isinstance(value, str) else inline(value).replace(" ", "")
@@ -242,4 +247,4 @@ def _number(by: str, value: float | None) -> str:
     assert value is not None
     if is_rate(by):
         return f"{number(100 * value)} percentage points"
-    return f"{number(value)}{' ms' * ('_ms.' in by)}"
+    return f"{number(value)}{' ms' if Metric.of(by).is_time else ''}"

@@ -11,11 +11,13 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ..._util.wording import counted, numbers
-from ...comparisons.elections import CENSORED, CHANGES, QUANTILES
+from ...comparisons.elections import ASKED, CENSORED, CHANGES
+from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import detectable, rounded
 from ...statistics.intervals import PERCENTILES, trials_for
+from ...statistics.metric import Metric
 from ...statistics.summary import histogram
-from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
+from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .failovers import caveats, experiment
 
 if TYPE_CHECKING:
@@ -45,7 +47,7 @@ class Measured:
     def row(self, statistic: str) -> Comparison | None:
         """Return the comparison for a statistic, or None if it is missing. The statistic can be a
         quantile, "mean" or "censored"."""
-        return next((x for x in self.rows if x.metric.partition(".")[2] == statistic), None)
+        return next((x for x in self.rows if Metric.of(x.metric).statistic == statistic), None)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the fields as JSON data."""
@@ -72,7 +74,7 @@ class FilesReport(Report):
         )
 
     def document(self, width: int | None = None) -> Document:
-        sections: list[Sequence[Item]] = []
+        sections: list[list[Item]] = []
         for other in self.others:
             names = self._names(self.first.path, other.path)
             names = [name[-_NAME_MAX:] if width else name for name in names]
@@ -81,11 +83,19 @@ class FilesReport(Report):
             has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
             sections += [
                 [Strong(self._finding(other)), *self._advice(other)],
-                [Table(header, [_change(row) for row in other.rows])],
+                [
+                    Topic(f"Changes in {names[1]}"),
+                    Table(header, [*map(_change, self._shown(other))]),
+                ],
                 [_histograms((self.first, other), names)] if has_chart else [],
             ]
         sections.append([*self._notes()])
         return Document([*sections, self.repeat()], [self._sizes()])
+
+    def _shown(self, other: Measured) -> list[Comparison]:
+        fewest = min(self.first.sample.size, other.sample.size)
+        named = self.compared.asked[len(ASKED) :]
+        return [x for x in other.rows if x.metric in named or can_estimate(x.metric, fewest)]
 
     def json(self) -> dict[str, Any]:
         others = [other.to_dict() for other in self.others]
@@ -171,7 +181,7 @@ class FilesReport(Report):
             words = f"{other.path} is as fast as {first}: {size}"
         undecided = "The result is undecided: " * (median.verdict == "undecided")
         tail = ""
-        if p99 is not None and p99.ratio is not None:
+        if p99 in self._shown(other) and p99 and p99.ratio is not None:
             tail = f" At p99, it is {'equally fast' if p99.ratio == 1 else _slower(p99.ratio)}."
         return f"{undecided}{words}{_range(median)}.{tail}"
 
@@ -228,7 +238,7 @@ class FilesReport(Report):
         needed = trials_for(PERCENTILES["p99"])
         fewest = min(self.first.sample.size, other.sample.size)
         if p99 is not None and None in p99.ratio_ci95 and fewest < needed:
-            texts.append(f"An interval for p99 needs {needed} elections {self.each}.")
+            texts.append(f"An estimate of p99 needs {needed} elections {self.each}.")
         return texts
 
 
@@ -256,9 +266,10 @@ class VariantsReport(FilesReport):
             yield "The measurement was interrupted."
 
 
-def _order(row: Comparison) -> int:
-    """Return the position of a statistic in the table."""
-    return (*QUANTILES, "mean", "leader_changed", "censored").index(row.metric.partition(".")[2])
+def _order(row: Comparison) -> tuple[bool, float, bool]:
+    """Return the position of a metric in the table: percentiles, other times, and then shares."""
+    metric = Metric.of(row.metric)
+    return metric.is_share, metric.quantile or 1.0, row.metric == CENSORED
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
@@ -277,7 +288,7 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
 
 def change_cells(row: Comparison) -> list[str]:
     """Return the cells of a row: both values, the change, and the interval of the change."""
-    if row.metric in _RATES:
+    if Metric.of(row.metric).is_share:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
         return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
@@ -296,7 +307,7 @@ def _places(*times_ms: float | None) -> int:
 
 
 def _change(row: Comparison) -> list[str]:
-    name = _RATES.get(row.metric) or CodeText(row.metric.partition(".")[2])
+    name = _RATES.get(row.metric) or CodeText(Metric.of(row.metric).statistic)
     return [name, *change_cells(row)]
 
 

@@ -10,11 +10,11 @@ from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
+from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
 
 BEST, MAYBE = "*", "~"
 
-_UNDECIDED_SHOWN = 6
 _CELL = 7
 _SMALL = 0.1
 _PLACES_MAX = 8
@@ -23,8 +23,6 @@ _ELECTIONS, _THERE_IS, _THERE_ARE = "elections are", "there is", "there are"
 _CLAUSES = {
     "election_ms.mean": (_ELECTIONS, "{} on average"),
     "election_ms.restricted_mean": (_ELECTIONS, "{} on average (up to the time limit)"),
-    "election_ms.p99": (_ELECTIONS, "{} at p99"),
-    "election_ms.p99.9": (_ELECTIONS, "{} at p99.9"),
     "unavailable_ms.mean": (_THERE_IS, "{} unavailable time"),
     "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time"),
     "rate.availability": ("availability is", "{}"),
@@ -60,7 +58,7 @@ def value(metric: str, number: float | None) -> str:
         rest = 100 * (1 - number if metric == "rate.availability" else number)
         places = 2 if rest == 0 else min(max(2, 1 - math.floor(math.log10(abs(rest)))), _PLACES_MAX)
         return f"{100 * number:.{places if rest < _SMALL else 2}f}"
-    return f"{number:.1f}" if "_ms." in metric and metric not in AGAINST else f"{number:.2f}"
+    return f"{number:.1f}" if Metric.of(metric).is_time else f"{number:.2f}"
 
 
 def difference(row: Comparison) -> str:
@@ -113,16 +111,16 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
         ["reference", "value", "difference (95 % interval)"] if is_page else ["difference (95 %)"]
     )
     last = "verdict" if is_page else ""
-    return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True)
+    return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True, spare=(2, 3))
 
 
 def verdicts(rows: Sequence[Comparison]) -> list[str]:
     """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
-    main = {row.metric: row for row in rows if row.metric in _CLAUSES}
+    main = {row.metric: row for row in rows if _clause(row.metric)}
     phrases: dict[str, list[str]] = {}
     for metric, row in main.items():
         if row.verdict in ("lower", "higher"):
-            start, phrase = _CLAUSES[metric]
+            start, phrase = _clause(metric)
             phrase = phrase.format(_words(row))
             if row.value == 0 and start == _THERE_IS:  # Avoid "100 % less".
                 phrase = "no unavailable time"
@@ -142,6 +140,15 @@ def verdicts(rows: Sequence[Comparison]) -> list[str]:
     return clauses or [f"the verdict on {row.metric} is {_words(row)!r}" for row in rows]
 
 
+def _clause(metric: str) -> tuple[str, ...]:
+    named = Metric.of(metric)
+    if named.over_ms is not None or named.winner is not None:
+        return f"{listed([metric])} occur", "{}"
+    if named.column == "election_ms" and named.quantile not in (None, 0.5):
+        return _ELECTIONS, f"{{}} at {named.statistic}"
+    return _CLAUSES.get(metric, ())
+
+
 def _in_prose(names: str) -> str:
     """Turn a label such as "election time (mean)" into "the mean election time"."""
     return re.sub(r"(\w+ time) \(([\w. ]+)\)", r"the \2 \1", names)
@@ -155,8 +162,14 @@ def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
     """List metrics by their plain names, as in "election time (mean, p99) and messages"."""
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
-        column, _, statistic = metric.partition(".")
-        if column == "rate":
+        named = Metric.of(metric)
+        column, statistic = named.column, named.statistic
+        if named.over_ms is not None:
+            what = "elections" if column == "election_ms" else f"trials with {column}"
+            statistics[f"{what} over {deadline(named.over_ms)}"] = []
+        elif named.winner is not None:
+            statistics[f"wins of server {named.winner}"] = []
+        elif column == RATE:
             statistics[_NAMES.get(statistic, statistic)] = []
         else:
             words = statistic.replace("_", " ")
@@ -169,19 +182,9 @@ def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
     return joined(names, conjunction)
 
 
-def undecided(pairs: Iterable[tuple[str, Sequence[Comparison]]]) -> list[str]:
-    """Return a line of advice for each undecided metric, or only for the first few if there are
-    many."""
-    lines = [
-        f"For {name}, {row.metric} is {row.words}"
-        for name, rows in pairs
-        for row in rows
-        if row.verdict == "undecided"
-    ]
-    if len(lines) > _UNDECIDED_SHOWN:
-        rest = len(lines) - _UNDECIDED_SHOWN + 1
-        lines[_UNDECIDED_SHOWN - 1 :] = [f"{rest} more results are undecided"]
-    return lines
+def deadline(ms: float) -> str:
+    """Format a time exactly, in seconds if it is long."""
+    return f"{ms / 1000:.12g} s" if ms >= 1000 else f"{ms:.12g} ms"
 
 
 class SideTable:
@@ -221,6 +224,8 @@ class SideTable:
             rated = [known.reference, *(row.value if row else None for row in rivals)]
             rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
             marks = _marks(metric, rated, rivals)
+            if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
+                marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
             if is_ranking and not self.columns:
                 costs = [math.inf if x is None else _sign(metric) * x for x in rated]
                 self.order.sort(key=costs.__getitem__)
@@ -250,7 +255,10 @@ class SideTable:
         if width is not None:
             heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
         rows = [*zip(self.names, *self.columns, strict=True)]
-        items: list[Item] = [Table(["", *map(CodeText, heads)], [rows[i] for i in self.order])]
+        header = ["", *map(CodeText, heads)]
+        spare = [i for i, x in enumerate(self.metrics, 1) if x.startswith("unavailable_ms.p")]
+        spare += (i for i, x in enumerate(self.metrics, 1) if Metric.of(x).statistic == "p99.9")
+        items: list[Item] = [Table(header, [rows[i] for i in self.order], spare=spare)]
         if BEST in self.marked:
             maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
             items.append(Aside(f"{BEST} best{maybe}"))
@@ -261,11 +269,11 @@ def _superlatives(metrics: Sequence[str]) -> str:
     """Return a phrase such as "the shortest election time (mean, p99) and the fewest messages"."""
     by_column: dict[str, list[str]] = {}
     for metric in metrics:
-        column = metric if is_rate(metric) else metric.partition(".")[0]
+        column = metric if is_rate(metric) else Metric.of(metric).column
         by_column.setdefault(column, []).append(metric)
     phrases = []
     for column, group in by_column.items():
-        most = "shortest" if column.endswith("_ms") else "fewest"
+        most = "shortest" if Metric.of(group[0]).is_time else "fewest"
         most = "highest" if column == "rate.availability" else most
         phrases.append(f"the {most} {listed(group)}")
     return joined(phrases)
@@ -279,7 +287,7 @@ def _twin(metric: str) -> str:
 
 def _sign(metric: str) -> float:
     """Return -1 if higher values of a metric are better, and otherwise 1."""
-    return -1.0 if metric == "rate.availability" else 1.0
+    return -1.0 if Metric.of(metric).is_better_if_larger else 1.0
 
 
 def _marks(

@@ -1,21 +1,24 @@
-"""The reports on the best points of a sweep, and on a finished sweep."""
+"""The report on the best points of a sweep."""
 
 from __future__ import annotations
 
 import math
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import accumulate
+from itertools import accumulate, chain
 from typing import TYPE_CHECKING, Any
 
-from ..._util.wording import amount, between, counted, decimals, joined, plural
+from ..._util.wording import between, counted, decimals, joined, plural, typed
+from ...comparisons.bins import Span
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import Group, PointRow, Ranking, rank
+from ...comparisons.ranking import ENVIRONMENT, Group, PointRow, Ranking
+from ...comparisons.regions import Region
+from ...statistics.columns import TIMES
+from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import importance
-from .document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
+from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .metrics import listed, value as metric_value
 from .words import describe
 
@@ -35,20 +38,19 @@ _DESCRIBED = 50
 _UNSURE = "~"
 _UNSURE_NOTE = f"{_UNSURE} marks points that may be as good as the best: their intervals overlap."
 _UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
-_RIVALS = "as good"
+_RIVALS, _INTERVAL = "as good", "95 % interval"
 _GAP = 2
 _COLUMNS_MAX = 10  # points side by side
 _EMPTY_SHOWN = 5
-
-_ENVIRONMENT = ("network.", "node.", "scenario.", "under")
-"""The prefixes of keys that describe what happens to a cluster, rather than how it is
-configured."""
+_POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
 
 
 def headline(ranking: Ranking) -> str:
     """Return a sentence that names the best point, or describes the chosen points."""
     if not ranking.rows:
         return _nothing(ranking)
+    if ranking.regions:
+        return regions_sentence(ranking)
     if ranking.per or ranking.frontier:
         return f"{_title(ranking)}."
     if ranking.rows[0][ranking.by] is None:
@@ -61,7 +63,7 @@ def headline(ranking: Ranking) -> str:
     what = listed([ranking.by])
     if is_rate(ranking.by) and ranking.by != "rate.availability":
         what = f"share of {what}"
-    unit = " ms" if "_ms." in ranking.by or ranking.by.startswith("failover") else ""
+    unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
     others = "; others may be as good" * any(_unsure_rows(ranking))
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
@@ -115,7 +117,7 @@ def _common(spec: Spec) -> list[str]:
 def _notes(ranking: Ranking) -> list[str]:
     """Return notes on the marks in the table, and on the points that it leaves out."""
     notes: list[str] = []
-    if empty := [_values(group) for group in ranking.groups if not group.rows]:
+    if empty := [values_of(group) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
     if any(_unsure_rows(ranking)):
@@ -130,11 +132,19 @@ def _notes(ranking: Ranking) -> list[str]:
         notes.append(
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
+    environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
+    if environment and len(environment) < len(ranking.settings) and not ranking.frontier:
+        notes.append(
+            f"The best points may just have the mildest {joined(environment)}; to compare like "
+            "with like, name such keys in --per."
+        )
     if ranking.frontier:
         notes.append(
             "The values are estimates, so the order of similar points may be due to chance."
         )
-    if "_ms." in ranking.by and any(row[ranking.by] is None for row in ranking.rows):
+    if Metric.of(ranking.by).column in TIMES and any(
+        row[ranking.by] is None for row in ranking.rows
+    ):
         notes.append(_UNKNOWN_NOTE)
     if ranking.without_election:
         notes.append(
@@ -143,7 +153,7 @@ def _notes(ranking: Ranking) -> list[str]:
     return notes
 
 
-def _values(group: Group) -> str:
+def values_of(group: Group) -> str:
     return ", ".join(f"{key} = {text(value)}" for key, value in group.values.items())
 
 
@@ -159,8 +169,9 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
     marks = zip(_unsure_rows(ranking), rows, strict=True)
     points = [f"{_UNSURE * is_unsure}{row['point']}" for is_unsure, row in marks]
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
-    keys = [*ranking.per, *ranking.settings]
-    columns += [(CodeText(key), [text(row[key]) for row in rows]) for key in keys]
+    groups = [group for group in ranking.groups for _ in group.rows]
+    columns += [(CodeText(key), [text(x.values[key]) for x in groups]) for key in ranking.per]
+    columns += [(CodeText(key), [text(row[key]) for row in rows]) for key in ranking.settings]
     if ranking.ends:
         factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
         intervals = [
@@ -171,7 +182,7 @@ def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
         values = [None if row[ranking.by] is None else factor * row[ranking.by] for row in rows]
         texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
         columns.append((CodeText(ranking.by), texts))
-        columns.append(("95 % interval", [between(ends, places, unit) for ends in intervals]))
+        columns.append((_INTERVAL, [between(ends, places, unit) for ends in intervals]))
     if _has_rivals(ranking):
         columns.append((_RIVALS, [f"{x.rivals:,}" for x in ranking.groups if x.rows]))
     others = [] if ranking.ends else [ranking.by]
@@ -186,6 +197,9 @@ def text(value: Any, column: str = "") -> str:
         return "-"
     if is_rate(column):
         return f"{metric_value(column, value)} %"
+    if isinstance(value, Span):
+        return " to ".join(map(text, value))
+    value = value if column else typed(value)
     return f"{value:.5g}" if isinstance(value, float) else str(as_text(value))
 
 
@@ -232,24 +246,58 @@ class RankingReport(Report):
     def document(self, width: int | None = None) -> Document:
         if width:
             advice = "Widen the terminal, or choose columns with -c."
+            if self.ranking.regions and self.ranking.rows:
+                return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
             return Document([*sections(self.ranking, width, advice), self.unfinished])
+        return self._page()
+
+    def headline(self) -> str:
+        """Return the answer, for the HTML report and the plot."""
+        return headline(self.ranking)
+
+    def _page(self, more: Sequence[Sequence[Item]] = ()) -> Document:
+        """Return the HTML report. `more` follows the effects."""
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
-        parts = sections(self.ranking) if self.ranking.rows else []
-        parts += importance.sections(self.importance, width, largest=self.ranking.largest)
-        return Document([[Strong(headline(self.ranking))], *parts, self.repeat()], about)
+        effects = importance.sections(self.importance, None, largest=self.ranking.largest)
+        ranges = regions(self.ranking)[1:] if self.ranking.regions else []
+        points = sections(self.ranking) if self.ranking.rows else []
+        parts: list[Sequence[Item]] = [
+            [Strong(self.headline())],
+            [Topic("Effects of the keys"), *chain(*effects)],
+            [Topic("Ranges"), *chain(*ranges)],
+            *more,
+            [Topic("Best points"), *chain(*points)],
+        ]
+        return Document([*parts, self.repeat()], about)
 
     def json(self) -> object:
         """Return the rows. A group with no points is represented by a row that holds only its key
         values."""
-        shown, groups = self.ranking.shown, self.ranking.groups
-        rows = (row for x in groups for row in x.rows or [x.values] * bool(self.ranking.per))
-        return [{name: row.get(name) for name in shown} for row in rows]
+        ranking = self.ranking
+        return [
+            {
+                **{
+                    name: None if isinstance(x := row.get(name), Span) else x
+                    for name in ranking.shown
+                },
+                **{f"{key}.bin": group.values[key] for key in ranking.binned},
+                **{
+                    f"{x}.range": group.region and group.region.values.get(x)
+                    for x in ranking.regions
+                },
+            }
+            for group in ranking.groups
+            for row in group.rows or ([group.values] if ranking.per else [])
+        ]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows: Any = RankingReport.json(self)
-        return self.ranking.shown, [[*map(as_text, row.values())] for row in rows]
+        cells = [
+            [as_text([*x] if isinstance(x, Span) else x) for x in row.values()] for row in rows
+        ]
+        return [*rows[0]] if rows else self.ranking.shown, cells
 
     def figure(self) -> Figure:
         """Return a plot of all ranked points. Unless the user chose the axes, they show the most
@@ -267,7 +315,7 @@ class RankingReport(Report):
         return draw_sweep(
             self.result,
             ranking.by,
-            headline(ranking),
+            self.headline(),
             facts(self.result),
             largest=ranking.largest,
             where=ranking.where,
@@ -279,6 +327,55 @@ class RankingReport(Report):
         best = [row["point"] for row in rows if row[self.ranking.by] is not None]
         scenario = self.result.spec.scenario
         return {f"Scenario of point {x}, the best": scenario(x).to_toml() for x in best}
+
+
+def regions_sentence(ranking: Ranking) -> str:
+    """Return a sentence on the range of the first sampled setting, in the first and last group."""
+    key = ranking.regions[0]
+    found = [(x, x.region) for x in ranking.groups if x.region]
+    if not ranking.has_limits and len({y.values[key] for _, y in found}) == 1 < len(found):
+        return f"The best {key} is {text(found[0][1].values[key])} for every {joined(ranking.per)}."
+    ends = []
+    for group, region in (found[0], found[-1]):
+        others = [f"{x} = {text(value)}" for x, value in region.values.items() if x != key]
+        share = f" ({_share(region)} qualify{' with ' if others else ''}{', '.join(others)})"
+        ends.append(
+            f"{text(region.values[key])} for "
+            f"{values_of(group)}{share if ranking.has_limits else ''}"
+        )
+    start = f"For {' and '.join(ranking.where)}, the" if ranking.has_limits else "The"
+    return f"{start} best {key} is {', and '.join(dict.fromkeys(ends))}."
+
+
+def _share(region: Region) -> str:
+    return f"{math.floor(100 * region.outcome + 1e-9)} %"
+
+
+def regions(ranking: Ranking) -> list[Sequence[Item]]:
+    """Return a headline, a table of each group's ranges, and how to read the table."""
+    used = {key for x in ranking.groups if x.region for key in x.region.values}
+    keys = [key for key in ranking.regions if key in used]
+    rows = []
+    for group in ranking.groups:
+        cells = [
+            "none" if ranking.has_limits and not group.points else "-",
+            *[""] * (len(keys) + 1),
+        ]
+        if region := group.region:
+            cells = [text(region.values.get(key, "any")) for key in keys] + [f"{region.points:,}"]
+            cells.append(_share(region) if ranking.has_limits else text(region.outcome, ranking.by))
+        rows.append([*map(text, group.values.values()), *cells])
+    last: str = CodeText(ranking.by)
+    note = "Each row has the bins with the best median, which the last column shows."
+    if ranking.has_limits:
+        last = "qualify"
+        note = (
+            "Each row has the range in which the largest share of points meets the conditions, "
+            "whatever their other keys are. To fix another key, add a condition on it to --where."
+        )
+    header = [*map(CodeText, (*ranking.per, *keys)), "points", last]
+    table = Table(header, rows, (), spare=[len(header) - 2])
+    return [[Strong(regions_sentence(ranking))], [table], [note]]
 
 
 def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> list[Sequence[Item]]:
@@ -300,72 +397,26 @@ def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> lis
         title.append(f"all with {', '.join(f'{key} = {text(first[key])}' for key in common)}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
     needed = len(columns) - (0 if ranking.needed else len(ranking.more))
-    widths = (max(map(len, (*name.split(".", 1), *texts))) + _GAP for name, texts in columns)
+    widths = [max(map(len, (*name.split(".", 1), *texts))) + _GAP for name, texts in columns]
     fitting = sum(end - _GAP <= width for end in accumulate(widths))
     shown = columns[: fitting if fitting >= needed else needed + _FEW]
-    if fitting >= needed or (
-        len(ranking.rows) > _COLUMNS_MAX and (ranking.per or ranking.frontier)
+    vital = (x for x, (name, _) in zip(widths[:needed], columns, strict=False) if name != _INTERVAL)
+    is_many = len(ranking.rows) > _FEW + 1 and sum(vital) - _GAP <= width
+    if (
+        fitting >= needed
+        or is_many
+        or (len(ranking.rows) > _COLUMNS_MAX and (ranking.per or ranking.frontier))
     ):
         shown = columns[: max(fitting, needed)]
         names, cells = zip(*shown, strict=True)
         # The point number comes first, so that a terminal right-aligns every column.
         words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
-        table = Table(names, [*zip(*cells, strict=True)], words, _GAP)
+        spare = [i for i, x in enumerate(names) if x in (_RIVALS, _INTERVAL)][::-1]
+        spare += [i for i, x in enumerate(names) if x in ranking.settings][::-1]
+        table = Table(names, [*zip(*cells, strict=True)], words, _GAP, spare=spare)
     else:
         head, *rows = ((name, *texts) for name, texts in shown)
-        table = Table(head, rows)
+        table = Table(["", *(f"point {x}" for x in head[1:])], rows)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
     note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
     return [title, [table], note, _notes(ranking)]
-
-
-_BEST = 3
-_ON_PAGE = 1000
-"""The maximum number of points that an HTML report lists."""
-
-
-@dataclass
-class SweepReport(RankingReport):
-    """The report of `raftfast sweep`; `path` is the file with the results, if there is one."""
-
-    path: str | None = None
-
-    @classmethod
-    def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
-        """Return the report of a sweep. `layout` is None if there is no plot."""
-        count = _BEST if layout is None else _ON_PAGE
-        return cls(result, rank(result, count=count), layout, path=path)
-
-    def document(self, width: int | None = None) -> Document:
-        if width is None:
-            return super().document()
-        status = self.result.status()
-        text = f"{status['done']:,} of {status['points']:,} points"
-        text += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
-        text += f"; {status['trials']:,} trials, {amount(status['trials_per_s'])}/s"
-        best = rank(self.result, count=_BEST)
-        parts = sections(best, width)
-        if self.importance.effects:
-            parts += importance.sections(self.importance, width, largest=best.largest)
-        return Document([*parts, self._next()], [f"{self.path}: {text}" if self.path else text])
-
-    def json(self) -> object:
-        return self.result.status()
-
-    def _next(self) -> list[Item]:
-        """Return suggestions for the commands to run next."""
-        if self.path is None:
-            return ["The results were not saved. To keep them, add -o results.db."]
-        axes = self.result.spec.parts.axes
-        together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
-        keys = [key for effect in self.importance.effects for key in effect.keys]
-        # Points can be compared only if they differ in a single key.
-        alone = (key for key in keys or self.result.keys_swept if key not in together)
-        path = shlex.quote(self.path)
-        lines = [f"raftfast top {path}"]
-        swept = [key for key in self.result.keys_swept if key.startswith(_ENVIRONMENT)]
-        if 0 < len(swept) < len(self.result.keys_swept) and together.isdisjoint(swept):
-            # Suggest --per first, because the best point overall just has the mildest environment.
-            lines.insert(0, f"raftfast top {path} --per {','.join(swept)}")
-        lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
-        return ["Next:", Lines(lines)]

@@ -8,18 +8,35 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
 
-from ..._util.wording import amount, between, counted, decimals, duration, numbers, percent
+from ..._util.wording import (
+    amount,
+    between,
+    counted,
+    decimals,
+    duration,
+    joined,
+    numbers,
+    percent,
+    time as time_text,
+)
 from ...runs.result import Result
 from ...scenarios.caveats import begins_too_late
 from ...scenarios.clients import LEASES
+from ...scenarios.formulas import names_in
+from ...scenarios.scenario import Scenario
+from ...statistics.histograms.on_request import Estimate
+from ...statistics.metric import Metric
 from ...statistics.summary import rate
-from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table
+from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .words import WIDTH, describe
 
-_BARS = 10
+_BARS, _SERVERS_MAX = 10, 9
+_BEYOND_MIN = 10
+"""The number of trials beyond a percentile that the table of the tail needs."""
 _DIGEST_SHOWN = 16
 
 _STATISTICS = ("mean", "p10", "p50", "p90", "p95", "p99", "p99.9")
+_COMPARED = (*_STATISTICS, "count", "sd", "min", "max")
 _TIMES = ("election_ms", "detect_ms", "followed_ms", "unavailable_ms")
 _COUNTS = {
     "leader_changes": "changes of leader",
@@ -54,12 +71,16 @@ _CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
 
 class RunReport(Report):
     """The report of `raftfast run`. If the run was interrupted, `wanted` is the number of trials
-    requested."""
+    requested. `named` holds the metrics of --metrics."""
 
-    def __init__(self, result: Result, wanted: int | None = None) -> None:
+    def __init__(
+        self, result: Result, wanted: int | None = None, named: Sequence[str] = ()
+    ) -> None:
         self.result = result
         self.wanted = wanted
-        self.summary = result.summary()
+        self.named = named
+        self.wins = [f"rate.won_by_{server}" for server in _rivals(result.scenario)]
+        self.summary = result.summary([*named, *self.wins])
         self.metrics: dict[str, dict[str, Any]] = self.summary["metrics"]
         self.rates: dict[str, dict[str, Any]] = self.summary["rates"]
         self.is_steady = result.scenario.scenario.kind == "steady"
@@ -79,11 +100,14 @@ class RunReport(Report):
             [Strong(self._partly() + self._headline())],
             [*filter(None, [scenario.strategy_note, scenario.note])],
             [*self._worst(), *leases],
-            self._quantiles(width),
-            [self._shares()],
+            [Topic("Requested metrics"), *self._estimates(self.named)],
+            [Topic("Times in ms"), *self._quantiles(width)],
+            [Topic("The tail"), *self._tail()],
+            [Topic("Rates and counts"), self._shares()],
+            [Topic("Who wins"), *self._winners()],
             [*filter(None, [self._remark()])],
             histogram,
-            [effort, *self.repeat()],
+            [*self._long_run(), effort, *self.repeat()],
         ]
         return Document(sections, about if width else [", ".join(about)])
 
@@ -166,6 +190,40 @@ class RunReport(Report):
             text += f" A needless {campaign} begins every {every}."
         return text
 
+    def _estimates(self, names: Sequence[str]) -> list[Item]:
+        rows = [[CodeText(x), *_cells(x, self.result.estimate(x))] for x in names]
+        items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
+        if self.result.censored and any(row[1] == "?" for row in rows):
+            items.append(Aside('"?" means unknown, because trials ended at stop.limit_ms.'))
+        return items
+
+    def _tail(self) -> list[Item]:
+        """Return the percentiles beyond p99.9 for which there are enough trials, and the
+        maximum."""
+        column = "unavailable_ms" if self.is_steady else "election_ms"
+        count = self.metrics[column]["count"]
+        nines = [n for n in range(2, 10) if count >= _BEYOND_MIN * 10 ** (n + 2)]
+        names = [f"{column}.p99.{'9' * n}" for n in nines] + [f"{column}.max"]
+        known = (x for x in names if x not in self.named and self.result.estimate(x).value)
+        return self._estimates([*known]) if nines else []
+
+    def _winners(self) -> list[Item]:
+        """Return the share of the trials that each server won, if the servers differ."""
+        shares = [(Metric.of(x).winner, self.rates[Metric.of(x).statistic]) for x in self.wins]
+        largest = sorted(shares, key=lambda pair: -pair[1]["value"])[:_SERVERS_MAX]
+        rows = [[f"server {i}", *percent(x)] for i, x in shares if (i, x) in largest]
+        return [Table(["won by", "", "95 % interval"], rows)] if rows else []
+
+    def _long_run(self) -> list[Item]:
+        if self.result.has_samples:
+            return []
+        slowest = joined([*map(str, self.result.slowest_trials)])
+        return [
+            "These trials do not fit into memory, so only histograms were kept, and percentiles "
+            f"are within 0.05 %. The slowest trials are {slowest}; to replay one, use `raftfast "
+            "trace --trial` with the same scenario and seed."
+        ]
+
     def _worst(self) -> list[Item]:
         """Return sentences on the longest outage, and on delays that outages do not include."""
         outage = self.metrics["longest_outage_ms"]
@@ -187,20 +245,23 @@ class RunReport(Report):
         name = scenario.clients.lease
         if name == "none":
             return []
-        lease, lost = LEASES[name], result.samples["lost_leases"]
+        lease, lost = LEASES[name], result.histograms().total("lost_leases")
         text = f"No outage was long enough to cost a client of {lease.system} its lease."
-        if lost.any():
-            away_s = result.samples["leaseless_ms"] / 1000
+        if lost:
+            counts, gaps = (result.histograms().both(x) for x in ("lost_leases", "leaseless_ms"))
+            losing = sum(int(x.counts[x.bins > 1].sum()) for x in counts)
+            away = [x.ordered().value_counts() for x in gaps if x.size]
+            away_ms = sum(float(values @ times) for values, times in away)
             # A rate would be meaningless for an event that happens once a trial, like an upgrade.
             each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
-            often = f"in {percent(rate(int((lost > 0).sum()), result.trials))[0]} of {each}"
-            worst = f" In the worst trial, the gap was {duration(away_s.max())}."
+            often = f"in {percent(rate(losing, result.trials))[0]} of {each}"
+            worst = f" In the worst trial, the gap was {time_text(max(x[-1] for x, _ in away))}."
             lasting_ms = scenario.stop.lasting_ms
             if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
-                often, worst = f"every {duration(lasting_ms / 1000 / lost.mean())}", ""
+                often, worst = f"every {duration(lasting_ms / 1000 * result.trials / lost)}", ""
             text = (
                 f"{lease.system} loses a lease {often}, and then nobody holds it for "
-                f"{duration(away_s.sum() / lost.sum())} on average.{worst}"
+                f"{time_text(away_ms / lost)} on average.{worst}"
             )
         events = scenario.scenario.event if self.is_steady else ()
         if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
@@ -222,7 +283,7 @@ class RunReport(Report):
             if (
                 entry["count"]
                 and entry["max"]
-                and entry not in shown.values()
+                and not any(all(entry[x] == y[x] for x in _COMPARED) for y in shown.values())
                 and not is_meaningless
             ):
                 shown[name] = entry
@@ -296,6 +357,29 @@ class RunReport(Report):
         return [Chart(title, edges.tolist(), [counts.tolist()])]
 
 
+def _rivals(scenario: Scenario) -> list[int]:
+    """Return the servers that may win, if they differ in priority, place, log or timeouts."""
+    cluster, timeouts, network = scenario.cluster, scenario.timeouts, scenario.network
+    is_own = timeouts.server or {"server", "priority"} & names_in(timeouts.formula or "0")
+    has_logs = isinstance(cluster.log, tuple) and len({*cluster.log}) > 1
+    is_placed = network.matrix or network.link
+    if scenario.scenario.kind == "steady" or not (
+        is_own or has_logs or is_placed or scenario.protocol.priorities
+    ):
+        return []
+    return sorted({*range(cluster.nodes)} - {*cluster.learners, *cluster.witnesses, *cluster.down})
+
+
+def _cells(name: str, estimate: Estimate) -> list[str]:
+    """Format a metric and its interval."""
+    metric = Metric.of(name)
+    factor, unit = (100, " %") if metric.is_share else (1, " ms" if metric.is_time else "")
+    value, *ends = (None if x is None else factor * x for x in estimate)
+    places = decimals([ends], most=12)
+    interval = "" if ends == [None, None] else between(ends, places, unit)
+    return ["?" if value is None else f"{value:.{places}f}{unit}", interval]
+
+
 def quantile_table(
     entries: Mapping[str, Mapping[str, Any]], width: int | None, statistics: Sequence[str]
 ) -> list[Item]:
@@ -321,7 +405,8 @@ def quantile_table(
             row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
             rows += [[label, *row]] if any(intervals) else []
     header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in statistics)]
-    return [Table(header, rows, gap=1)] if rows else []
+    spare = [1 + statistics.index(x) for x in ("p10", "p95", "p90", "p99.9") if x in statistics]
+    return [Table(header, rows, gap=1, spare=spare)] if rows else []
 
 
 def statistic_rows(

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from ... import engine as engines
+from ..._util.displayed import Displayed
 from ..._util.interrupts import interruptible
 from ..._util.limits import NS_PER_MS
 from ..._util.wording import counted
@@ -22,13 +23,17 @@ _TRACE_ROWS = 4096
 
 
 @dataclass(frozen=True)
-class Transcript:
+class Transcript(Displayed):
     """The trace of one trial, with its events and election timers in order.
 
     Attributes:
         outcome: The trial's measurements. A missing value, such as the election_ms of a censored
             trial, is None.
         slowest_of: The size of the run in which this trial was the slowest, or None if unknown.
+
+    Example:
+        >>> trace("paper", 7).heading
+        "'paper', trial 7 of seed 1"
     """
 
     scenario: Scenario
@@ -39,6 +44,9 @@ class Transcript:
     outcome: dict[str, float | int | None]
     slowest_of: int | None = None
     timers: tuple[Timer, ...] = ()
+
+    def _frame(self, pandas: Any) -> Any:
+        return pandas.DataFrame(self.events)
 
     def lines(self) -> list[str]:
         """Return the trace as lines of text, with times in ms."""

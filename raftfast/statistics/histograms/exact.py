@@ -90,7 +90,7 @@ class ExactSummary:
                 limit = limit_ms if name in TIMES else None
                 metrics[name] = self._censored_entry(name, ended, cut, limit, is_final=is_final)
                 continue
-            seen = self._ordered(name, ended, _wanted_ranks(ended.size), None if is_final else 0)
+            seen = self.ordered(name, ended, _wanted_ranks(ended.size), None if is_final else 0)
             event = event_size(name, None if is_flag else outage_ms)
             metrics[name] = summary.summarise_complete(seen, event, ended.moments())
             if self.histograms.censored and not is_flag:
@@ -100,14 +100,14 @@ class ExactSummary:
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
         """Return the `summary.histogram` of election_ms over the trials that ended."""
         ended, _ = self.histograms.both("election_ms")
-        sample = self._ordered("election_ms", ended, _wanted_ranks(ended.size), 0)
+        sample = self.ordered("election_ms", ended, _wanted_ranks(ended.size), 0)
         edges = summary.histogram_edges(sample, bars)
         # Collect the exact values in the bins around each edge. The margin of 1 ns allows for
         # rounding of the edge.
         lows, _ = bin_edges(ended.bins)
         places = lows.searchsorted(np.add.outer(edges[1:-1] * ended.unit, [-1, 1]).ravel()) - 1
         ranks = ended.counts.cumsum()[places[places >= 0]].tolist()
-        return edges, summary.histogram_counts(self._ordered("election_ms", ended, ranks, 0), edges)
+        return edges, summary.histogram_counts(self.ordered("election_ms", ended, ranks, 0), edges)
 
     def _censored_entry(
         self,
@@ -123,12 +123,12 @@ class ExactSummary:
             # If trials ended and none of them has a value, the censored trials give no information
             # about the metric.
             return summary.summarise_censored(ended.ordered(), ended.ordered(), limit)
-        bounds = cut.with_missing(self._ordered(name, cut, None, 1), limit)
+        bounds = cut.with_missing(self.ordered(name, cut, None, 1), limit)
         largest = ended.ordered().at(ended.size) if ended.size else 0.0
         is_below_bounds = not bounds.size or largest <= bounds.at(1)
         are_apart = is_below_bounds and (limit is None or largest <= limit)
         ranks = [*_wanted_ranks(ended.size), *_wanted_ranks(ended.size + bounds.size)]
-        seen = self._ordered(name, ended, ranks if are_apart else None, None if is_final else 0)
+        seen = self.ordered(name, ended, ranks if are_apart else None, None if is_final else 0)
         entry = summary.summarise_censored(seen, bounds, limit)
         if are_apart and ended.size:
             # The area under the survival curve is then a plain mean, which needs no exact values.
@@ -137,7 +137,7 @@ class ExactSummary:
             entry["restricted_mean"] = total / (ended.size + bounds.size)
         return entry
 
-    def _ordered(
+    def ordered(
         self, name: str, series: BinnedSeries, ranks: Iterable[int] | None, censored: int | None
     ) -> Ordered:
         """Return a series as a sorted sample that is exact at the given ranks.

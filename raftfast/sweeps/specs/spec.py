@@ -8,6 +8,7 @@ simulates anything.
 from __future__ import annotations
 
 import os
+import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
@@ -20,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 from ..._util.aliases import Progress
 from ..._util.deprecation import warn_renamed
 from ..._util.error_messages import show
+from ..._util.plain_data import plain_data
 from ...errors import InputError
 from ...scenarios import builtin
 from ...scenarios.consistency import CHECKS, uses_parameter
@@ -37,6 +39,7 @@ from .adaptive import Adaptive
 from .axes import (
     BASE_KEYS,
     POINTS_MAX,
+    TOP_KEYS,
     Axis,
     layer_key,
     parse_list,
@@ -175,7 +178,8 @@ class Spec:
         """Create a sweep from a dict with the same structure as a sweep file.
 
         Args:
-            tables: The contents of the sweep file.
+            tables: The contents of the sweep file. Values may be ranges or arrays, and `base` may
+                be a `Scenario`.
             source: The name of the sweep in error messages.
             folder: The folder that file names in `tables` are relative to.
             overrides: Strings of the form "KEY=VALUE", as for -p. They replace keys of [base], or
@@ -190,8 +194,16 @@ class Spec:
         Raises:
             InputError: The sweep is invalid, or nothing varies in it.
         """
+        tables, codes = plain_data(tables), {}
+        if isinstance(tables, dict) and isinstance(base := tables.get("base"), Scenario):
+            own = tomllib.loads(base.to_short_toml())
+            tables = {key: own.pop(key) for key in TOP_KEYS if key in own} | tables | {"base": own}
+            if (code := base.timeouts.code) is not None:
+                own["timeouts"].pop("strategy", None)
+                codes = {"strategy": code}
         parser = SpecParser(tables, source, Path(os.path.abspath(folder)))
-        return cls(parser.parts(overrides, axes, under))
+        spec = cls(parser.parts(overrides, axes, under))
+        return spec.with_strategy(codes["strategy"]) if codes else spec
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:

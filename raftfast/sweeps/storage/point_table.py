@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from functools import cache, cached_property, lru_cache
+from functools import cache, cached_property, lru_cache, partial
 from operator import itemgetter
 from typing import Any
 
@@ -19,7 +19,9 @@ from numpy.typing import NDArray
 from ..._util.array_types import Floats
 from ...errors import InputError
 from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
+from ...statistics.histograms.on_request import Estimate, estimate, share
 from ...statistics.histograms.rows import COUNTS
+from ...statistics.metric import Metric
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
@@ -28,7 +30,10 @@ from .store import FIGURES, RowBlock, Store
 DERIVED = (*RANGES, *PART_KEYS)
 """The columns that are available for every sweep, even if its results file does not store them."""
 
+NAME = "name"
+
 _ADDED = [f"{name}{end}" for name in FIGURES for end in ("", ".low", ".high")]
+_FEW = 50
 _KEPT_MAX = 32  # The maximum number of cached columns.
 _ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
 
@@ -46,6 +51,7 @@ class PointTable:
         """The names of the columns that stalls add."""
         self._figures: tuple[object, dict[int, list[float]]] = None, {}
         self._places = {name: place for place, name in enumerate(self.header)}
+        self._estimates: dict[str, tuple[object, dict[int, Estimate]]] = {}
         self._revision: object = None
         self._kept: dict[str, Sequence[Any]] = {}
         self._arrays: dict[str, Floats | None] = {}
@@ -55,6 +61,16 @@ class PointTable:
     def spec(self) -> Spec:
         """The definition of the sweep, as stored in the results file."""
         return self._store.spec()
+
+    @cached_property
+    def named(self) -> list[str]:
+        """The column with the names of the [[point]] tables, if any table has a name."""
+        return [NAME] if any(name for name, _ in self.spec.parts.points) else []
+
+    def is_computed(self, name: str) -> bool:
+        """Return whether a column is computed from the stored histograms when it is named."""
+        metric = Metric.of(name)
+        return metric.is_computable and name not in self._places and metric.statistic != "max"
 
     def columns(self, names: Sequence[str], also: Sequence[str] = ()) -> list[Sequence[Any]]:
         """Return the values of the given columns, as shared lists that must not be modified.
@@ -72,10 +88,11 @@ class PointTable:
                 missing = [x for x in wanted if x in self.header and x not in self._kept]
                 for name, cells in zip(missing, self._store.columns(missing), strict=True):
                     self._kept[name] = self._values(name, cells)
+        kept = self._kept  # Deriving a column may begin a new cache.
         for name in names:
-            if name not in self._kept:
-                self._kept[name] = self._derived(name, self._kept["point"])
-        return [self._kept[name] for name in names]
+            if name not in kept:
+                kept[name] = self._derived(name, kept["point"])
+        return [kept[name] for name in names]
 
     def numbers(self, name: str, also: Sequence[str] = ()) -> Floats | None:
         """Return a column as a shared array (nan if a value is missing), or None if not numeric."""
@@ -126,6 +143,15 @@ class PointTable:
         return [self._decoded(cell) if type(cell) is str else cell for cell in cells]
 
     def _derived(self, name: str, points: Sequence[int]) -> list[Any]:
+        if name == NAME:
+            first, tables = self.spec.size - len(self.spec.parts.points), self.spec.parts.points
+            return [
+                tables[point - first][0] or None if point >= first else None for point in points
+            ]
+        if self.is_computed(name):
+            end = Metric.of(name).end
+            estimates = self._estimated(Metric.of(name.removesuffix(f".{end}")), points)
+            return [getattr(estimates[point], end or "value") for point in points]
         if name in self.added:
             if (revision := self._store.revision()) != self._figures[0]:
                 self._figures = revision, self._store.figures()
@@ -138,6 +164,28 @@ class PointTable:
             return part_of(ends, part) if part else [part_of(ends, "low"), part_of(ends, "high")]
 
         return [value(range_of(self.spec.table("timeouts", point), key)) for point in points]
+
+    def _estimated(self, metric: Metric, points: Sequence[int]) -> dict[int, Estimate]:
+        revision = self._store.revision()
+        if self._estimates.get(metric.name, (None,))[0] != revision:
+            self._estimates[metric.name] = revision, {}
+        known = self._estimates[metric.name][1]
+        missing = [point for point in points if point not in known]
+        if metric.over_ms is not None and len(missing) > _FEW:
+            # Most points have no trial near the deadline, which their rows show a hundred times
+            # faster.
+            names = ["point", "trials", "censored", f"{metric.column}.max"]
+            none = cache(partial(share, 0))
+            for point, trials, censored, most_ms in zip(*self.columns(names), strict=True):
+                if not censored and most_ms is not None and most_ms <= metric.over_ms:
+                    known[point] = none(trials)
+        for whole in self._store.wholes([point for point in missing if point not in known]):
+            stop = self.spec.table("stop", whole.point)
+            is_lasting = stop.lasting_ms is not None
+            known[whole.point] = estimate(
+                metric, whole.histograms(), stop.horizon_ms, is_lasting=is_lasting
+            )
+        return known
 
 
 def _decoded(cell: str) -> Any:

@@ -24,10 +24,10 @@ from ..._util.limits import INT64_MAX
 from ..._util.wording import counted
 from ...errors import InputError
 from ...statistics.histograms import rows
-from ..part import Part
+from ..part import Begun, Part
 from ..specs.spec import Spec
 from ..specs.stored import TEXT_MAX, parse
-from . import database, sql_schema
+from . import column_sums, database, sql_schema
 from .insertion import insert_results
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
@@ -47,6 +47,7 @@ _WRITTEN_BLOCK = 1024  # The number of rows that are written at once.
 _OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 _META = ("spec", "fingerprint", "version")
 _STALLS, _FIGURES = "stalls", "figures of point "
+_SUMS, _BEGUN = "sums of the columns", "begun trials of point "
 
 FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
 """The figures that a sweep with stalls stores for each point, each with its interval."""
@@ -129,7 +130,8 @@ class Store:
     unfinished points, and `failure` holds the errors of failed points. The `sample` table holds the
     measurements of every trial, if the sweep keeps them. The `session` table records when, where
     and how fast the sweep ran, and `meta` holds the sweep's definition. If the sweep has stalls,
-    `meta` also holds them and each point's FIGURES, which earlier releases ignore.
+    `meta` also holds them and each point's FIGURES. Earlier releases ignore these rows, and those
+    with the `column_sums` and with the trials of interrupted blocks.
 
     Methods raise InputError if the file is damaged or is not a results file. They raise RunError
     for other problems, such as a full disk. Committed data is kept in either case.
@@ -144,6 +146,7 @@ class Store:
         self._file = database.identity(self._place)
         self._log: tuple[int, int] | None = None
         self._steps = 0
+        self._verified: object = None
 
     @classmethod
     def open(cls, path: str | os.PathLike[str]) -> Store:
@@ -421,17 +424,34 @@ class Store:
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
         """Return the cells of the given columns, in sweep order, from a single snapshot.
 
-        Checksums are not verified, because they cover whole rows.
+        Raises InputError if a cell is damaged.
         """
+        asked, names = names, [*dict.fromkeys(["point", *names])]
         query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
-        with self._translate_errors():
+        with self.reading():
             # Slicing one flat list takes a third less time than transposing a list of rows.
             flat = [*chain.from_iterable(self._db.execute(query))]
+            sums, revision = self._sums(), self.revision()
         columns: list[Sequence[Any]] = [flat[i :: len(names)] for i in range(len(names))]
         for name, cells in zip(names, columns, strict=True):
             if not _are(self._kinds[name], cells):
                 raise self._damaged(f"its column {name} has a value of the wrong type")
-        return columns
+        weights = column_sums.weights_of(columns[0])
+        if revision != self._verified and any(
+            column_sums.of_column(weights, cells) != sums[self._header.index(name)]
+            for name, cells in zip(names, columns, strict=True)
+        ):
+            deque(self.blocks(), maxlen=0)
+            self._verified = revision
+        return [columns[names.index(name)] for name in asked]
+
+    def _sums(self) -> column_sums.Sums:
+        """Return the stored `column_sums`, or zeros if they are missing or unusable."""
+        sums = np.zeros(len(self._header), dtype=np.uint64)
+        for (text,) in self._db.execute("SELECT value FROM meta WHERE key = ?", (_SUMS,)):
+            with suppress(ValueError, TypeError):
+                sums += np.frombuffer(bytes.fromhex(text), "<u8")
+        return sums
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -462,6 +482,15 @@ class Store:
     def whole(self, point: int) -> Part | None:
         """Return the results of all of a point's trials, or None if the point is not finished."""
         return next(self._wholes("WHERE d.point = ?", point), None)
+
+    def wholes(self, points: Sequence[int]) -> Iterator[Part]:
+        """Yield the `whole` of each of these finished points."""
+        for start in range(0, len(points), _BLOCK):
+            some = points[start : start + _BLOCK]
+            parts = [*self._wholes(f"WHERE d.point IN ({', '.join('?' * len(some))})", *some)]
+            if len(parts) < len(some):
+                raise self._damaged("a finished point has no distribution")
+            yield from parts
 
     def _wholes(self, chosen: str = "", *points: int) -> Iterator[Part]:
         query = (
@@ -527,7 +556,15 @@ class Store:
             self._finish_block(points[start : start + _WRITTEN_BLOCK])
 
     def _finish_block(self, points: Sequence[Finished]) -> None:
-        insert_results(self._db, [x.head for x in points], [x.statistics for x in points])
+        heads, statistics = [x.head for x in points], [x.statistics for x in points]
+        sums = self._sums() + column_sums.of_rows(heads, statistics)
+        for replaced in self.blocks(head[0] for head in heads):
+            sums -= column_sums.of_rows(replaced.heads, replaced.statistics)
+        self._set_meta(_SUMS, sums.astype("<u8").tobytes().hex())
+        insert_results(self._db, heads, statistics)
+        if begun := self.begun_trials():
+            keys = ((f"{_BEGUN}{head[0]}",) for head in heads if head[0] in begun)
+            self._db.executemany("DELETE FROM meta WHERE key = ?", keys)
         wholes = (
             (p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p))
             for _, _, p in points
@@ -546,6 +583,16 @@ class Store:
             self._db.execute("DELETE FROM part WHERE point = ? AND first BETWEEN ? AND ?", within)
             row = (*part, part_checksum(part))
             self._db.execute("INSERT OR REPLACE INTO part VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
+
+    def begun_trials(self) -> dict[int, Begun]:
+        """Return the trials that an interruption left in the middle of a block, by point."""
+        stored = self._json_rows(_BEGUN, Begun)
+        return {int(point): begun for point, begun in stored.items() if point.isdecimal()}
+
+    def keep_begun(self, trials: Mapping[int, Begun]) -> None:
+        """Store the trials of interrupted blocks."""
+        for point, begun in trials.items():
+            self._set_meta(f"{_BEGUN}{point}", msgspec.json.encode(begun).decode())
 
     def drop_trials(self, point: int) -> None:
         """Delete a point's parts and samples. Its row stays until the point is finished again."""

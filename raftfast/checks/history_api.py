@@ -1,0 +1,111 @@
+"""`raftfast.history`: reads the versions of a baseline or a series of files, and finds the
+trends."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+
+from .._util.aliases import FilePath
+from .._util.units import TIMES_MS
+from ..comparisons.elections import joined_elections, read_files
+from ..errors import InputError
+from . import git, thresholds
+from .checklist import Checklist
+from .history import History, Version, of_file, trends, versions_in_git
+
+CHECKS = "raftfast.toml"
+
+
+def history(
+    *paths: FilePath,
+    metrics: Sequence[str] = (),
+    checks: FilePath | None = None,
+    column: str | None = None,
+    unit: str | None = None,
+    per: str | None = None,
+) -> History:
+    """Show how results changed over time, and find the steps, as `raftfast history` does.
+
+    Args:
+        *paths: One baseline, whose versions are read from git, or several baselines or files of
+            measured elections, oldest first. The default is baseline.json.
+        metrics: The metrics to follow. The default is those with a threshold in `checks`.
+        checks: A check file. The default is raftfast.toml, if it exists.
+        column: The column of the measured times, as for --column.
+        unit: The unit of measured times if their files state none, such as "us".
+        per: The columns by which to group measured times, as for --per.
+
+    Returns:
+        The `versions`, and the `trends` of each scenario and metric with their `steps`.
+
+    Raises:
+        InputError: A file or an argument is invalid.
+
+    Example:
+        >>> for run_number, ms in enumerate([200, 201, 300]):
+        ...     _ = check(measured=range(ms, ms + 50), save=f"{run_number}.json")
+        >>> [step.version for step in history("0.json", "1.json", "2.json").trends[0].steps]
+        [2]
+    """
+    names = [os.fspath(path) for path in paths] or ["baseline.json"]
+    metrics = [metrics] if isinstance(metrics, str) else metrics
+    for name in metrics:
+        if not thresholds.is_metric(name):
+            raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
+    if unit is not None and unit not in TIMES_MS:
+        raise InputError(f"{unit}: must be a unit of time, such as ns, us, ms or s", key="unit")
+
+    def version(path: str, name: str) -> Version:
+        if git.is_revision(path) or (os.path.isfile(path) and _is_baseline(path)):
+            return of_file(path, name)
+        files = read_files([path], "history", column, TIMES_MS.get(unit or ""), per)
+        return Version(name, measured=joined_elections(files.values()))
+
+    notes: list[str] = []
+    if len(names) > 1:
+        if (ordered := in_numeric_order(names)) != names:
+            moved = next(x for x, y in zip(names, ordered, strict=True) if x != y)
+            notes.append(
+                f"The files were sorted as text, which put {moved} too early, so they were "
+                "put in numeric order."
+            )
+        short = [*map(os.path.basename, ordered)]
+        versions = [*map(version, ordered, short if len({*short}) == len(short) else ordered)]
+    elif os.path.isfile(names[0]) and not _is_baseline(names[0]):
+        remedy = "give a baseline that git tracks, or several files of measured times"
+        raise InputError(f"is not a baseline; {remedy}", source=names[0])
+    else:
+        versions, notes = versions_in_git(names[0])
+    for option, value in {"--column": column, "--unit": unit, "--per": per}.items():
+        if value is not None and all(x.whole for x in versions):
+            raise InputError("needs files of measured times", key=option)
+    if checks is None and versions[-1].whole:
+        usual = (os.path.join(folder, CHECKS) for folder in (os.path.dirname(names[0]), ""))
+        checks = next(filter(os.path.isfile, usual), None)
+    found = trends(
+        versions, None if checks is None else Checklist.load(checks, is_measured=True), metrics
+    )
+    if not found:
+        raise InputError("no version has values for these metrics; choose others with --metrics")
+    return History(names[0] if len(names) == 1 else "Files", versions, found, notes)
+
+
+def _is_baseline(path: str) -> bool:
+    with open(path, "rb") as file:
+        start = file.read(2**24).replace(b"\0", b"")
+    return all(key in start for key in (b'"format"', b'"raftfast"', b'"scenarios"'))
+
+
+def in_numeric_order(paths: Sequence[str]) -> list[str]:
+    """Return the paths, sorted by their numbers if a shell has sorted numbered names as text."""
+    # Most locales ignore punctuation and case when they sort.
+    as_text = sorted(paths), sorted(paths, key=lambda x: re.sub(r"[\W_]", "", x).casefold())
+    start = len(os.path.commonprefix([*paths]).rstrip("0123456789"))  # noqa: RUF071
+    # A hash such as 3fa9 is no number.
+    if [*paths] not in as_text or not all(re.match(r"\d+(?![\da-f])", x[start:]) for x in paths):
+        return [*paths]
+    return sorted(
+        paths, key=lambda x: [y.zfill(40) if y.isdecimal() else y for y in re.split(r"(\d+)", x)]
+    )

@@ -1,0 +1,103 @@
+"""Finds the ranges of sampled settings that are best within a group of points.
+
+The single best point of a sample says little, because it is also lucky in all its other keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .._util.array_types import Bools, Floats
+from .bins import Bins, Span
+
+_NEARLY_ALL, _GAIN_MIN = 0.95, 0.05
+_POINTS_MIN, _PARTS = 10, 9
+
+Places = NDArray[np.intp]
+
+
+class Region(NamedTuple):
+    """Some of a group's points.
+
+    Attributes:
+        values: A `Span` or a value for each key that restricts the region.
+        points: The number of points in the region.
+        outcome: The share of those points that qualify, or their median in the ranked column.
+    """
+
+    values: Mapping[str, Any]
+    points: int
+    outcome: float
+
+
+def safest(
+    keys: Mapping[str, Bins], first: Floats, places: Places, qualifies: Bools
+) -> Region | None:
+    """Return a wide range of the first key in which as many of the `places` qualify as anywhere.
+
+    `first` holds that key's values. Further keys are restricted only until nearly all qualify.
+    """
+    name, *others = keys
+    best = _widest(name, first[places], qualifies[places])
+    fixed: dict[str, Any] = {}
+    for key in others:
+        if best is None or best.outcome >= _NEARLY_ALL:
+            break
+        parts = _parts(keys[key], places)
+        if len(parts) < 2:
+            continue
+        i = max(parts, key=lambda i: qualifies[parts[i]].mean())
+        found = _widest(name, first[parts[i]], qualifies[parts[i]])
+        if found and found.outcome >= best.outcome + _GAIN_MIN:
+            best, places, fixed[key] = found, parts[i], keys[key].values[i]
+    return best and best._replace(values={**best.values, **fixed})
+
+
+def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
+    in_order = key.argsort()[: np.isfinite(key).sum()]
+    marks = qualifies[in_order]
+    if marks.size < _POINTS_MIN or not marks.any():
+        return None
+    # A level from wide parts keeps a lucky run of a few points from being chosen.
+    parts = np.array_split(marks, min(_PARTS, marks.size // _POINTS_MIN))
+    level = _NEARLY_ALL * max(part.mean() for part in parts)
+    # The stretch with the largest sum cannot gain by dropping an end, so its ends are good, too.
+    sums = np.append(0, (marks - level).cumsum())
+    end = int((sums - np.minimum.accumulate(sums)).argmax())
+    start = int(sums[: end + 1].argmin())
+    if end - start < min(part.size for part in parts):
+        best = max(range(len(parts)), key=lambda i: parts[i].mean())
+        start = sum(part.size for part in parts[:best])
+        end = start + parts[best].size
+    span = Span(*key[in_order[[start, end - 1]]].tolist())
+    return Region({name: span}, end - start, float(marks[start:end].mean()))
+
+
+def best_bins(
+    keys: Mapping[str, Bins], places: Places, values: Floats, largest: bool
+) -> Region | None:
+    """Choose the bin with the best median for one key after another, while enough points remain."""
+    sign = -1 if largest else 1
+    costs = np.nan_to_num(sign * values, nan=np.inf)
+    chosen = {}
+    for key, bins in keys.items():
+        parts = _parts(bins, places)
+        if len(parts) < 2:
+            break
+        # The mean breaks the ties of a share whose median is 0.
+        *_, i = min((np.median(costs[x]), costs[x].mean(), i) for i, x in parts.items())
+        places, chosen[key] = parts[i], bins.values[i]
+    if not chosen or np.isinf(median := float(np.median(costs[places]))):
+        return None
+    return Region(chosen, places.size, sign * median)
+
+
+def _parts(bins: Bins, places: Places) -> dict[int, Places]:
+    """Return the places in each bin that has enough of them."""
+    index = bins.index[places]
+    filled = np.flatnonzero(np.bincount(index) >= _POINTS_MIN).tolist()
+    return {i: places[index == i] for i in filled}

@@ -1,0 +1,89 @@
+"""Keeps the texts of any plot apart and inside the figure, whatever the data are."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from matplotlib.axis import Axis
+from matplotlib.figure import Figure
+from matplotlib.layout_engine import ConstrainedLayoutEngine
+from matplotlib.text import Annotation, Text
+from matplotlib.ticker import FuncFormatter, Locator, LogLocator, MaxNLocator, NullLocator
+from matplotlib.transforms import Bbox, BboxBase
+
+_TICKS_MIN, _TICKS_MAX = 3, 9
+_GAP_PT = 3
+
+
+class _PlainLogLocator(Locator):
+    """Chooses round numbers on a logarithmic axis, however long or short the axis is."""
+
+    def __call__(self) -> Sequence[float]:
+        assert self.axis is not None
+        low, high = sorted(self.axis.get_view_interval())
+        every = math.ceil(math.log10(high / low) / _TICKS_MAX) or 1
+        for locator in (
+            *([LogLocator(subs=(1, 3)), LogLocator(subs=(1, 2, 5))] if every == 1 else []),
+            LogLocator(10.0**every, numticks=999),
+        ):
+            ticks = [x for x in locator.tick_values(low, high) if low <= x <= high]
+            if _TICKS_MIN <= len(ticks) <= _TICKS_MAX + 1:
+                return ticks
+        return [x for x in MaxNLocator(5).tick_values(low, high) if x > 0]
+
+
+def plain_log_ticks(axis: Axis) -> None:
+    """Give a logarithmic axis labels such as 0.01 and 3000, instead of powers of ten."""
+    axis.set_major_locator(_PlainLogLocator())
+    axis.set_minor_locator(NullLocator())
+    axis.set_major_formatter(FuncFormatter(lambda x, _: f"{x:.10f}".rstrip("0").rstrip(".")))
+
+
+class LegibleLayout(ConstrainedLayoutEngine):
+    """Arranges the panels, and then moves or hides the texts for which there is no room."""
+
+    def execute(self, fig: Figure) -> Any:
+        layout = super().execute(fig)
+        gap = _GAP_PT * fig.dpi / 72
+        for axes in (x for x in fig.axes if x.get_visible() and x.axison):
+            taken = [*_thinned(axes.xaxis, gap), *_thinned(axes.yaxis, 0)]
+            legend = axes.get_legend()
+            fixed = [axes.xaxis.label, axes.yaxis.label, *(legend.texts if legend else ())]
+            taken += (text.get_window_extent() for text in fixed if text.get_text())
+            # Bold texts are the findings, so they get their places first.
+            for text in sorted(axes.texts, key=lambda x: x.get_fontweight() != "bold"):
+                if isinstance(text, Annotation) and text.arrow_patch is None and text.get_text():
+                    _place(text, taken, fig.bbox)
+        return layout
+
+
+def _thinned(axis: Axis, gap: float) -> Iterator[Bbox]:
+    """Hide the labels of ticks that touch the previous label, and yield the boxes of the others."""
+    low, high = sorted(axis.get_view_interval())
+    last = None
+    for place, label in zip(axis.get_majorticklocs(), axis.get_majorticklabels(), strict=False):
+        if low <= place <= high and label.get_text() and not label.get_rotation():
+            box = label.get_window_extent()
+            is_crowded = last is not None and last.padded(gap).overlaps(box)
+            # An invisible label would be missing from the list when the figure is drawn again.
+            label.set_alpha(0 if is_crowded else None)
+            if not is_crowded:
+                yield (last := box)
+
+
+def _place(text: Annotation, taken: list[Bbox], figure: BboxBase) -> None:
+    """Mirror a text at its point if that finds room, and otherwise hide it."""
+    for _ in range(2):
+        text.get_window_extent()  # This computes the position.
+        box = Text.get_window_extent(text)
+        is_inside = figure.x0 <= box.x0 and box.x1 <= figure.x1 and box.y0 >= figure.y0
+        if is_inside and not box.padded(-0.5).count_overlaps(taken):
+            taken.append(box)
+            return
+        if text.anncoords != "offset points" or text.get_horizontalalignment() == "center":
+            break
+        text.xyann = -text.xyann[0], text.xyann[1]
+        text.set_horizontalalignment("left" if text.xyann[0] > 0 else "right")
+    text.set_visible(False)

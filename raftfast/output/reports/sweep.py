@@ -1,0 +1,134 @@
+"""The report on a finished sweep: the effects of its keys, and its best settings."""
+
+from __future__ import annotations
+
+import math
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import chain
+from typing import TYPE_CHECKING
+
+from ..._util.wording import amount
+from ...comparisons.bins import is_sampled
+from ...comparisons.ranking import ENVIRONMENT, Ranking, rank
+from ...errors import InputError
+from . import importance
+from .document import Document, Item, Lines, Topic
+from .ranking import RankingReport, regions, regions_sentence, sections, text, values_of
+
+if TYPE_CHECKING:
+    from ...sweeps.results import SweepResult
+    from ..plots.heat_map import Layout
+
+_BEST, _ENVIRONMENTS_MAX = 3, 12
+_ON_PAGE = 100
+"""The maximum number of points that an HTML report lists."""
+
+
+@dataclass
+class SweepReport(RankingReport):
+    """The report of `raftfast sweep`; `path` is the file with the results, if there is one."""
+
+    path: str | None = None
+
+    @classmethod
+    def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
+        """Return the report of a sweep. `layout` is None if there is no plot."""
+        count = _BEST if layout is None else _ON_PAGE
+        return cls(result, rank(result, count=count), layout, path=path)
+
+    def document(self, width: int | None = None) -> Document:
+        if width is None:
+            title = Topic("Best setting for each environment")
+            return self._page([[title, *chain(*self._per_environment(math.inf))]])
+        status = self.result.status()
+        done = f"{status['done']:,} of {status['points']:,} points"
+        done += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
+        done += f"; {status['trials']:,} trials, {amount(status['trials_per_s'])}/s"
+        parts: list[Sequence[Item]] = []
+        if self.importance.effects:
+            parts += importance.sections(self.importance, width, largest=self.ranking.largest)
+        if self._environments:
+            parts += self._per_environment(width)
+        else:
+            best = sections(rank(self.result, count=_BEST), width)
+            parts = [*parts, *best] if self._varied else [*best, *parts]
+        return Document([*parts, self._next()], [f"{self.path}: {done}" if self.path else done])
+
+    @cached_property
+    def _varied(self) -> list[str]:
+        """The keys of the environment that vary, the most important first."""
+        axes = (x for x in self.result.spec.parts.axes if len(x) > 1)
+        varied = [key for axis in axes for key in axis.keys if key.startswith(ENVIRONMENT)]
+        keys = (key for effect in self.importance.effects for key in effect.keys)
+        return [key for key in dict.fromkeys((*keys, *varied)) if key in varied]
+
+    @cached_property
+    def _environments(self) -> Ranking | None:
+        """The best setting for each environment, if both vary independently."""
+        axes = [x for x in self.result.spec.parts.axes if len(x) > 1]
+        has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
+        free = (x for x in axes if has_sample or {*x.keys}.isdisjoint(self._varied))
+        if not self._varied or all(key in self._varied for x in free for key in x.keys):
+            return None
+        with suppress(InputError):  # There are too many environments.
+            ranking = rank(self.result, per=self._varied[: 1 if has_sample else None])
+            return ranking if ranking.rows else None
+        return None
+
+    def _per_environment(self, width: float) -> list[Sequence[Item]]:
+        if (ranking := self._environments) is None:
+            return []
+        if ranking.regions:
+            return regions(ranking)
+        groups, most = ranking.groups, _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
+        if len(groups) <= most:
+            return sections(ranking, width)
+        some = [groups[i * (len(groups) - 1) // (most - 1)] for i in range(most)]
+        note = f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
+        return [*sections(replace(ranking, groups=some), width), [note]]
+
+    def headline(self) -> str:
+        if not self._varied or not self.importance.effects:
+            return super().headline()
+        effect = importance.largest_effect(self.importance)
+        if (ranking := self._environments) is None:
+            return importance.sentences(self.importance, largest=self.ranking.largest)[0]
+        if ranking.regions:
+            return f"{effect} {regions_sentence(ranking)}"
+        best = {
+            values_of(x): ", ".join(f"{key} = {text(x.rows[0][key])}" for key in ranking.settings)
+            for x in ranking.groups
+            if x.rows and x.rows[0][ranking.by] is not None
+        }
+        if not best:
+            return effect
+        first, *others = best
+        if len({*best.values()}) == 1:
+            return f"{effect} In every environment, the best point has {best[first]}."
+        last = next(x for x in reversed(others) if best[x] != best[first])
+        return (
+            f"{effect} The best point has {best[first]} with {first}, and {best[last]} with {last}."
+        )
+
+    def json(self) -> object:
+        return self.result.status()
+
+    def _next(self) -> list[Item]:
+        """Return suggestions for the commands to run next."""
+        if self.path is None:
+            return ["The results were not saved. To keep them, add -o results.db."]
+        axes = self.result.spec.parts.axes
+        together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
+        keys = [key for effect in self.importance.effects for key in effect.keys]
+        # Points can be compared only if they differ in a single key.
+        alone = (key for key in keys or self.result.keys_swept if key not in together)
+        path = shlex.quote(self.path)
+        lines = [f"raftfast top {path}"]
+        if self._environments:
+            lines.insert(0, f"raftfast top {path} --per {','.join(self._environments.per)}")
+        lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
+        return ["Next:", Lines(lines)]

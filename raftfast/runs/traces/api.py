@@ -1,0 +1,48 @@
+"""`raftfast.trace`: replays one trial."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, Literal
+
+from ..._util.aliases import FilePath
+from ..._util.error_messages import Origin
+from ...scenarios.scenario import Scenario
+from ..result import Result, run
+from .trace import Transcript, trace as replay
+
+
+def trace(
+    scenario: Scenario | Result | FilePath | Mapping[str, Any] | None = None,
+    trial: int | Literal["worst"] = 0,
+    seed: int | None = None,
+) -> Transcript:
+    """Replay one trial of a run, event by event, as `raftfast trace` does.
+
+    Args:
+        scenario: A scenario in any form that `run` accepts, or the result of `run`.
+        trial: The number of the trial, from 0, or "worst" for the slowest trial. Unless a result is
+            given, finding the slowest trial runs the scenario first.
+        seed: The random seed. If given, it overrides the scenario's value.
+
+    Returns:
+        The events and the outcome of the trial, which can be printed and plotted.
+
+    Raises:
+        InputError: The scenario or an argument is invalid.
+        RunError: The trial has exceeded a limit of the simulator.
+
+    Example:
+        >>> result = run("paper", trials=100)
+        >>> trace(result, "worst").outcome["election_ms"] == result["election_ms.max"]
+        True
+    """
+    loaded = scenario.scenario if isinstance(scenario, Result) else Scenario.of(scenario)
+    if isinstance(trial, str) and trial == "worst":
+        is_run = isinstance(scenario, Result) and seed in (None, loaded.seed)
+        result: Any = scenario if is_run else run(loaded, seed=seed)
+        return replace(replay(loaded, result.worst_trial, seed), slowest_of=result.trials)
+    if not hasattr(trial, "__index__"):
+        raise Origin("trial").mismatch(trial, 'a whole number or "worst"')
+    return replay(loaded, int(trial), seed)

@@ -1,0 +1,144 @@
+"""Counts the trials of a run into histograms as they arrive, if they would not fit into memory."""
+
+from __future__ import annotations
+
+import threading
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..._util.array_types import Floats, Ints
+from .. import summary
+from ..columns import BLOCK, CHUNK_MAX, COLUMNS, block_digest, digest_of
+from .histograms import Histograms, count_block, merge, new_builder
+
+SLOWEST = 5
+"""The number of slowest trials that are remembered."""
+UNSAFE_MAX = 1000
+
+_BUILDER_TRIALS = 100 * CHUNK_MAX
+"""A builder is emptied after this many trials, long before its 32-bit counts could overflow."""
+_DIGEST_BYTES = 32
+_CENSORED, _VIOLATIONS = COLUMNS.index("censored"), COLUMNS.index("violations")
+
+
+class CountedTrials:
+    """A stand-in for `Columns` and `ExactSummary` that needs 7 bytes for a thousand trials.
+
+    `add` is thread-safe. Read the results only after the last chunk.
+
+    Attributes:
+        unsafe: The first trials with a safety violation.
+    """
+
+    def __init__(self, engine: str, is_lasting: bool) -> None:
+        self.trials = 0
+        self.unsafe: list[int] = []
+        self._engine, self._is_lasting = engine, is_lasting
+        self._lock = threading.Lock()
+        self._spare: list[tuple[Any, int]] = []
+        self._counted = merge([])
+        self._slowest: list[tuple[float, int]] = []
+        self._digests = bytearray()
+        self._windows: dict[int, tuple[NDArray[np.uint64], dict[int, int]]] = {}
+        """For each unfinished stretch of CHUNK_MAX trials, their checksums and their chunks."""
+        self._waiting: dict[int, bytes] = {}
+        """The digests of the finished stretches that follow an unfinished one."""
+        self._end = 0
+
+    def add(self, first: int, block: Ints) -> None:
+        """Count a chunk of trials, which must not cross a multiple of CHUNK_MAX."""
+        count, (window, at) = block.shape[1], divmod(first, CHUNK_MAX)
+        with self._lock:
+            builder, held = self._spare.pop() if self._spare else (new_builder(self._engine), 0)
+            if window not in self._windows:
+                self._windows[window] = np.empty(CHUNK_MAX, dtype=np.uint64), {}
+            sums, chunks = self._windows[window]
+        count_block(builder, block, sums[at:])
+        slowest = self._slowest_in(first, block)
+        unsafe = (
+            (first + block[_VIOLATIONS].nonzero()[0][:UNSAFE_MAX]).tolist()
+            if block[_VIOLATIONS].any()
+            else []
+        )
+        with self._lock:
+            if (held := held + count) >= _BUILDER_TRIALS:
+                self._empty(builder)
+                held = 0
+            self._spare.append((builder, held))
+            self._slowest = sorted([*self._slowest, *slowest])[:SLOWEST]
+            self.unsafe = sorted([*self.unsafe, *unsafe])[:UNSAFE_MAX]
+            self.trials, self._end = self.trials + count, max(self._end, first + count)
+            chunks[first] = count
+            if sum(chunks.values()) == CHUNK_MAX:
+                self._waiting[window] = block_digest(self._windows.pop(window)[0])
+                while self._next_window in self._waiting:
+                    self._digests += self._waiting.pop(self._next_window)
+
+    @property
+    def _next_window(self) -> int:
+        return len(self._digests) // _DIGEST_BYTES * BLOCK // CHUNK_MAX
+
+    def _slowest_in(self, first: int, block: Ints) -> list[tuple[float, int]]:
+        """Return the negated time and the number of the trials that may be among the slowest."""
+        times: Any = block[COLUMNS.index("unavailable_ms" if self._is_lasting else "election_ms")]
+        if not self._is_lasting and block[_CENSORED].any():
+            times = np.where(block[_CENSORED], np.inf, times)
+        if len(self._slowest) == SLOWEST and (-times.max(), first) > self._slowest[-1]:
+            return []
+        places = np.argsort(-times, kind="stable")[:SLOWEST].tolist()
+        return [(-float(times[i]), first + i) for i in places]
+
+    def _empty(self, builder: Any) -> None:
+        self._counted = merge([self._counted, Histograms.from_builder(builder)])
+        builder.clear()
+
+    def gaps(self) -> list[tuple[int, int]]:
+        """Return the chunks, as (first, count), that an interruption has left out."""
+        gaps = []
+        for window in range(self._next_window, -(-self._end // CHUNK_MAX)):
+            at, end = window * CHUNK_MAX, min((window + 1) * CHUNK_MAX, self._end)
+            chunks = self._windows[window][1] if window in self._windows else {}
+            for first, count in (
+                [] if window in self._waiting else [*sorted(chunks.items()), (end, 0)]
+            ):
+                gaps += [(at, first - at)] if first > at else []
+                at = first + count
+        return gaps
+
+    @property
+    def slowest(self) -> list[int]:
+        """The numbers of the slowest trials, the slowest first."""
+        return [trial for _, trial in self._slowest]
+
+    @cached_property
+    def histograms(self) -> Histograms:
+        """The histograms of all columns."""
+        while self._spare:
+            self._empty(self._spare.pop()[0])
+        return self._counted
+
+    @cached_property
+    def digest(self) -> str:
+        """The digest of the trials: see `columns.digest_of`."""
+        window, rest = divmod(self.trials, CHUNK_MAX)
+        last = block_digest(self._windows[window][0][:rest]) if rest else b""
+        return digest_of(self.trials, [bytes(self._digests), last])
+
+    def summary(
+        self, *, limit_ms: float, outage_ms: float | None = None
+    ) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the same as `Histograms.summary`."""
+        return self.histograms.summary(limit_ms=limit_ms, outage_ms=outage_ms)
+
+    def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
+        """Return the `summary.histogram` of election_ms over the trials that ended."""
+        sample = self.histograms.both("election_ms")[0].ordered()
+        edges = summary.histogram_edges(sample, bars)
+        return edges, summary.histogram_counts(sample, edges)
+
+    def __getstate__(self) -> dict[str, Any]:
+        results = {"histograms": self.histograms, "digest": self.digest}
+        return {**results, "trials": self.trials, "unsafe": self.unsafe, "_slowest": self._slowest}

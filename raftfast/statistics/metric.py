@@ -1,0 +1,81 @@
+"""What the name of a metric means. No other module takes such a name apart."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from functools import lru_cache
+
+from .._util.units import MS_MAX, TIMES_MS
+from .columns import COLUMNS, TIMES
+
+RATE = "rate"
+
+_END = re.compile(r"(.+)\.(low|high)")
+_PERCENTILE = re.compile(r"p(\d\d?(?:\.\d{1,9})?)")
+_OVER = re.compile(r"over_(\d{1,12}(?:\.\d{1,9})?)_?([^\W\d_]*)")
+_WON_BY = re.compile(r"won_by_(0|[1-9]\d{0,3})")
+_NO_NUMBERS = ("leader", "censored", "split_first_term")
+_UNITLESS = ("count", "faster", "hazard_ratio")
+
+
+@dataclass(frozen=True, slots=True)
+class Metric:
+    """A metric such as "election_ms.p99" or "rate.censored". The name need not be a valid one.
+
+    Attributes:
+        column: The measurement, or RATE.
+        statistic: The rest of the name, without `end`.
+        end: "low" or "high" if the name stands for an end of the metric's interval.
+        quantile: The share, from 0 to 1, if the statistic is a percentile.
+        over_ms: The deadline, if the metric is the share of trials beyond it.
+        winner: The server, if the metric is its share of the wins.
+    """
+
+    name: str
+    column: str
+    statistic: str
+    end: str = ""
+    quantile: float | None = None
+    over_ms: float | None = None
+    winner: int | None = None
+
+    @staticmethod
+    @lru_cache(maxsize=4096)
+    def of(name: str) -> Metric:
+        """Return the metric with this name."""
+        column, _, statistic = name.partition(".")
+        end, quantile, over_ms, winner = "", None, None, None
+        if match := _END.fullmatch(statistic):
+            statistic, end = match.groups()
+        if column in COLUMNS and (match := _PERCENTILE.fullmatch(statistic)):
+            quantile = float(f"{match[1]}e-2") or None
+        elif column in TIMES and (match := _OVER.fullmatch(statistic)):
+            unit_ms = TIMES_MS.get(match[2] or "ms", float("inf"))
+            # Round to the nanosecond, because 1.1 * 1000 is not 1100.
+            over_ms = round(float(match[1]) * unit_ms, 6) if unit_ms <= MS_MAX else None
+        elif column == RATE and (match := _WON_BY.fullmatch(statistic)):
+            winner = int(match[1])
+        return Metric(name, column, statistic, end, quantile, over_ms, winner)
+
+    @property
+    def is_computable(self) -> bool:
+        """Whether `on_request.estimate` can compute the metric from histograms."""
+        if self.quantile is not None or self.statistic == "max":
+            return self.column in COLUMNS and self.column not in _NO_NUMBERS
+        return self.over_ms is not None or self.winner is not None
+
+    @property
+    def is_share(self) -> bool:
+        """Whether the values are from 0 to 1, and are shown in per cent."""
+        return self.column == RATE or self.over_ms is not None
+
+    @property
+    def is_time(self) -> bool:
+        """Whether the values are in milliseconds."""
+        return self.column in TIMES and self.over_ms is None and self.statistic not in _UNITLESS
+
+    @property
+    def is_better_if_larger(self) -> bool:
+        """Whether large values are good."""
+        return self.name == "rate.availability"

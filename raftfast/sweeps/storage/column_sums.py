@@ -1,0 +1,47 @@
+"""A checksum for each column of the `result` table, so that one column can be verified quickly.
+
+The checksums of the rows remain the authority. If a column does not match its sum, as after a
+release without these sums has added rows, all rows are verified instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+from zlib import crc32
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .sql_schema import as_stored
+
+Sums = NDArray[np.uint64]
+
+_GOLDEN = np.uint64(0x9E3779B97F4A7C15)
+
+
+def of_rows(heads: Sequence[Sequence[Any]], statistics: Any) -> Sums:
+    """Return what some rows add to the sum of each column. The first column is the point."""
+    cells = [*zip(*heads, strict=True)]
+    weights = weights_of(cells[0])
+    first = np.array([of_column(weights, column) for column in cells], dtype=np.uint64)
+    return np.append(first, weights @ _mixed(as_stored(statistics)))
+
+
+def weights_of(points: Sequence[int]) -> Sums:
+    """Return an odd weight for each point, so that a change of any one cell changes the sum."""
+    return (2 * np.array(points, dtype=np.uint64) + np.uint64(1)) * _GOLDEN
+
+
+def of_column(weights: Sums, cells: Sequence[Any]) -> int:
+    """Return the sum of one column."""
+    if str in {*map(type, cells)}:
+        cells = [crc32(x.encode(errors="replace")) if type(x) is str else x for x in cells]
+    return int(weights @ _mixed(as_stored(cells)))
+
+
+def _mixed(numbers: NDArray[np.float64]) -> Sums:
+    """Return the bits of some numbers. Changes of the high bits alone could cancel each other."""
+    bits = numbers.view(np.uint64)
+    bits ^= bits >> np.uint64(32)
+    return bits

@@ -1,0 +1,75 @@
+"""Every command's plot, with inputs that make texts collide."""
+
+import numpy as np
+import pytest
+
+from raftfast.comparisons.selection import GridColumn
+from raftfast.output.plots import style
+from raftfast.output.plots.heat_map import Layout
+from raftfast.output.plots.sampled import draw_sampled
+from raftfast.output.plots.sweep_columns import PlottedColumn
+from raftfast.sweeps.specs.axes import Axis
+
+from ..support.command import raftfast
+from ..support.figures import assert_fits
+
+LONG = "a very long name " * 4
+TWELVE = " ".join(f"--strategy {'long_name_' * 5}{i}=uniform_ms+{i // 2}" for i in range(12))
+DECADES = "timeouts.election_ms=[20,40],[200,400],[2000,4000],[20000,40000],[200000,400000]"
+FAST = "-p timeouts.heartbeat_ms=2 -p network.latency_ms=0.1 -p stop.limit_ms=1e7"
+FILES = " ".join(f"{'long_name_' * 5}{i}.csv" for i in range(12))
+COMMANDS = {
+    "series": f"compare {TWELVE} -n 400",
+    "decades": f"compare -L {DECADES} {FAST} -n 50",
+    "leaderless": "compare etcd-3.5 -L stop.limit_ms=100,1100,1101,9000 -n 400",
+    "prices": "compare paper -L timeouts.backoff_ms=1,2,3,4,5,6 --stalls 1/day --stall-ms 50..900",
+    "effects": "compare grid.db --by timeouts.election_ms",
+    "map": "top grid.db",
+    "equal values": "top grid.db --by violations",
+    "best": "top grid.db --per timeouts.election_ms,cluster.nodes",
+    "frontier": "top grid.db --frontier messages.mean",
+    "frontiers": "top grid.db --frontier messages.mean --per cluster.nodes",
+    "line": f"sweep -L timeouts.election_ms.low=20,21,22,23,2000,200000 {FAST} -n 20",
+    "narrow line": "sweep -L network.latency_ms=1000.001,1000.002,1000.003 -n 5",
+    "measured": f"compare {FILES}",
+    "trace": "trace -p cluster.nodes=12 -p timeouts.election_ms=[150,152] -p stop.limit_ms=2000",
+    "check": (
+        "check --measured long_name_long_name_long_name_long_name_long_name_1.csv --against b.json"
+    ),
+    "history": f"history {FILES}",
+    "rank": "rank paper --strategy slots --strategy uniform --strategy by-log",
+}
+
+
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
+def test_texts_stay_apart(words, tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    for i, name in enumerate(FILES.split()):
+        times = 10.0 ** (i // 3) * np.random.default_rng(i // 2).uniform(100, 101, 30)
+        (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)))
+    if "grid.db" in words:
+        grid = f"sweep -L {DECADES} -P cluster.nodes=3..14 {FAST} -n 10 -j 1 -o grid.db"
+        assert raftfast(*grid.split(), cwd=tmp_path).returncode == 0
+    if "b.json" in words:
+        raftfast("check", "--measured", FILES.split()[0], "--save", "b.json", cwd=tmp_path)
+    done = raftfast(*words.split(), "--plot", "plot.svg", cwd=tmp_path)
+    assert len(figures) == 1, done.stderr
+    assert_fits(figures[0])
+
+
+@pytest.mark.parametrize("layout", [Layout(), Layout(x="a"), Layout(x="a", y=LONG)])
+def test_a_hundred_thousand_points(layout):
+    rng, size = np.random.default_rng(1), 100_000
+    a, b = 10 ** rng.uniform(-2, 2, size), rng.uniform(0, 1, size)
+    axis = Axis(("a", LONG), (a.tolist(), b.tolist()), None)
+    value = np.where(b > 0.9, np.nan, 100 * a)
+    cells = GridColumn(value, value, value, np.arange(size), ())
+    column = PlottedColumn(
+        *(getattr(cells, x) for x in cells.__slots__), "election_ms.p99", False, None
+    )
+    with style.style():
+        figure = draw_sampled([axis], column, LONG, LONG, layout)
+    assert_fits(figure)
+    assert layout.y or figure.axes[0].get_yscale() == figure.axes[0].get_xscale() == "log"

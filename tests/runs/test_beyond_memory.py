@@ -1,0 +1,85 @@
+"""Runs that keep only histograms, and the Python forms of results."""
+
+import json
+import pickle
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.runs import batch, result as results
+from raftfast.statistics.columns import BLOCK, CHUNK_MAX
+from raftfast.statistics.histograms.counted import CountedTrials
+
+from ..conftest import HAS_COMPILED
+from ..support.command import raftfast as command
+
+compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
+
+
+@compiled
+@pytest.mark.parametrize("jobs", [1, 3])
+@pytest.mark.parametrize("keys", [{}, {"stop.limit_ms": 1700}])
+def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
+    scenario, trials = {"preset": "etcd-3.5", **keys}, 2 * CHUNK_MAX + BLOCK + 17
+    kept = raftfast.run(scenario, trials)
+    monkeypatch.setattr(results, "_memory_bytes", lambda: 600)
+    counted = pickle.loads(pickle.dumps(raftfast.run(scenario, trials, jobs=jobs)))
+    assert not counted.has_samples
+    assert (counted.digest, counted.slowest_trials) == (kept.digest, kept.slowest_trials)
+    for name in ("election_ms.p99", "messages.p50", "rate.censored"):
+        assert counted[name] == pytest.approx(kept[name], rel=5e-4)
+    least, most = (kept[f"election_ms.over_{x}ms"] for x in (1200.6, 1199.4))
+    assert least <= counted["election_ms.over_1.2s"] <= most
+    with pytest.raises(raftfast.InputError, match="keeps only histograms"):
+        counted["election_ms"]
+
+
+@compiled
+def test_the_command_says_so_and_shows_the_tail(monkeypatch, tmp_path):
+    monkeypatch.setattr(results, "_memory_bytes", lambda: 600)
+    done = command(
+        "run", "etcd-3.5", "-n", "1e5", "--clients", "kubernetes", "--plot", "p.png", cwd=tmp_path
+    )
+    assert "only histograms were kept" in " ".join(done.stdout.split())
+    assert "election_ms.p99.99 " in done.stdout and "p99.999" not in done.stdout
+    done = command("run", "-n", "11", "--samples", "s.csv", cwd=tmp_path)
+    assert (done.returncode, done.stdout) == (2, "") and "must be fewer" in done.stderr
+
+
+def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch):
+    def interrupted(config, seed, trials, *, engine, onto, **_):
+        assert isinstance(onto, CountedTrials)
+        for first in (0, 20):
+            onto.add(first, batch.Worker(config, engine).run(seed, first, 10)[0])
+        raise KeyboardInterrupt
+
+    expected = raftfast.run(trials=30).digest
+    monkeypatch.setattr(results, "_memory_bytes", lambda: 600)
+    monkeypatch.setattr(results, "run_batch", interrupted)
+    with pytest.raises(raftfast.RunInterrupted) as caught:
+        raftfast.run(trials=100)
+    assert caught.value.result.digest == expected
+
+
+def test_samples_are_whole_for_an_encoder():
+    samples = raftfast.run(trials=3).samples
+    decoded = json.loads(json.dumps(samples, default=lambda array: array.tolist()))
+    assert decoded["election_ms"] == samples["election_ms"].tolist()
+
+
+def test_python_takes_what_python_users_give():
+    base = raftfast.Scenario.preset("etcd-3.5")
+    lists = {"cluster.nodes": range(3, 6), "network.loss": np.array([0, 0.1])}
+    with raftfast.sweep({"trials": 20, "base": base, "sweep": lists}, jobs=1) as points:
+        best = points["election_ms.mean"].argmin()
+        again = raftfast.run(points.scenario(best))
+        assert points.summary(best)["metrics"]["election_ms"]["mean"] == pytest.approx(
+            again["election_ms.mean"]
+        )
+    assert again.scenario.timeouts == base.timeouts
+    slower = raftfast.compare(again, 3 * again["election_ms"]).pairs[0].rows
+    assert next(x.verdict for x in slower if x.metric == "election_ms.p50") == "higher"
+    worst = raftfast.trace(again.scenario, again.worst_trial)
+    assert worst.outcome["election_ms"] == pytest.approx(again["election_ms.max"])
+    assert len(worst.to_pandas()) == len(worst.events)

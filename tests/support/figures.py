@@ -1,0 +1,39 @@
+"""The check that every plot must pass."""
+
+import itertools
+from unittest import mock
+
+import numpy as np
+from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.text import Text
+from matplotlib.ticker import FixedLocator
+
+from raftfast.output.plots import style
+
+
+def assert_fits(figure):
+    """No texts overlap or leave the figure, and numeric axes have at least two labelled ticks."""
+    canvas, draw, drawn = FigureCanvasAgg(figure), Text.draw, {}
+
+    def record(text, renderer):
+        draw(text, renderer)
+        if text.get_visible() and text.get_text().strip() and text.get_alpha() != 0:
+            drawn[text] = Text.get_window_extent(text, renderer)
+
+    with style.style(), mock.patch.object(Text, "draw", record):
+        canvas.draw()
+    pixels = np.asarray(canvas.buffer_rgba())
+    edges = (pixels[:2], pixels[-2:], pixels[:, :2], pixels[:, -2:])
+    assert all((edge == 255).all() for edge in edges)
+    for text, box in drawn.items():
+        assert all(figure.bbox.padded(1).contains(*corner) for corner in box.corners()), text
+    for (one, a), (other, b) in itertools.combinations(drawn.items(), 2):
+        # The boxes of slanted texts overlap although the texts do not.
+        if one.get_rotation() % 90 == 0 or other.get_rotation() % 90 == 0:
+            overlap = min(min(a.x1, b.x1) - max(a.x0, b.x0), min(a.y1, b.y1) - max(a.y0, b.y0))
+            assert overlap < 1.5, (one, other)
+    for axes in (x for x in figure.axes if x.get_visible() and x.axison):
+        for axis in (axes.xaxis, axes.yaxis):
+            labels = axis.get_majorticklabels()
+            if labels and not isinstance(axis.get_major_locator(), FixedLocator):
+                assert len({x.get_text() for x in labels if x in drawn}) >= 2, axis.label

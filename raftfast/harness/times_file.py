@@ -22,7 +22,8 @@ def writing(
     method = variants[0].method
     names = [[x.name] if len(variants) > 1 else [] for x in variants]
     systems = " | ".join(dict.fromkeys(variant.system for variant in variants))
-    comments = "".join(f"# {_plain(line)}\n" for line in comments_of(systems, method))
+    lines = comments_of(systems, method, [variant.name for variant in variants])
+    comments = "".join(f"# {line}\n" for line in lines)
     heading = [*Failover(0.0).cells(method), *([VARIANT] if len(variants) > 1 else [])]
     try:
         # Without a buffer, each row reaches the file whole, even if raftfast is killed next.
@@ -38,8 +39,3 @@ def writing(
     with file:
         file.write((comments + csv_text([heading])).encode())
         yield record
-
-
-def _plain(comment: str) -> str:
-    """Return a comment in which a spreadsheet cannot find a second cell, and so no formula."""
-    return in_line(comment).translate(dict.fromkeys(map(ord, ',;"'), " "))

@@ -18,7 +18,16 @@ from .._util.wording import counted, joined
 from .benchmarks import Benchmark, Output
 from .cells import NEVER, truth_of
 from .headings import ELECTIONS, Wanted
-from .method import LEADER_CHANGED, STALL_MS, STALLS, UNSTATED, VARIANT, Method, methods_in
+from .method import (
+    LEADER_CHANGED,
+    STALL_MS,
+    STALLS,
+    UNSTATED,
+    VARIANT,
+    Method,
+    is_reference,
+    methods_in,
+)
 from .reading import Reading, announce
 from .recognition import contents_of
 from .samples import Samples, samples_in
@@ -98,6 +107,9 @@ def read_elections(
     reading = samples.reading._replace(notes=(*samples.reading.notes, *notes))
     if method.fault:
         groups = {name.removeprefix(f"{VARIANT}="): rows for name, rows in groups.items()}
+        # The rows are in the order of their arrival, so a faster variant may come first.
+        comments = "\n".join([*contents[0].left_out["comment"], *contents[0].titles]) + "\n"
+        groups = dict(sorted(groups.items(), key=lambda x: not is_reference(x[0], comments)))
         facts = f"measured by raftfast, with {method.servers} servers and the fault {method.fault}"
         reading = reading._replace(notes=(facts, *reading.notes), left_out={})
     if has_stalls:

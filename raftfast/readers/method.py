@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from .._util.printable import in_line
 from ..version import VERSION
 
 FAULTS = ("kill", "freeze", "pause", "start")
@@ -65,7 +66,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return None
 
 
-def comments_of(system: str, method: Method) -> list[str]:
+def comments_of(system: str, method: Method, variants: Sequence[str] = ()) -> list[str]:
     """Return the comment lines that begin a file of `raftfast measure`."""
     lines = [f"{_SIGNATURE} {VERSION}", f"system: {system}"]
     lines += [f"servers: {method.servers}", f"fault: {method.fault}"]
@@ -73,7 +74,19 @@ def comments_of(system: str, method: Method) -> list[str]:
         lines.append(f"stall_ms: {_text(method.stall_ms)}")
     if method.looks > 1:
         lines.append(f"looks: {method.looks}")
-    return lines
+    if len(variants) > 1:
+        lines.append(f"reference: {variants[0]}")
+    return [*map(_plain, lines)]
+
+
+def is_reference(variant: str, comments: str) -> bool:
+    """Return whether the comments name this variant as the reference."""
+    return bool(re.search(rf"reference: {re.escape(_plain(variant))}[ ,;]*\n", comments))
+
+
+def _plain(comment: str) -> str:
+    """Return a comment in which a spreadsheet cannot find a second cell, and so no formula."""
+    return in_line(comment).translate(dict.fromkeys(map(ord, ',;"'), " "))
 
 
 def methods_in(comments: Iterable[str]) -> list[Method]:

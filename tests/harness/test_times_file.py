@@ -12,7 +12,7 @@ import raftfast
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import _sizes, is_decided
 from raftfast.harness.times_file import writing
-from raftfast.readers.method import Method
+from raftfast.readers.method import Method, comments_of
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -142,3 +142,10 @@ def test_repeated_looks_keep_the_rate_of_false_alarms():
     )
     assert often.p_corrected == min(1, 7 * once.p)
     assert often.ci95[0] < once.ci95[0]
+
+
+def test_the_reference_is_the_first_variant_even_if_its_rows_come_later(tmp_path):
+    method = Method(servers=3, fault="kill")
+    comments = "".join(f"# {x}\n" for x in comments_of("s", method, ["old", "new"]))
+    (tmp_path / "t.csv").write_text(comments + "election_ms,variant\n" + "100,new\n200,old\n" * 20)
+    assert "new is 50 % faster than old" in command("compare", "t.csv", cwd=tmp_path).stdout

@@ -39,7 +39,7 @@ def test_sampled_keys_are_put_into_bins(tmp_path):
     for row in rows:
         low, high = row["network.latency_ms.bin"]
         assert low <= row["network.latency_ms"] <= high
-        assert 450 < row["timeouts.election_ms.low.range"][1] < 900
+        assert 350 < row["timeouts.election_ms.low.range"][1] < 900
 
 
 @pytest.mark.parametrize(

@@ -99,7 +99,11 @@ def _table(table: Table, width: int) -> list[str]:
         # An indented row belongs to the one above.
         lines.append(_styled(line.rstrip(), Aside if i < len(top) or row[0][:2] == "  " else str))
     if names := [x for k in sorted(dropped) if table.header and (x := table.header[k].strip())]:
-        some = joined(names) if len(names) <= _NAMED_MAX else f"{len(names)} more columns"
+        some = (
+            joined([f'"{x}"' if " " in x else x for x in names])
+            if len(names) <= _NAMED_MAX
+            else f"{len(names)} more columns"
+        )
         lines += _lines(Aside(f"To see {some}, add --format md."), width)
     return lines
 
@@ -116,7 +120,8 @@ def _fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
         return sum(sizes) + table.gap * (len(sizes) - 1) - width
 
     def shorten_texts(least: int) -> None:
-        for k in {k % len(columns) for k in table.left} - ({last} if table.is_prose else set()):
+        texts = {k % len(columns) for k in table.left} - ({last} if table.is_prose else set())
+        for k in sorted(texts - {*dropped}, reverse=True):
             longest = max(map(len, columns[k]))
             for most in range(max(least, longest - excess()), longest):
                 # Names that differ must still differ.
@@ -125,10 +130,14 @@ def _fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
                     break
 
     shorten_texts(width // 3)
-    others = range(last - 1 if table.is_prose else last, 1, -1)
+    whole, others = [*columns], range(last - 1 if table.is_prose else last, 1, -1)
     for k in dict.fromkeys((*table.spare, *others)):
-        if excess() > 0:
-            dropped.append(k)
+        if k not in table.spare:
+            shorten_texts(_NAME_MIN)
+        if excess() <= 0:
+            break
+        columns[:] = whole
+        dropped.append(k)
     shorten_texts(_NAME_MIN)
     return dropped
 

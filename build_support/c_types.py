@@ -94,6 +94,7 @@ class Declarations:
         if others:
             stop(path, others[0].lineno, "a module has one class: move this one to another module")
         methods = [node for node in node.body if isinstance(node, ast.FunctionDef)]
+        methods.sort(key=lambda x: x.name != "__init__")  # It gives the attributes their types.
         if node.bases:
             stop(path, node.lineno, "a class has no base: use the other class as an attribute")
         members = {method.name: _annotated(method.returns) for method in methods}

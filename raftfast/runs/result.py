@@ -47,6 +47,7 @@ _INVARIANTS = {
     constants.UNSAFE_VOTED_TWICE: "a server voted twice in one term",
     constants.UNSAFE_TWO_LEADERS: "two leaders in one term",
     constants.UNSAFE_NO_MAJORITY: "a leader without a majority of votes",
+    constants.UNSAFE_ROLE: "an impossible change of role",
 }
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60

@@ -18,7 +18,7 @@ from ..core.config import TimersConfig
 # precedence over a restart. An event that a policy does not list leaves the timer running.
 _HEARD = constants.ON_CONTACT | constants.ON_VOTE_GRANTED
 _EXPIRED = constants.ON_CAMPAIGN_SKIPPED | constants.ON_PRE_CAMPAIGN
-_BEGINS = constants.ON_START | constants.ON_LEADER_STEP_DOWN
+_BEGINS = constants.ON_START | constants.ON_TIMER_RESET
 _NEW_ROLE = _BEGINS | constants.ON_CAMPAIGN | constants.ON_FOLLOW_LEADER
 
 _REDRAW = TimersConfig(redraw_on=_BEGINS | _HEARD | _EXPIRED | constants.ON_CAMPAIGN, restart_on=0)
@@ -100,7 +100,8 @@ def with_events(
 
 def mask(events: Iterable[str]) -> int:
     """Return the bit mask for some of the TIMER_EVENTS."""
-    return sum({getattr(constants, f"ON_{name.upper().replace('-', '_')}") for name in events})
+    names = ("timer-reset" if name == "leader-step-down" else name for name in events)
+    return sum({getattr(constants, f"ON_{name.upper().replace('-', '_')}") for name in names})
 
 
 def ranges(

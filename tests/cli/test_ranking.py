@@ -265,8 +265,8 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     monkeypatch.setenv("COLUMNS", "60")
     asked = "election_ms.p10,election_ms.p90,election_ms.p99.9,detect_ms.p99"
     text = raftfast("top", swept, "-c", asked).stdout
-    assert all(name in text for name in asked.split(","))
-    assert "Left out" not in text
+    assert all(name.partition(".")[2] in text for name in asked.split(","))
+    assert "detect_ms" in text and "To see election_ms" not in text
 
 
 def test_the_best_point_in_a_sentence():

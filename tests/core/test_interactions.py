@@ -20,6 +20,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
+from typing import get_args
 
 import pytest
 
@@ -39,7 +40,7 @@ GROUPS = {
 # By bit, as in core/constants.py.
 WRITES = ("candidacy", "term", "vote", "lead")
 TIMER_EVENTS = (
-    "start", "contact", "vote granted", "new term", "candidate step-down", "leader step-down",
+    "start", "contact", "vote granted", "new term", "candidate step-down", "timer reset",
     "follow leader", "pre-campaign", "campaign", "heartbeat sent", "timer expired",
     "election lost", "campaign transfer", "campaign skipped", "quorum missed", "log outdated",
 )  # fmt: skip
@@ -72,7 +73,7 @@ class Servers:
             self.raft.let_logs_grow(config.duration_ns)
         self.now = 0
         for i in range(config.nodes):
-            self.raft.become_follower(i, 0, constants.NONE, constants.NONE, 0)
+            self.raft.set_follower(i, 0, constants.NONE, constants.NONE, 0)
 
     def state(self, i: int) -> str:
         """The state of a server as a script has it."""
@@ -91,7 +92,7 @@ class Servers:
         of = {key: int(value) for key, value in re.findall(r"(\w+) (\d+)(?:,|$)", line)}
         i = int(line.partition(":")[0])
         voted_for, leader = of.get("for", constants.NONE), of.get("leader", constants.NONE)
-        self.raft.become_follower(i, of["term"], voted_for, leader, self.now)
+        self.raft.set_follower(i, of["term"], voted_for, leader, self.now)
         self.raft.set_log(i, of.get("log", 0))
         assert self.state(i) == line
 
@@ -153,7 +154,7 @@ class Servers:
                 if without_disk:
                     raft.lose_state(server)
                 term, voted_for = raft.term[server], raft.voted_for[server]
-                raft.become_follower(server, term, voted_for, constants.NONE, self.now)
+                raft.set_follower(server, term, voted_for, constants.NONE, self.now)
             case ["skips", "its", "campaign"]:
                 raft.forget_leader(server)
             case ["leads", "term", term]:
@@ -190,3 +191,14 @@ def test_the_answers_are_those_of_the_script(path: Path, engine: str) -> None:
     if os.environ.get("RAFTFAST_REWRITE") == "1":
         path.write_text(answered)
     assert answered == script
+
+
+def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:
+    from raftfast.core.protocol import raft
+    from raftfast.scenarios.schema import Quirk
+
+    rows = re.findall(r"^ *(\S+) .* (\w+) +(\w+)\.txt$", raft.__doc__, re.MULTILINE)
+    assert {*get_args(Quirk)} < {option for option, *_ in rows}
+    scripts = {path.stem: path.read_text() for path in SCRIPTS}
+    for option, method, script in rows:
+        assert hasattr(raft.RaftServers, method) and option.removesuffix("_ms") in scripts[script]

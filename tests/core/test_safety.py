@@ -25,9 +25,19 @@ MUTANTS = {
         "a server voted twice in one term",
     ),
     "refusals count as votes": (
-        "term == self.term[server] and granted:",
-        "term == self.term[server]:",
+        "        if granted:\n            self.count_vote",
+        "        if True:\n            self.count_vote",
         "a leader without a majority of votes",
+    ),
+    "a follower counts late votes": (
+        "        if self.role[server] != ROLE_CANDIDATE:\n            return\n",
+        "        if self.role[server] == ROLE_FOLLOWER:\n            self.become_leader(server)\n",
+        "an impossible change of role",
+    ),
+    "a leader campaigns": (
+        "                self.send_heartbeat(server)\n        elif unlikely(self.wait_for)",
+        "                self.become_candidate(server, 0)\n        elif unlikely(self.wait_for)",
+        "an impossible change of role",
     ),
 }
 CONTESTED = """
@@ -39,6 +49,7 @@ heartbeat_ms = 30
 [network]
 latency_ms = { uniform = [1, 60] }
 [stop]
+on = "followed"
 limit_ms = 3000
 """
 

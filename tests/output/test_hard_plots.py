@@ -32,7 +32,10 @@ COMMANDS = {
     "line": f"sweep -L timeouts.election_ms.low=20,21,22,23,2000,200000 {FAST} -n 20",
     "narrow line": "sweep -L network.latency_ms=1000.001,1000.002,1000.003 -n 5",
     "measured": f"compare {FILES}",
-    "trace": "trace -p cluster.nodes=12 -p timeouts.election_ms=[150,152] -p stop.limit_ms=2000",
+    "trace": (
+        "trace --trial 0 -p cluster.nodes=12 -p timeouts.election_ms=[150,152] -p "
+        "stop.limit_ms=2000"
+    ),
     "check": (
         "check --measured long_name_long_name_long_name_long_name_long_name_1.csv --against b.json"
     ),

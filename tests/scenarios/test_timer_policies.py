@@ -104,7 +104,7 @@ def masks(*names: str) -> tuple[int, int]:
 
 
 def test_the_masks_of_redraw_and_keep() -> None:
-    common = constants.ON_START | constants.ON_LEADER_STEP_DOWN | constants.ON_CAMPAIGN
+    common = constants.ON_START | constants.ON_TIMER_RESET | constants.ON_CAMPAIGN
     redraw = (
         common
         | constants.ON_CONTACT

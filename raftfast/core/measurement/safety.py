@@ -126,6 +126,20 @@ class Safety:
             if self.vote_term[voted_for] == term:
                 self.vote_count[voted_for] += 1
 
+    def check_role(self, server: int, role: int, timer_events: int) -> None:
+        """Check a new role against figure 4. `timer_events` shows the roles in between."""
+        before = self.role[server]
+        self.role[server] = role
+        if role == ROLE_LEADER:
+            if unlikely(before != ROLE_CANDIDATE) and not timer_events & ON_CAMPAIGN:
+                self.report(UNSAFE_ROLE)
+        elif (
+            unlikely(before == ROLE_LEADER)
+            and role != ROLE_FOLLOWER
+            and not timer_events & ON_TIMER_RESET
+        ):
+            self.report(UNSAFE_ROLE)
+
     def set_votes(self, candidate: int, term: int, votes: int) -> None:
         """Set how many servers have voted for `candidate` in `term`, including itself."""
         self.vote_term[candidate] = term

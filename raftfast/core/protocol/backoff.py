@@ -137,7 +137,7 @@ class Backoff:
             self.is_outdated[server] = 1
         if timer_events & (
             ON_CANDIDATE_STEP_DOWN
-            | ON_LEADER_STEP_DOWN
+            | ON_TIMER_RESET
             | ON_FOLLOW_LEADER
             | ON_HEARTBEAT_SENT
             | ON_CONTACT

@@ -6,6 +6,16 @@ new timeout, restarts with the previous timeout, or keeps running. A policy cons
 bit masks `redraw_on` and `restart_on`, so the state machine is the same for all policies.
 
 A leader uses its timer for heartbeats. Every other server uses its timer for the election timeout.
+
+timer             draws a new timeout at           systems
+----------------- -------------------------------- ---------------------------------
+redraw            every contact, vote or campaign  the paper, LogCabin
+keep              a new term or role               etcd
+boot              the start only                   openraft 0.9
+fixed             a campaign; followers never do   the gist of 2015
+jitter            a contact after a jitter window  MongoDB
+redraw-each-tick  every tick, in effect            etcd 2.3
+poll(-own-draw)   every expiry (free_running.py)   hashicorp/raft, sofa-jraft, Ratis
 """
 
 from __future__ import annotations
@@ -77,8 +87,6 @@ class Timeouts:
         # The due times of timers that expired during a pause.
         self.suspended_due = integers([NEVER] * nodes)
         self.drawn_at = integers(nodes)
-        self.last_contact = integers(nodes)  # for free-running timers
-        self.slow_until = integers(nodes)  # when `start_factor` stops applying, or 0
         self.rank = integers(nodes)
         self.scale = floats(nodes)
         self.extra = integers(nodes)
@@ -108,12 +116,7 @@ class Timeouts:
         self.restart_draws_on = 0 if self.jitter_window else draws_on
         self.free_running = options.free_running
         self.each_tick = options.each_tick
-        self.fast_forward = options.fast_forward
-        self.start_factor = options.start_factor
         self.rank_delay = options.rank_delay
-        self.has_first_ranges = int(len(options.first_ranges) > 0)
-        self.first_low = integers(options.first_ranges[0::2])
-        self.first_high = integers(options.first_ranges[1::2])
         self.has_backoff = options.has_backoff
         self.timeout_max = options.timeout_max
 
@@ -130,8 +133,6 @@ class Timeouts:
         """Determine which fast paths the settings permit, and set a flag for each.
 
         - `fast_restart`: Timers can restart without `restart_by_clock`.
-        - `fast_start`: `start` does not need to call `start_special`.
-        - `starts_by_clock`: `start_special` only needs to draw a timeout and consult the clock.
         - `tracks_contact`: `record_contact` must be called.
         - `special_draw`: Timeouts must be drawn by `draw_special`.
         - `bounds_formula`: The shortest timeout of the formula is known, so draws can be deferred.
@@ -142,23 +143,15 @@ class Timeouts:
         self.bounds_formula = 1 if is_simple and self.strategy.can_defer else 0
         varies = self.each_tick or self.rank_delay or self.has_strategy or self.detector.kind
         self.fast_restart = 1 if self.clock.exact and not (varies or self.jitter_window) else 0
-        watches = self.free_running or self.detector.kind > 0 or self.strategy.has_history
-        self.tracks_contact = 1 if watches else 0
+        self.learns = 1 if self.detector.kind > 0 or self.strategy.has_history else 0
         self.special_draw = 1 if varies or self.single_draw or self.has_backoff else 0
-        special_boot = self.has_first_ranges or self.fast_forward or self.start_factor > 1.0
-        is_plain = not (self.tracks_contact or special_boot)
-        self.fast_start = 1 if self.fast_restart and is_plain and not self.special_draw else 0
-        self.starts_by_clock = 1 if is_plain and not self.jitter_window else 0
         gives_up = self.strategy.raft.steps_down_on_rejection or self.strategy.raft.wait_for
         self.tracks_refusals = 1 if gives_up and self.strategy.uses_lost else 0
-        self.tracks_contact |= self.tracks_refusals
-
-    # Starting a trial and starting a server.
+        self.tracks_contact = self.learns | self.tracks_refusals
 
     def clear(self, broadcast_ns: int) -> None:
-        """Begin a trial.
+        """Begin a trial. first_timers.py then starts the timers.
 
-        The caller must then call `start`, `start_leader` or `start_stopped` for every server.
         `broadcast_ns` is the time at which the leader sent its last heartbeat before the trial, so
         it is at most 0. It is 0 if the trial starts without a leader.
         """
@@ -168,157 +161,6 @@ class Timeouts:
         self.starts = self.nodes
         if unlikely(not self.clock.exact):
             self.clock.start(broadcast_ns)
-
-    def start(self, server: int, now: int, boots: int) -> int:
-        """Start a follower's timer at `now`, which may be negative, and return the time at which it
-        is due.
-
-        `boots` is 1 if the server boots, and 0 if it has been running for a long time.
-        """
-        self.election_draws[server] = 1
-        self.candidacy_draws[server] = 0
-        self.timeout_kind[server] = DRAW_ELECTION
-        self.draw_pending[server] = 1
-        if unlikely(not self.fast_start):
-            at = self.start_special(server, now, boots)
-        else:
-            at = now + self.draw(server)
-        self.due[server] = at
-        self.start_number[server] = server
-        return at
-
-    def start_special(self, server: int, now: int, boots: int) -> int:
-        """Return the time at which the server's first timer is due. This is used if `fast_start` is
-        0.
-
-        On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
-        the next heartbeat. If it would expire before the trial starts, the timer is postponed to
-        time 0, because nothing can happen earlier.
-        """
-        self.started_at[server] = now
-        self.lost[server] = 0
-        self.was_refused[server] = 0
-        if self.starts_by_clock:
-            if self.bounds_formula:
-                self.draw_pending[server] = 0
-                self.timeout[server] = self.draw_by_formula(server)
-                return max(0, now + self.timeout[server])
-            return max(0, self.clock.expiry_seen_at(server, self.draw(server), 0, now))
-        if self.strategy.has_history:
-            self.start_history(server, not boots, now)
-        # A follower that did not boot keeps what Dynatune measured before the trial.
-        if self.detector.kind > 0 and (boots or not self.dynatune.enabled):
-            self.detector.start(server, now)
-
-        timeout = self.draw(server)
-        delay = self.rank_delay * self.rank[server]
-        draws = self.election_draws[server] - 1  # each reboot thus gets different random numbers
-        uses_first_range = boots and self.has_first_ranges
-        if uses_first_range:
-            low = self.first_low[server]
-            high = self.first_high[server]
-            timeout = delay + low
-            timeout += self.rng.below(random_key(DRAW_FIRST_TIMEOUT, server), draws, high - low)
-            self.timeout[server] = timeout
-
-        if self.jitter_window:
-            # The current jitter window began at a random time before `now`.
-            self.drawn_at[server] = now - self.rng.below(
-                random_key(DRAW_JITTER_WINDOW, server), draws, self.election_span[server]
-            )
-            if uses_first_range:
-                # The first timeout has no jitter window, so the next restart must draw a new
-                # timeout.
-                self.drawn_at[server] = now - DURATION_MAX_NS
-
-        if self.free_running:
-            self.last_contact[server] = now
-            self.slow_until[server] = 0
-            if boots and self.start_factor > 1.0:
-                self.slow_until[server] = self.clock.expiry_seen_at(
-                    server, self.slow_timeout(server, draws), 0, now
-                )
-                return self.slow_expiry(server, now)
-            if not uses_first_range:
-                # The timer has been running for a long time: time 0 is a random moment within
-                # one of its timeouts.
-                low = delay + self.election_low[server]
-                high = low + self.election_span[server]
-                key = random_key(DRAW_JITTER_WINDOW, server)
-                self.timeout[server] = self.clock.interval(key, 2 * draws, low, high)
-                timeout = self.rng.below(key, 2 * draws + 1, self.timeout[server])
-                if boots and self.fast_forward > 0:
-                    timeout = timeout - self.fast_forward if timeout > self.fast_forward else 0
-                return self.clock.next_poll(server, timeout + (now if boots else 0), now)
-
-        if boots and self.fast_forward > 0:
-            timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
-        return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
-
-    def start_history(self, server: int, has_leader: int, now: int) -> None:
-        """Reset the history that the strategy keeps for `server`, including its last timeout."""
-        self.timeout[server] = 0
-        self.strategy.start(server, self.heartbeat_ns, has_leader, now)
-
-    def slow_timeout(self, server: int, draws: int) -> int:
-        """Return how long `start_factor` applies to the server's timeouts after a boot."""
-        key = random_key(DRAW_SLOW_START, server)
-        wait = self.election_low[server] + self.rng.below(key, draws, self.election_span[server])
-        return to_int(wait * self.start_factor)
-
-    def slow_expiry(self, server: int, now: int) -> int:
-        """Return the expiry time of a lengthened post-boot timeout that starts at `now`."""
-        timeout = to_int(self.timeout[server] * self.start_factor)
-        at = self.clock.expiry_seen_at(server, timeout, 0, now)
-        return at if at < self.slow_until[server] else self.slow_until[server]
-
-    def boot(self, server: int, now: int) -> None:
-        """Start the timer of a server that restarts after a crash."""
-        self.forget_suspended(server)
-        self.request_draw(server, 0)
-        at = self.start_special(server, now, 1)
-        self.set_due(server, at if at > now else now)
-
-    def start_leader(self, server: int, at: int) -> None:
-        """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
-        self.start_stopped(server)
-        self.was_refused[server] = 0
-        self.timeout_kind[server] = DRAW_ELECTION
-        self.start_number[server] = server
-        due = self.clock.next_heartbeat(server, self.heartbeat_ns, 1, at - self.heartbeat_ns)
-        self.due[server] = due if due > 0 else 0
-        # If the leader steps down, its free-running timer will need a last contact time.
-        self.last_contact[server] = at - self.heartbeat_ns
-        self.slow_until[server] = 0
-        if self.dynatune.enabled and self.nodes > 1:
-            at = self.dynatune.schedule(server, self.clock.rate[server])
-            self.due[server] = at if at > 0 else 0
-
-    def start_stopped(self, server: int) -> None:
-        """Begin a trial with the timer of `server` stopped, as if it were down."""
-        if unlikely(self.detector.kind > 0):
-            self.detector.start(server, 0)
-        if unlikely(self.strategy.has_history):
-            self.start_history(server, 0, 0)
-        self.due[server] = NEVER
-        self.draw_pending[server] = 0
-        self.election_draws[server] = 0
-        self.candidacy_draws[server] = 0
-
-    def start_all(self) -> None:
-        """Begin a trial at time 0, and start the timers of all servers that are up."""
-        self.clear(0)
-        first = NONE
-        earliest = NEVER
-        for i in range(self.nodes):
-            if unlikely(not self.up[i]):
-                self.start_stopped(i)
-                continue
-            at = self.start(i, 0, 1)
-            first = i if at < earliest else first
-            earliest = at if at < earliest else earliest
-        self.first = first
-        self.first_at = earliest
 
     # Events.
 
@@ -354,24 +196,19 @@ class Timeouts:
             self.restart(server, timer_events, now)
 
     def record_contact(self, server: int, timer_events: int, now: int) -> None:
-        """Record contact with a leader, for free-running timers and adaptive timeouts."""
+        """Record contact with a leader, for adaptive timeouts."""
         if unlikely(self.strategy.has_history):
             self.strategy.on_timer_events(server, timer_events, now)
         if self.tracks_refusals:
             self.record_refusal(server, timer_events)
         if self.dynatune.enabled:
             self.dynatune.on_timer_events(server, timer_events)
-        elif self.free_running:
-            if timer_events & (ON_CONTACT | ON_VOTE_GRANTED):
-                self.last_contact[server] = now
-            elif timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN):
-                self.slow_until[server] = 0
-        elif timer_events & ON_CONTACT and self.detector.kind > 0:
+        elif timer_events & ON_CONTACT and self.detector.kind > 0 and not self.free_running:
             self.detector.on_heartbeat(server, now)
 
     def record_refusal(self, server: int, timer_events: int) -> None:
         """Keep `lost` from when a refused candidate steps down until it follows or leads."""
-        if timer_events & ON_ELECTION_LOST and timer_events & ON_LEADER_STEP_DOWN:
+        if timer_events & ON_ELECTION_LOST and timer_events & ON_TIMER_RESET:
             self.was_refused[server] = 1
         elif self.was_refused[server] and timer_events & (ON_CONTACT | ON_HEARTBEAT_SENT):
             self.was_refused[server] = 0
@@ -468,54 +305,22 @@ class Timeouts:
             server, self.clock.expiry_seen_at(server, timeout, timer_events & ON_TIMER_EXPIRED, now)
         )
 
-    def is_overdue(self, server: int, now: int) -> int:
-        """Return whether the expiry of a follower's free-running timer starts a campaign.
-
-        If the last contact with a leader is too recent (see `TimersConfig.free_running`), the timer
-        is restarted instead.
-        """
-        age_min = self.election_low[server] if self.free_running == 1 else self.timeout[server]
-        if now < self.slow_until[server]:
-            age_min = to_int(age_min * self.start_factor)
-        if now >= self.clock.expires_at(server, age_min, 0, self.last_contact[server]):
-            return 1
-        self.request_draw(server, 0)
-        self.restart_by_clock(server, ON_TIMER_EXPIRED, now)
-        if now < self.slow_until[server]:
-            self.set_due(server, self.slow_expiry(server, now))
-        else:
-            self.slow_until[server] = 0
-        return 0
-
-    def run_on(self, server: int, end: int) -> int:
-        """Advance the free-running timer of a follower that keeps hearing from its leader.
-
-        The timer expires and restarts repeatedly, until it is due at `end` or later. Each expiry
-        has the same effect as a call to `is_overdue` that returns 0. The clock must be exact.
-
-        Returns the number of times that the timer expired.
-        """
-        if self.slow_until[server] > 0:
-            return 0
-        due = self.deadline(server)
-        key = random_key(DRAW_ELECTION, server)
-        first = self.election_draws[server]
-        draws = first
-        low = self.election_low[server]
-        span = self.election_span[server]
-        timeout = self.timeout[server]
-        while due < end:
-            timeout = low + self.rng.below(key, draws, span)
-            due += timeout
-            draws += 1
-        if draws > first:
-            self.election_draws[server] = draws
-            self.timeout[server] = timeout
-            self.started_at[server] = due - timeout
-            self.set_due(server, due)
-        return draws - first
-
     # Timeouts.
+
+    @inline
+    def draw_from(self, low: int, span: int, key: int, ordinal: int) -> int:
+        """Return a timeout in [low, low + span). Every rule for timeouts begins with this draw."""
+        return low + self.rng.below(key, ordinal, span)
+
+    @inline
+    def uniform(self, server: int, purpose: int, ordinal: int) -> int:
+        """Draw from the server's range as a candidate for DRAW_CANDIDACY, or else as a follower."""
+        key = random_key(purpose, server)
+        if purpose == DRAW_CANDIDACY:
+            return self.draw_from(
+                self.candidate_low[server], self.candidate_span[server], key, ordinal
+            )
+        return self.draw_from(self.election_low[server], self.election_span[server], key, ordinal)
 
     @inline
     def draw(self, server: int) -> int:
@@ -525,17 +330,11 @@ class Timeouts:
             if unlikely(self.special_draw):
                 self.timeout[server] = self.draw_special(server)
             elif self.timeout_kind[server] == DRAW_ELECTION:
-                self.timeout[server] = self.election_low[server] + self.rng.below(
-                    random_key(DRAW_ELECTION, server),
-                    self.election_draws[server] - 1,
-                    self.election_span[server],
-                )
+                ordinal = self.election_draws[server] - 1
+                self.timeout[server] = self.uniform(server, DRAW_ELECTION, ordinal)
             else:
-                self.timeout[server] = self.candidate_low[server] + self.rng.below(
-                    random_key(DRAW_CANDIDACY, server),
-                    self.candidacy_draws[server] - 1,
-                    self.candidate_span[server],
-                )
+                ordinal = self.candidacy_draws[server] - 1
+                self.timeout[server] = self.uniform(server, DRAW_CANDIDACY, ordinal)
         return self.timeout[server]
 
     def draw_special(self, server: int) -> int:
@@ -574,7 +373,7 @@ class Timeouts:
                 timeout += 1
                 survival *= 1.0 - (timeout - low) * 1.0 / span
         else:
-            timeout += self.rng.below(key, ordinal, span)
+            timeout = self.draw_from(low, span, key, ordinal)
 
         if self.has_backoff and self.timeout_kind[server] == DRAW_CANDIDACY:
             timeout = self.apply_backoff(server, timeout)
@@ -585,7 +384,7 @@ class Timeouts:
         campaigning = 1 if self.timeout_kind[server] == DRAW_CANDIDACY else 0
         lost = max(0, self.lost[server] - campaigning)
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
-        uniform = low + self.rng.below(key, ordinal, span)
+        uniform = self.draw_from(low, span, key, ordinal)
         if unlikely(self.strategy.has_history):
             self.strategy.previous[server] = self.timeout[server]
         now = self.started_at[server]
@@ -611,8 +410,7 @@ class Timeouts:
         key = random_key(DRAW_ELECTION, server)
         ordinal = self.election_draws[server] - 1
         u = self.rng.draw(key, ordinal) * UNIT_SCALE
-        offset = self.rng.below(key, ordinal, self.election_span[server])
-        return self.strategy.quick_timeout(frame, u, self.election_low[server] + offset)
+        return self.strategy.quick_timeout(frame, u, self.uniform(server, DRAW_ELECTION, ordinal))
 
     def apply_backoff(self, server: int, timeout: int) -> int:
         """Lengthen a candidate's timeout as specified by `set_backoff`, up to `timeout_max`.

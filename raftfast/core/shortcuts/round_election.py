@@ -350,7 +350,7 @@ class LaneRoundElection:
         events = pick(is_follower, ON_NEW_TERM, ON_CANDIDATE_STEP_DOWN)
         events |= pick(votes, ON_VOTE_GRANTED, 0)
         if self.restart_on_response:
-            events |= pick(self.raised_at[slot] == at, ON_LEADER_STEP_DOWN, 0)
+            events |= pick(self.raised_at[slot] == at, ON_TIMER_RESET, 0)
         self.change_role(slot, enters, pick(campaigns, ROLE_CANDIDATE, ROLE_FOLLOWER))
         self.change_term(slot, enters, campaigns | votes)
         self.servers.report(slot, enters, pick(campaigns, ON_CAMPAIGN, events), at)
@@ -368,7 +368,7 @@ class LaneRoundElection:
             return 0
         self.servers.has_voted[slot] = self.servers.has_voted[slot] | ones(votes)
         self.change_role(slot, is_rejected, every(ROLE_FOLLOWER))
-        events = pick(votes, ON_VOTE_GRANTED, ON_LEADER_STEP_DOWN)
+        events = pick(votes, ON_VOTE_GRANTED, ON_TIMER_RESET)
         at = pick(votes, voted_at, self.rejected_at[slot])
         self.servers.report(slot, votes | is_rejected, events, at)
         return 1

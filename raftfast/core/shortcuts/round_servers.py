@@ -207,7 +207,7 @@ class LaneRoundServers:
         self.is_unsure |= self.due[slot] < at
         # A refused candidate keeps its count (`Timeouts.record_refusal`), which is rare here.
         if self.uses_lost:
-            self.is_unsure |= (events & ON_LEADER_STEP_DOWN) != 0
+            self.is_unsure |= (events & ON_TIMER_RESET) != 0
         if self.has_history:
             self.record_campaign(slot, happens, has_expired, at)
         if self.free_running:

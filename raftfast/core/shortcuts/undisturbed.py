@@ -180,10 +180,10 @@ class Undisturbed:
     def answer_of(self, kind: int, server: int, sender: int, at: int) -> int:
         """Return how `server` answers a request that arrives at `at`, as an ANSWER_ constant."""
         log = self.raft.log[sender]
-        self.raft.now = at
+        self.raft.set_time(at)
         if kind == PACKET_PRE_VOTE_REQUEST:
             return self.raft.answer_pre_vote(server, sender, self.term, log)
-        if self.raft.sticky and self.raft.protects_leader(server, sender):
+        if self.raft.sticky and self.raft.protects_leader(server, sender, log):
             return ANSWER_SILENT if self.raft.silent_refusals else ANSWER_REFUSED
         return (
             ANSWER_GRANTED

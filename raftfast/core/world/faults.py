@@ -9,6 +9,7 @@ from ..measurement.safety import Safety
 from ..measurement.stop import Stop
 from ..primitives.arrays import integers
 from ..primitives.functions import *
+from ..protocol.first_timers import FirstTimers
 from .disks import Disks
 
 
@@ -39,9 +40,16 @@ class Faults:
     """
 
     def __init__(
-        self, disks: Disks, safety: Safety, counters: Counters, stop: Stop, config: EngineConfig
+        self,
+        disks: Disks,
+        first_timers: FirstTimers,
+        safety: Safety,
+        counters: Counters,
+        stop: Stop,
+        config: EngineConfig,
     ) -> None:
         self.disks = disks
+        self.first_timers = first_timers
         self.rng = self.disks.rng
         self.distributions = self.disks.distributions
         self.queue = self.disks.queue
@@ -252,7 +260,7 @@ class Faults:
         elif do == FAULT_TRANSFER:
             self.transfer(row, server, now)
         elif do == -FAULT_TRANSFER:
-            self.raft.transferring_in[server] = NO_TERM
+            self.raft.abandon_transfer(server)
         else:
             if self.trace_buffer.enabled:
                 self.trace_buffer.record(now, TRACE_LINKS, server, to, do, 0, self.amount[row], 0)
@@ -304,7 +312,7 @@ class Faults:
         if transferee in (NONE, leader) or self.server_queue.paused[leader]:
             return
         if self.disks.interval != NONE:
-            self.raft.new_entries = self.disks.has_new_entries(now)
+            self.raft.set_new_entries(self.disks.has_new_entries(now))
         self.raft.transfer_leadership(leader, transferee, now)
         self.network.send_outbox(now)
         # The leader refuses entries until it loses its leadership, or until it abandons the
@@ -364,10 +372,10 @@ class Faults:
         self.trace(TRACE_RESTART, server, now)
         self.network.alive[server] = 1
         term = self.raft.term[server]
-        self.raft.become_follower(server, term, self.raft.voted_for[server], NONE, now)
+        self.raft.set_follower(server, term, self.raft.voted_for[server], NONE, now)
         if self.leases.enabled:
             self.leases.renew(server, now)
-        self.timeouts.boot(server, now)
+        self.first_timers.boot(server, now)
 
     def pause(self, server: int, paused: int, now: int) -> None:
         """Pause a server if `paused` is 1, or resume it if 0. A paused server handles nothing."""

@@ -14,7 +14,7 @@ from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
 
-_NAME_MAX = 40
+_NAME_MAX, _INSIDE_MAX = 40, 3
 
 
 @style()
@@ -25,16 +25,26 @@ def draw_measured(
 
     `title`, `facts` and `made` are passed to `new_figure`.
     """
-    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", made=made)
+    figure = new_figure(
+        title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
+    )
     axes = figure.subplots()
     if any(side.are_stalls for side in sides.values()):
         _draw_stalls(axes, sides)
     else:
         set_axes(axes, [side.sample for side in sides.values()])
         for i, (name, (sample, *_)) in enumerate(sides.items()):
-            draw_curve(axes, sample, **line_style(i), label=shorten(name, _NAME_MAX))
+            draw_curve(
+                axes,
+                sample,
+                0.5 / (1 + len(sides)),
+                **line_style(i),
+                label=shorten(name, _NAME_MAX),
+            )
             draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
-    if len(sides) > 1:
+    if len(sides) > _INSIDE_MAX:
+        axes.legend(loc="lower left", bbox_to_anchor=(0, 1), ncols=2, fontsize=8)
+    elif len(sides) > 1:
         axes.legend(loc="lower right")
     return figure
 

@@ -42,8 +42,8 @@ WIDTH_IN = 8.0
 """The width of a plot in inches. At this width, 10-point text is legible in a README and on a
 slide."""
 
-_WORD_MAX = 50
-"""The length of the longest word in a title. A word cannot be wrapped."""
+_FACTS_MAX, _WORD_MAX = 480, 50
+"""The greatest length of a caption, and of a word, which cannot be wrapped."""
 
 _TITLE_MAX = 150
 """The number of characters that fit in two lines of a title."""
@@ -112,7 +112,7 @@ def new_figure(
     # Keep a number on the same line as its unit, and a key on the same line as its value.
     title = shorten(title, 2 * _TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
-    facts = " ".join(shorten(word, 2 * _WORD_MAX) for word in facts.split(" "))
+    facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
     title += f" {shorten(held, _TITLE_MAX)}" if held else ""
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")

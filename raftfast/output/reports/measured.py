@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import counted, numbers
+from ..._util.wording import counted, numbers, shorten
 from ...comparisons.elections import ASKED, CENSORED, CHANGES
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import detectable, rounded
@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     from ...statistics.quantiles import Sample
 
 _BINS = 12
-_NAME_MAX = 24
+_OTHER_COLUMNS = 44
+"""The width of a table without the two columns that are headed by names."""
 _RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
 
 
@@ -77,7 +78,10 @@ class FilesReport(Report):
         sections: list[list[Item]] = []
         for other in self.others:
             names = self._names(self.first.path, other.path)
-            names = [name[-_NAME_MAX:] if width else name for name in names]
+            names = [
+                shorten(name, max(8, (width - _OTHER_COLUMNS) // 2)) if width else name
+                for name in names
+            ]
             corner = "" if self.are_stalls else CodeText("election_ms")
             header = [corner, *names, "change", "95 % interval"]
             has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen

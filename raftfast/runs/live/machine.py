@@ -51,7 +51,7 @@ _TIMER_EVENTS = (
     | constants.ON_VOTE_GRANTED
     | constants.ON_NEW_TERM
     | constants.ON_CANDIDATE_STEP_DOWN
-    | constants.ON_LEADER_STEP_DOWN
+    | constants.ON_TIMER_RESET
     | constants.ON_FOLLOW_LEADER
     | constants.ON_PRE_CAMPAIGN
     | constants.ON_CAMPAIGN
@@ -206,9 +206,10 @@ class Raft:
         plain = chosen.CustomTimeouts(self._raft, StrategyConfig(), 0)
         self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, plain)
         self._timeouts.clear(0)
-        self._raft.become_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
+        self._raft.set_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
         self._raft.set_log(self._server, length)
-        self._timeouts.start(self._server, self._now_ns, 1)
+        first = chosen.FirstTimers(chosen.FreeRunning(self._timeouts, options), options)
+        first.start(self._server, self._now_ns, 1)
         self._role = Role.FOLLOWER
 
     @property

@@ -7,6 +7,7 @@ without the start of the interpreter, imports and first calls.
 
 from __future__ import annotations
 
+import gc
 import json
 import sys
 from collections.abc import Callable, Mapping
@@ -235,6 +236,7 @@ def main(name: str) -> None:
     ready = {key: load.prepare() for key, load in WORKLOADS.items() if load.prepare is not None}
     for run in ready.values():
         run(_WARM)
+    gc.disable()  # A collection that falls into only one of two runs would count as a change.
     size = 0 if name == NOTHING else WORKLOADS[name].size
     print(json.dumps({"events": ready[name](size) / size if size else None}))
 

@@ -44,9 +44,10 @@ def command(name: str | None, lists_all: bool) -> None:
     fields = {
         "name": name, "description": about.description, "source": about.source,
         "left_out": about.left_out, "toml": toml, "note": about.note, "group": about.group,
-        "newer": about.newer,
+        "newer": about.newer, "validated": about.validated,
     }  # fmt: skip
     titles = {"Source": about.source, "Left out": about.left_out, "Note": about.note}
+    titles["Validated"] = about.validated
     titles |= {f"Note if {condition}": text for condition, text in about.caveats.items()}
     texts: list[list[Item]] = [
         [Heading(title, 3), text] for title, text in titles.items() if text is not None
@@ -61,23 +62,38 @@ def command(name: str | None, lists_all: bool) -> None:
 
 
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
+    from ..scenarios.preset import VALIDATIONS
+
     shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
     name_width = max(map(len, shown))
     terminal: list[Item] = []
     cells: list[list[str]] = []
     for group, heading in _HEADINGS.items():
-        texts = {name: about.summary for name, about in shown.items() if about.group == group}
-        rows = [[name.ljust(name_width), text] for name, text in texts.items()]
-        terminal += [Heading(heading), Table([], rows, (0, 1), 1, is_prose=True)]
-        cells += [[CodeText(name), text] for name, text in texts.items()]
+        for name, about in shown.items():
+            if about.group == group:
+                cells.append([CodeText(name), about.summary, about.validated or ""])
+        rows = [
+            [name.ljust(name_width), VALIDATIONS.get(x.validated or "", "").ljust(7), x.summary]
+            for name, x in shown.items()
+            if x.group == group
+        ]
+        terminal += [Heading(heading), Table([], rows, (0, 1, 2), 1, is_prose=True)]
+    meanings = "; ".join(f"{word}: {text}" for text, word in VALIDATIONS.items())
+    terminal.append(Aside(f"The second column says how a preset was validated ({meanings})."))
     if older := len(presets) - len(shown):
         terminal.append(Aside(f"To list {older} more presets for older versions, add --all."))
-    page: list[Item] = [Table(["preset", "description"], cells, (0, 1))]
+    page: list[Item] = [Table(["preset", "description", "validated"], cells, (0, 1, 2))]
     terminal.append(
         Aside("For details, run: raftfast presets NAME. To simulate: raftfast run NAME")
     )
     entries = [
-        {"name": name, "description": about.summary, "group": about.group, "newer": about.newer}
+        {
+            "name": name,
+            "description": about.summary,
+            "group": about.group,
+            "newer": about.newer,
+            "validated": about.validated,
+        }
         for name, about in presets.items()
     ]
     csv = [*entries[0]], [[*entry.values()] for entry in entries]

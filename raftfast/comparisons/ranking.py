@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from .._util.error_messages import Origin, hint
 from ..scenarios.range_parts import PART_KEYS
+from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
 from ..sweeps.conditions import Condition
 from ..sweeps.results import SweepResult
@@ -85,6 +86,8 @@ class Ranking:
             to "smallest" or "largest".
         has_limits: Whether a condition is about results, and not only about keys.
         regions: The sampled settings for which each group has ranges.
+        trials_needed: The trials per point that a condition on a small share needs, if there are
+            fewer.
     """
 
     by: str
@@ -102,6 +105,7 @@ class Ranking:
     edges: Mapping[str, str] = field(default_factory=dict)
     has_limits: bool = False
     regions: Sequence[str] = ()
+    trials_needed: int = 0
 
     @property
     def binned(self) -> list[str]:
@@ -221,9 +225,19 @@ def rank(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None, has_limits=has_limits,
+        trials_needed=_trials_needed(result, where),
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )  # fmt: skip
+
+
+def _trials_needed(result: SweepResult, where: Sequence[str]) -> int:
+    """With fewer trials, even a point without any slow trial may be above a limit on their
+    share."""
+    limits = (x for x in result.conditions(where) if x.sign in ("<", "<="))
+    shares = [x.operand for x in limits if Metric.of(x.column).is_share and 0 < x.operand < 1]
+    needed = trials_for(min(shares)) if shares and min(shares) > 1e-15 else 0
+    return needed if needed > result.spec.trials else 0
 
 
 def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
@@ -264,7 +278,8 @@ def _groups(
     if not per or not result["point"].size:
         return [] if per else [Group({}, points)], []
     meets, (_, *columns) = result.table.meet(on_keys, per)
-    bins = [Bins.of(values, 9 if len(per) == 1 else 5) for values in columns]
+    most = 9 if sum(map(is_sampled, columns)) < 2 else 5
+    bins = [Bins.of(values, most) for values in columns]
     group_of = np.zeros(meets.size, dtype=np.intp)
     for key in bins:
         _, firsts, group_of = np.unique(

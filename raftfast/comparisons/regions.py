@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from .._util.array_types import Bools, Floats
 from .bins import Bins, Span
 
-_NEARLY_ALL, _GAIN_MIN = 0.95, 0.05
+_NEARLY_ALL, _RELIABLE, _GAIN_MIN = 0.95, 0.9, 0.05
 _POINTS_MIN, _PARTS = 10, 9
 
 Places = NDArray[np.intp]
@@ -32,6 +32,11 @@ class Region(NamedTuple):
     values: Mapping[str, Any]
     points: int
     outcome: float
+
+    @property
+    def is_reliable(self) -> bool:
+        """Whether nearly all points qualify, if `outcome` is their share."""
+        return self.outcome >= _RELIABLE
 
 
 def safest(
@@ -74,6 +79,9 @@ def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
         start = sum(part.size for part in parts[:best])
         end = start + parts[best].size
     span = Span(*key[in_order[[start, end - 1]]].tolist())
+    # The ends are random points, so more than two digits would be false precision.
+    rough = Span(*(float(f"{x:.2g}") for x in span))
+    span = rough if rough.high - rough.low > (span.high - span.low) / 2 else span
     return Region({name: span}, end - start, float(marks[start:end].mean()))
 
 

@@ -143,7 +143,7 @@ def environment_fields(
 ) -> dict[str, Any]:
     """Return the fields of `EngineConfig` for the network, disks, faults and stop rule."""
     table = DistributionTable()
-    latency = table.add(network.latency_ms or Distribution("constant", (0.0,)))
+    latency = _latency(network.latency_ms or Distribution("constant", (0.0,)), network, table)
     links = _links(network, nodes, latency, table)
     faults, groups = fault_events.rows(start.event, nodes, table.add)
     writes = _writes(node, start.writes_per_s / 1000.0, heartbeat_ms, has_ticks, table)
@@ -455,6 +455,12 @@ def _row(distribution: Distribution | None, table: DistributionTable) -> int:
     return constants.NONE if distribution is None else table.add(distribution)
 
 
+def _latency(latency: Distribution, network: Network, table: DistributionTable) -> int:
+    if network.overhead_ms:
+        latency = replace(latency, plus_ms=latency.plus_ms + network.overhead_ms)
+    return table.add(latency)
+
+
 def _links(
     network: Network, nodes: int, distribution: int, table: DistributionTable
 ) -> tuple[array[int], array[float], array[float]] | None:
@@ -469,9 +475,11 @@ def _links(
     duplicates = array("d", [network.duplicate]) * (nodes * nodes)
     for i, delays in enumerate(network.matrix or ()):
         for j, delay_ms in enumerate(delays):
-            distributions[i * nodes + j] = table.add(Distribution("constant", (delay_ms,)))
+            distributions[i * nodes + j] = _latency(
+                Distribution("constant", (delay_ms,)), network, table
+            )
     for link in network.link:
-        own = None if link.latency_ms is None else table.add(link.latency_ms)
+        own = None if link.latency_ms is None else _latency(link.latency_ms, network, table)
         for sender, to in link.pairs():
             pair = sender * nodes + to
             if own is not None:

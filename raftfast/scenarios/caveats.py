@@ -39,9 +39,27 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "servers stall or are cut off": lambda scenario: _has_event(scenario, *_CUTS, *_STALLS),
     "leadership is transferred": lambda scenario: _has_event(scenario, "transfer"),
     "servers have priorities": lambda scenario: scenario.protocol.priority != "none",
+    "clients are left out": lambda scenario: scenario.clients.lease == "none",
+    "servers restart without state": lambda scenario: (
+        scenario.node.persistence == "none" and _has_event(scenario, "crash", "restart")
+    ),
     "timeouts are hardly random": _has_narrow_timeouts,
 }
 """The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
+
+
+def spared_favourite(scenario: Simulated) -> Iterator[str]:
+    """Yield a note if the servers have priorities, but the crash may spare the preferred one."""
+    priorities, leader = scenario.protocol.priorities, scenario.cluster.leader
+    if scenario.scenario.kind != "leader-crash" or scenario.protocol.priority == "none":
+        return
+    if len({*priorities}) > 1 and (leader is None or priorities[leader] < max(priorities)):
+        best = priorities.index(max(priorities))
+        which = "chosen at random" if leader is None else f"server {leader}"
+        yield (
+            f"The leader that crashes is {which}, although the priorities prefer server {best}. "
+            f"To crash that server, which can take far longer, add -p cluster.leader={best}."
+        )
 
 
 def begins_too_late(event: Event, end_ms: float) -> bool:

@@ -15,6 +15,7 @@ from .._util.error_messages import show
 from ..errors import InputError
 from .clients import LEASES, Clients
 from .fault_events import check_events
+from .formulas import names_in
 from .given import Given
 from .named_strategies import is_code
 from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
@@ -364,6 +365,14 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
             problem = f"has no effect with {other} = {show(value)}; it needs {needed}"
             yield merged.error(problem, key)
     timeouts: Timeouts = structs["timeouts"]
+    protocol, key = structs["protocol"], "protocol.priorities"
+    is_read = is_code(timeouts.strategy or "") or "priority" in names_in(timeouts.formula or "0")
+    is_ignored = protocol.priorities and protocol.priority == "none" and not is_read
+    if is_ignored and merged.rank[key] > merged.rank.get("protocol.priority", 0):
+        rules = (
+            '"decay-skip" (sofa-jraft), "decay-fixed" (NuRaft), "decay", "tie-break" or "escape"'
+        )
+        yield merged.error(f"has no effect without a rule; set protocol.priority to {rules}", key)
     for name, _ in timeouts.parameters or ():
         key = f"{PARAMETERS}.{name}"
         if not uses_parameter(timeouts, name) and merged.rank[key] >= merged.rank.get(FORMULA, 0):

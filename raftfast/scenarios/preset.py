@@ -22,8 +22,15 @@ SOURCE_PREFIX = "preset "
 """The source of a preset's layer consists of this prefix followed by the preset's name."""
 
 _SUFFIX = ".toml"
-_LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer):")
+_LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer|Validated):")
 _CONDITIONAL = "Note if "
+VALIDATIONS = {
+    "measured on the real system": "system",
+    "measured on its library": "library",
+    "compared with published results": "paper",
+    "read from its source": "source",
+}
+"""How a preset can have been validated, each with a word for a table."""
 GROUPS = ("systems", "libraries", "papers")
 
 
@@ -42,6 +49,7 @@ class About(NamedTuple):
         newer: The name of the preset for the system's current version.
         caveats: Notes that apply only to some scenarios, keyed by the name of their condition in
             `caveats.py`.
+        validated: One of the keys of VALIDATIONS.
     """
 
     description: str
@@ -51,6 +59,7 @@ class About(NamedTuple):
     group: str | None
     newer: str | None
     caveats: Mapping[str, str]
+    validated: str | None = None
 
     @property
     def summary(self) -> str:
@@ -184,4 +193,13 @@ def describe(name: str) -> About:
         if source is None:
             source, left_out = base.source, base.left_out
     note, newer = texts.get("Note"), texts.get("Newer")
-    return About("\n\n".join(description), source, left_out, note, group, newer, caveats)
+    return About(
+        "\n\n".join(description),
+        source,
+        left_out,
+        note,
+        group,
+        newer,
+        caveats,
+        texts.get("Validated"),
+    )

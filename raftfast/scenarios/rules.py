@@ -310,8 +310,9 @@ def _default_loss(network: dict[str, Any], merged: Given) -> None:
 
 def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) -> None:
     """Choose the stop rule for a steady cluster, and a time limit long enough for the stop rule."""
-    if start.kind == "steady":
-        fields.setdefault("on", "duration")
+    is_open = "stop.on" not in merged or is_preset(merged.layer("stop.on").source)
+    if start.kind == "steady" and is_open:
+        fields["on"] = "duration"
     if "stop.limit_ms" not in merged or is_preset(merged.layer("stop.limit_ms").source):
         stop = schema.Stop(**fields)  # With the default limit, or with the preset's.
         needed = stop.lasting_ms or 0.0

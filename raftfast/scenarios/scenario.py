@@ -15,7 +15,7 @@ from .._util.error_messages import Origin
 from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, consistency, named_strategies, rules, settings
-from .caveats import CONDITIONS, late_events
+from .caveats import CONDITIONS, late_events, spared_favourite
 from .given import SETTINGS, Layer
 from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset, load as load_preset
@@ -396,7 +396,11 @@ class Scenario(Simulated):
         name = _preset_of(self._resolved.given.layers)
         texts = describe(name).caveats if name else {}
         left_out = (text for condition, text in texts.items() if CONDITIONS[condition](self))
-        return [*left_out, *settings.beyond_documentation(self._resolved.given)]
+        return [
+            *left_out,
+            *spared_favourite(self),
+            *settings.beyond_documentation(self._resolved.given),
+        ]
 
     @property
     def late_events(self) -> list[str]:

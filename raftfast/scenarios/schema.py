@@ -382,6 +382,8 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     file lists round trips (`matrix_rtt_ms`), or lists regions that `places` assigns to servers.
 
     latency_ms: One-way latency, a distribution.
+    overhead_ms: Time that the software adds to every message, on top of any latency. Unlike
+        `node.process_ms`, it does not keep a server busy.
     loss: Share of messages that are lost. If the latency is `{ ping = "ping.txt" }`, the default is
         derived from that file, so that (1 - loss)^2 is the share of answered pings.
     duplicate: Share of messages that arrive twice.
@@ -398,6 +400,7 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     """
 
     latency_ms: Distribution | None = None
+    overhead_ms: MsOrZero | None = None
     loss: Share = 0.0
     duplicate: Share = 0.0
     ordered: Flag = False

@@ -224,7 +224,7 @@ def test_changes_are_described_by_the_settings_of_the_system(system: str) -> Non
     record = Record.of(run(before, 1), Throughput(1.0, 1.0, 1.0, 1))
     count = 0
     for name, value in before.settings.items():
-        for new in (int(2 * value), int(value / 2)):
+        for new in {int(2 * value), int(1.5 * value), int(value / 2)} - {value}:
             with suppress(InputError):  # The system refuses one of them, as others depend on it.
                 after = Scenario.preset(system, [f"{name}={new}", f"trials={record.trials}"])
                 (found,) = described(after, record, changes(after, record)[0])

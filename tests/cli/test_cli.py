@@ -275,8 +275,9 @@ def test_info_says_why_the_backend_is_interpreted() -> None:
 @pytest.mark.parametrize("arguments", [["presets"], ["info"]])
 def test_lists_as_markdown(arguments: list[str]) -> None:
     lines = raftfast(*arguments, "--format", "md").stdout.splitlines()
-    assert lines[1] == "| --- | --- |"
-    assert all(line.startswith("| ") and line.count(" | ") == 1 for line in lines)
+    assert lines[1].startswith("| --- | --- |")
+    assert all(line.startswith("| ") for line in lines)
+    assert len({line.count(" | ") for line in lines}) == 1
 
 
 # trace

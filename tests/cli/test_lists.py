@@ -34,7 +34,8 @@ def test_presets_lists_each_with_its_whole_summary() -> None:
     text = raftfast("presets", "--all").stdout
     *lines, last = text.splitlines()
     assert "raftfast presets NAME" in last
-    assert sorted(line.split()[0] for line in lines if line[0].islower()) == preset.names()
+    rows = text.partition("The second column")[0].splitlines()
+    assert sorted(row.split()[0] for row in rows if row[0].islower()) == preset.names()
     assert max(map(len, lines)) <= 80
     for name in preset.names():
         assert "".join(preset.describe(name).summary.split()) in "".join(text.split())
@@ -68,7 +69,7 @@ def test_a_preset_as_json_csv_and_markdown() -> None:
     assert _csv("presets", "paper") == [{**shown, "note": "", "newer": ""}]
     text = raftfast("presets", "paper", "--format", "md").stdout
     headings = [line for line in text.splitlines() if line.startswith("##")]
-    assert headings == ["## paper", "### Source", "### Left out"]
+    assert headings == ["## paper", "### Source", "### Left out", "### Validated"]
 
 
 def test_a_preset_without_a_system_has_no_source() -> None:

@@ -9,11 +9,14 @@ import msgspec
 import pytest
 
 from raftfast import Scenario, run
+from raftfast.core.constants import LATE
 from raftfast.core.shortcuts import lane_config
+from raftfast.core.shortcuts.round_election import LaneRoundElection
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 
 from ..support.guards import differs, guards, removed
+from ..support.shortcuts import worker_with
 
 WITNESSES = tomllib.loads((Path(__file__).parents[1] / "data/witnesses.toml").read_text("utf-8"))
 
@@ -78,6 +81,24 @@ def test_a_trace_has_every_event():
 
     for keys in ({}, {"scenario.kind": "steady", "stop.duration_ms": 500}):
         assert trace(keys, 0) == trace(keys, 1)
+
+
+def test_a_round_gives_up_if_a_refusal_could_carry_a_skipped_term():
+    """The voter's lease must outlast a whole election for that, which is too rare for a witness."""
+    keys = {"protocol.pre_vote": "on", "protocol.priority": "escape", "network.loss": 0.3}
+    begin, seen = LaneRoundElection.begin, []
+
+    def watched(self, highest_term):
+        begin(self, highest_term)
+        pairs = zip(self.may_expire_at[: self.slots], self.servers.term, strict=False)
+        if any(at < LATE and term < highest_term for at, term in pairs):
+            seen.append(bool(self.is_unsure))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(LaneRoundElection, "begin", watched)
+        worker = worker_with("rounds", engine_config(Scenario.from_dict(keys)), "python")
+        worker.run(1, 1001, 300)
+    assert seen and all(seen)
 
 
 def test_a_class_sees_every_heartbeat():

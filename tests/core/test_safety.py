@@ -49,7 +49,6 @@ heartbeat_ms = 30
 [network]
 latency_ms = { uniform = [1, 60] }
 [stop]
-on = "followed"
 limit_ms = 3000
 """
 
@@ -86,7 +85,7 @@ def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raftfast):
     old, new, invariant = MUTANTS[mutant]
     path = broken_raftfast(old, new)
-    (path / "contested.toml").write_text(CONTESTED)
+    (path / "contested.toml").write_text(CONTESTED + 'on = "followed"' * ("role" in invariant))
     run = command(path, "run", "contested.toml", "-n", "200", "-s", "3", "--format", "json")
     assert run.returncode == 1, run.stderr
     report = json.loads(run.stdout)  # The output is complete.

@@ -21,13 +21,21 @@ def delays(timeouts: dict[str, object], trials: int = TRIALS, **tables: object) 
     return raftfast.run(scenario, trials).samples["election_ms"] / 1000.0
 
 
+def after_a_crash(timeouts: dict[str, object]) -> np.ndarray:
+    """The same for a timer that was already running, beside a leader that crashes at t = 0."""
+    base = {"election_ms": [1000, 2000], "heartbeat_ms": 0.001}
+    tables = {"cluster": {"nodes": 2, "quorum": 1}, "scenario": {"kind": "leader-crash"}}
+    tables |= {"timeouts": base | timeouts, "network": {"latency_ms": 0}}
+    return raftfast.run(tables, TRIALS).samples["election_ms"] / 1000.0
+
+
 @pytest.mark.parametrize(
     ("timer", "mean", "p99"),
     # From a separate Monte Carlo simulation with timeouts U[1, 2) s.
     [("redraw", 1.50, 1.99), ("poll", 1.78, 2.83)],
 )
 def test_the_delay_since_the_last_contact(timer: str, mean: float, p99: float) -> None:
-    x = delays({"timer": timer})
+    x = after_a_crash({"timer": timer})
     # Half a unit of the last digit, and four standard errors.
     assert abs(x.mean() - mean) < 0.005 + 4 * x.std() / TRIALS**0.5
     assert abs(np.percentile(x, 99) - p99) < 0.01
@@ -37,7 +45,7 @@ def test_the_delay_since_the_last_contact(timer: str, mean: float, p99: float) -
 def test_a_free_running_timer_with_poll_own_draw_waits_longer() -> None:
     """The first expiry comes after the rest r of an interval, with mean 7/9 s. No full timeout has
     passed then since the last contact, so the server waits for another draw of mean 3/2 s."""
-    x = delays({"timer": "poll-own-draw"})
+    x = after_a_crash({"timer": "poll-own-draw"})
     assert abs(x.mean() - (7 / 9 + 1.5)) < 4 * x.std() / TRIALS**0.5
 
 
@@ -67,7 +75,7 @@ def test_polling_adds_half_an_interval() -> None:
 def test_polling_at_random_intervals_adds_their_mean_residual() -> None:
     """By renewal theory, the mean time to the next poll is E[L^2] / (2 E[L]) for intervals L."""
     low, high = 0.1, 1.7
-    x = delays({"election_ms": 1000, "poll_ms": [1000 * low, 1000 * high]})
+    x = after_a_crash({"election_ms": 1000, "poll_ms": [1000 * low, 1000 * high]})
     squared = (high**3 - low**3) / (3 * (high - low))
     expected = 1.0 + squared / (low + high)
     # The poll process is stationary at t = 0 and at any later time.

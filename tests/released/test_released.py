@@ -43,9 +43,9 @@ CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 
 SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
 CORRECTED_PRESETS = {
-    "ac3743c": {"rabbitmq-ra", "redpanda", *SINCE_0_2},
-    "9de3b53": SINCE_0_2,
-    "318d135": set(),
+    "ac3743c": {"rabbitmq-ra", "redpanda", "kafka", *SINCE_0_2},
+    "9de3b53": {"kafka", *SINCE_0_2},
+    "318d135": {"kafka"},
 }
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 

@@ -190,7 +190,7 @@ def test_every_key_is_followed_or_refused() -> None:
         "network.duplicate", "network.ordered", "network.matrix_ms", "network.matrix_rtt_ms",
         "network.places", "network.link", "network.matrix", "scenario.crash_phase",
         "timeouts.first_ms", "timeouts.poll_ms", "timeouts.polled_by", "timeouts.poll_step_ms",
-        "protocol.repoll_ms", "protocol.repoll_denied",
+        "protocol.repoll_ms", "protocol.repoll_denied", "network.overhead_ms",
     }  # fmt: skip
     # They matter only with the value of another key that is refused.
     dependent = {

@@ -198,7 +198,9 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "protocol.on_rejection": [({**CONTESTED, **DISTINCT}, ["follower"])],
     "protocol.wait_for": [(SLOW, ["all", "higher"]), ({**SLOW, **ASKED}, ["all", "higher"])],
     "protocol.priority": [
-        (CRASH, ["tie-break", "decay", "decay-fixed", "decay-skip", "escape"]),
+        (CRASH, ["tie-break", "decay", "decay-fixed", "escape"]),
+        ({**CRASH, "cluster.nodes": 25, "cluster.down": [*range(11)]},
+         ["decay-fixed", "decay-skip"]),
     ],
     "protocol.priorities": [
         (with_priority("tie-break"), [[1, 2, 3, 4, 5], [5, 1, 4, 2, 3]]),
@@ -231,6 +233,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "network.duplicate": [(LOSSY, [0.5, 1])],
     "network.ordered": [({**LASTING, "network.latency_ms": {"exponential": 40}}, [True])],
     "network.transport": [(LOSSY, ["tcp"]), (event("isolate", who=0, for_ms=300), ["tcp"])],
+    "network.overhead_ms": [({}, [1, 2]), ({**THREE, "network.matrix_ms": "near.csv"}, [1])],
     "network.idle_timeout_ms": [(CRASH, [1000])],
     "network.matrix_ms": [(THREE, ["near.csv", "far.csv"])],
     "network.matrix_rtt_ms": [(THREE, ["near.csv", "far.csv"])],

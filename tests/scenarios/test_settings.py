@@ -35,8 +35,8 @@ def test_the_values_of_a_preset_are_those_of_its_settings(name: str) -> None:
     candidate_ms = scenario.value("timeouts.candidate_ms")
     assert same.replace(**{"timeouts.candidate_ms": candidate_ms}) == scenario
     for setting, value in scenario.settings.items():
-        other = _with(scenario, setting, 2 * int(value)) or _with(
-            scenario, setting, int(value) // 2
+        other = next(
+            filter(None, (_with(scenario, setting, int(x * value)) for x in (2, 0.5, 0.75)))
         )
         assert other is not None
         assert (other.timeouts, other.protocol) != (same.timeouts, same.protocol)
@@ -67,7 +67,6 @@ def _with(scenario: Scenario, setting: str, value: int) -> Scenario | None:
         ("consul", ["raft_multiplier=1"], {"election_ms": (1000, 2000), "heartbeat_ms": 75}),
         ("nomad", ["raft_multiplier=3"], {"election_ms": (3000, 6000), "heartbeat_ms": 225}),
         ("vault", ["performance_multiplier=2"], {"election_ms": (2000, 4000)}),
-        ("vault", ["performance_multiplier=0"], {"election_ms": (5000, 10_000)}),
         ("nomad-1.8", ["raft_multiplier=3"], {"election_ms": (3000, 6000), "heartbeat_ms": 225}),
         (
             "hashicorp-raft",
@@ -337,7 +336,7 @@ def test_names_can_have_dots(tmp_path: Path) -> None:
         scenario = Scenario.load(file(tmp_path, f"preset = 'kafka'\n[settings]\n{line}"))
         assert scenario.settings[name] == 5000
         assert engine_config(scenario).voting.check_quorum_ns[0] == 7500e6
-    assert Scenario.preset("kafka", [f"{name}=4000"]).timeouts.election_ms == (4000, 4000)
+    assert Scenario.preset("kafka", [f"{name}=4000"]).timeouts.election_ms == (4000, 4012)
 
 
 def test_an_option_of_the_system_itself() -> None:

@@ -44,9 +44,14 @@ class Timers(World):
         if not high:
             return
         aligned = self.model.timeouts["tick_phase"] == "aligned"
-        shared = round(self.residual(low, high)[1])
+        boots = self.model.start["kind"] == "cold-start" and low < high
+
+        def first() -> int:
+            return round(self.rng.uniform(low, high) if boots else self.residual(low, high)[1])
+
+        shared = first()
         for server in self.servers.values():
-            server.looks = [shared if aligned else round(self.residual(low, high)[1])]
+            server.looks = [shared if aligned else first()]
 
     def noticed(self, server: Server, at: int) -> int:
         """When the server first checks its timers at `at` or later."""
@@ -125,9 +130,6 @@ class Timers(World):
             server.draw = self.draw_from(server, *pair(of["first_ms"]))
             # Long ago, so that a jitter window is over and does not keep this draw.
             server.drawn_at = -self.model.end
-        elif of["timer"] in FREE:
-            self.start_stationary(server)
-            return
         else:
             self.draw(server, candidate=False)
             # A random part of a jitter window is over.
@@ -269,6 +271,8 @@ class Timers(World):
             server.target = server.target * (self.model.n - 1) / self.model.n
         else:
             server.target -= max(10, server.target / 5)
+            server.skipped = False
+            return rule == "decay-skip" and self.model.priorities[server.id] >= server.target
         return False
 
     def forget_losses(self, server: Server) -> None:

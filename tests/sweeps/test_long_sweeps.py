@@ -33,7 +33,8 @@ def test_sampled_keys_are_put_into_bins(tmp_path):
     report = command("sweep", "s.toml", "-j", "1", cwd=tmp_path).stdout
     assert "The best timeouts.election_ms.low is 150 to 200 for" in report
     words = ["top", "s.db", "--per", "network.latency_ms", "--where", "election_ms.over_1s<1%"]
-    assert len(command(*words, cwd=tmp_path).stdout.splitlines()) < 25
+    text = command(*words, cwd=tmp_path).stdout
+    assert len(text.splitlines()) < 25 and "needs at least 368 trials" in text
     rows = json.loads(command(*words, "--format", "json", cwd=tmp_path).stdout)
     assert [row["network.latency_ms.bin"][1] for row in rows] == [1, 2, 5, 10, 20, 30]
     for row in rows:

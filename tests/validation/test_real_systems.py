@@ -9,7 +9,6 @@ import csv
 import shutil
 from collections import defaultdict
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import pytest
@@ -19,21 +18,12 @@ import raftfast
 from raftfast.comparisons.measured import compare_measured, read_measured
 from raftfast.harness.system import System
 from raftfast.statistics.corrections import holm
-from validation import real_systems
-from validation.simulated import LOOPBACK, after_crashes, after_pauses, preset_for
+from validation import distances, real_systems
+from validation.simulated import LOOPBACK, after_pauses, preset_for
 
 from ..conftest import HAS_COMPILED
 
 MEASURED = Path(__file__).parents[1] / "data" / "measured"
-CRASHES: dict[str, dict[str, Any]] = {
-    "consul": {}, "etcd": {}, "mongodb": {}, "mongodb-writes": {"scenario.writes_per_s": 20},
-    "mongodb-2000": {"electionTimeoutMillis": 2000}, "nomad": {}, "rabbitmq": {}, "vault": {},
-}  # fmt: skip
-"""The files with crashes of leaders, and what was special about the cluster."""
-
-QUEUES = 12
-"""Each crash of RabbitMQ has up to so many values, one after the other, which are alike."""
-
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 
 
@@ -50,12 +40,12 @@ def test_versions_have_presets() -> None:
 
 
 def test_crashes() -> None:
-    """No distribution differs significantly from the measured one, at 5 % in all."""
-    found = {}
-    for name, changes in CRASHES.items():
-        times = read_measured(MEASURED / f"{name}.csv")
-        times = times[::QUEUES] if name == "rabbitmq" else times
-        found[name] = compare_measured(times, after_crashes(preset(name), **changes)).p
+    """No real system differs significantly from its preset, and the manual has all distances."""
+    fits = {name: distances.fit(name) for name in distances.SYSTEMS}
+    manual = (MEASURED.parents[2] / "docs" / "background" / "validation.md").read_text()
+    assert [x for name, fit in fits.items() if (x := distances.row(name, fit)) not in manual] == []
+    assert fits["kafka"].statistic <= 0.15
+    found = {x: fit.p for x, fit in fits.items() if "library" not in distances.SYSTEMS[x][0]}
     found["vault-soon-after-restart"] = compare_measured(
         read_measured(MEASURED / "vault-soon-after-restart.csv"), after_restart()
     ).p

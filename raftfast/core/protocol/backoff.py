@@ -106,8 +106,13 @@ class Backoff:
             and self.raft.priority[server] < self.target_priority[server]
         ):
             self.lower_target_priority(server)
-            self.skip_campaign(server, now)
-            return 0
+            # Only sofa-jraft campaigns at the timeout at which the target has fallen far enough.
+            if (
+                self.decay != PRIORITY_DECAY_AFTER_SKIP
+                or self.raft.priority[server] < self.target_priority[server]
+            ):
+                self.skip_campaign(server, now)
+                return 0
         return 1
 
     def must_wait(self, server: int, now: int) -> int:
@@ -145,6 +150,7 @@ class Backoff:
             self.backing_off[server] = 0
             if self.lost_elections[server] > 0:
                 self.lost_elections[server] = 0
+                self.timeouts.deadline(server)  # A running timer keeps its backoff.
                 self.timeouts.set_backoff(server, 1.0, 0)
             if timer_events & ON_CONTACT:
                 self.target_priority[server] = self.top_priority
@@ -201,14 +207,15 @@ class Backoff:
 
         PRIORITY_DECAY is from redpanda (`consensus.cc`), PRIORITY_DECAY_FIXED from NuRaft
         (`handle_priority.cxx`), and PRIORITY_DECAY_AFTER_SKIP from sofa-jraft
-        (`decayTargetPriority`).
+        (`allowLaunchElection`).
         """
         target = self.target_priority[server]
         if self.decay == PRIORITY_DECAY:
             self.target_priority[server] = target * (self.nodes - 1) // self.nodes
             return
-        if self.decay == PRIORITY_DECAY_AFTER_SKIP and not self.skipped[server]:
-            self.skipped[server] = 1
-            return
+        if self.decay == PRIORITY_DECAY_AFTER_SKIP:  # The target falls at every second timeout.
+            self.skipped[server] = 1 - self.skipped[server]
+            if self.skipped[server]:
+                return
         decrement = target // 5 if target > 50 else 10
         self.target_priority[server] = target - decrement if target - decrement > 1 else 1

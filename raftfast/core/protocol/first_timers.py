@@ -116,8 +116,8 @@ class FirstTimers:
             self.free_running.slow_until[server] = 0
             if boots and self.free_running.start_factor > 1.0:
                 return self.start_slowly(server, now, draws)
-            if not uses_first_range:
-                return self.start_midway(server, now, boots, draws)
+            if not boots:
+                return self.start_midway(server, now, draws)
 
         if boots and self.fast_forward > 0:
             timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
@@ -129,7 +129,7 @@ class FirstTimers:
         self.free_running.slow_until[server] = self.clock.expiry_seen_at(server, timeout, 0, now)
         return self.free_running.slow_expiry(server, now)
 
-    def start_midway(self, server: int, now: int, boots: int, draws: int) -> int:
+    def start_midway(self, server: int, now: int, draws: int) -> int:
         """Start a free-running timer for which time 0 is a random moment within a timeout."""
         low = (
             self.timeouts.rank_delay * self.timeouts.rank[server]
@@ -138,10 +138,7 @@ class FirstTimers:
         key = random_key(DRAW_JITTER_WINDOW, server)
         length = self.clock.interval(key, 2 * draws, low, low + self.timeouts.election_span[server])
         self.timeouts.timeout[server] = length
-        timeout = self.rng.below(key, 2 * draws + 1, length)
-        if boots and self.fast_forward > 0:
-            timeout = timeout - self.fast_forward if timeout > self.fast_forward else 0
-        return self.clock.next_poll(server, timeout + (now if boots else 0), now)
+        return self.clock.next_poll(server, self.rng.below(key, 2 * draws + 1, length), now)
 
     def boot(self, server: int, now: int) -> None:
         """Start the timer of a server that restarts after a crash."""

@@ -24,9 +24,9 @@ in tests/data/interactions/.
 
 option                systems               method                       script
 --------------------- --------------------- ---------------------------- ------------------
-pre_vote              etcd 3.5, most others in_pre_vote_lease            pre_votes.txt
+pre_vote              etcd 3.5, most others become_pre_candidate         pre_votes.txt
 sticky                etcd, hashicorp/raft  protects_leader              leases.txt
-refusals              etcd                  protects_leader              leases.txt
+refusals              etcd                  on_vote_request              leases.txt
 check_quorum          etcd, most others     has_lost_quorum              quorum_checks.txt
 recheck_ms            hashicorp/raft        miss_quorum                  quorum_checks.txt
 on_rejection          etcd                  count_refusal                lost_elections.txt
@@ -83,7 +83,9 @@ class RaftServers:
         granted = self.grants_vote(server, sender, term, log)
         if granted:
             self.record_vote(server, sender)
-        self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], granted)
+        # This is the voter's term, unless an option made it keep a lower one. The candidate can
+        # then still tell to which campaign a refusal belongs.
+        self.send(PACKET_VOTE_RESPONSE, server, sender, term, granted)
 
     @inline
     def grants_vote(self, server: int, sender: int, term: int, log: int) -> int:
@@ -94,7 +96,8 @@ class RaftServers:
             log &= TRANSFER_FLAG - 1
         is_free = self.voted_for[server] == NONE or self.voted_for[server] == sender
         is_up_to_date = log >= self.log[server]
-        # undisturbed.py asks before the voter has entered the term.
+        # A vote from an earlier term does not bind. The term is still higher only if undisturbed.py
+        # asks in advance; a voter that keeps its term has refused above, or refuses for the log.
         return is_up_to_date and (is_free or term > self.term[server])
 
     def record_vote(self, server: int, candidate: int) -> None:
@@ -123,7 +126,7 @@ class RaftServers:
         if kind == PACKET_VOTE_REQUEST:
             self.on_vote_request(server, sender, term, payload)
         elif kind == PACKET_VOTE_RESPONSE:
-            self.on_vote_response(server, sender, term, payload)
+            self.on_vote_response(server, sender, payload)
         elif kind == PACKET_APPEND_REQUEST:
             self.on_append_request(server, sender, payload)
         elif kind == PACKET_APPEND_RESPONSE:
@@ -139,7 +142,10 @@ class RaftServers:
 
     @inline
     def on_higher_term(self, server: int, kind: int, sender: int, term: int, payload: int) -> int:
-        """Adopt the term and become a follower. Return whether the message is still handled."""
+        """Adopt the term and become a follower, with three exceptions.
+
+        Return whether the message is still handled. A response is not, as its request is outdated.
+        """
         if kind == PACKET_VOTE_REQUEST:
             # A voter that protects its leader must not depose it by adopting the term.
             if unlikely(self.has_vote_options) and (
@@ -148,9 +154,9 @@ class RaftServers:
                 return 1
         elif kind == PACKET_PRE_VOTE_REQUEST:
             return 1  # Its term is only a proposal, which nobody has entered yet.
-        elif kind == PACKET_PRE_VOTE_RESPONSE and self.is_proposed_term(server, term):
-            return 1
-        elif kind != PACKET_APPEND_REQUEST and kind != PACKET_TIMEOUT_NOW:
+        elif kind == PACKET_PRE_VOTE_RESPONSE and (payload or self.is_proposed_term(server, term)):
+            return 1  # Only a refusal shows that the proposed term is over (etcd, `Step`).
+        elif kind in (PACKET_VOTE_RESPONSE, PACKET_PRE_VOTE_RESPONSE, PACKET_APPEND_RESPONSE):
             self.on_response_of_higher_term(server, kind, sender, term, payload)
             return 0
         self.become_follower(server, term)
@@ -167,7 +173,6 @@ class RaftServers:
             self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], 0)
         elif kind == PACKET_VOTE_RESPONSE and not payload:
             self.note_outdated_log(server, sender)
-            return self.sticky or self.ignores_shorter_logs
         # Pre-votes change no terms, so the terms of the two servers may differ either way.
         return kind in (PACKET_PRE_VOTE_REQUEST, PACKET_PRE_VOTE_RESPONSE)
 
@@ -189,7 +194,7 @@ class RaftServers:
         else:
             self.become_candidate(server, 0)
 
-    def on_vote_response(self, server: int, sender: int, term: int, granted: int) -> None:
+    def on_vote_response(self, server: int, sender: int, granted: int) -> None:
         """Count one vote per sender, and become leader with the votes of a majority."""
         if self.role[server] != ROLE_CANDIDATE:
             return
@@ -398,7 +403,7 @@ class RaftServers:
 
         With `pre_vote = "on"`, a leader refuses, and so does a server that has heard from one
         within `lease_ns`. With "heartbeat-dead", a server refuses while it knows a leader. With
-        "log", only terms and logs decide.
+        "log", there is no such lease. `sticky` applies to pre-votes in addition.
         """
         # Even a leader grants the pre-vote, because a real vote request would make it step down.
         if self.pre_vote == PRE_VOTE_BY_LOG:
@@ -573,9 +578,10 @@ class RaftServers:
     def miss_quorum(self, server: int) -> None:
         """Make a leader step down because it has lost its quorum.
 
-        If `checks_again` is set, the leader gets a second chance, because it may have been paused
-        and missed its heartbeats. It sends heartbeats, and checks again at a time that the caller
-        chooses. These heartbeats restart the followers' timers, whatever the second check finds.
+        With `recheck_ms` (`checks_again`), the leader gets a second chance, because it may have
+        been paused and missed its heartbeats. It sends heartbeats, and checks again at a time that
+        the caller chooses. These heartbeats restart the followers' timers, whatever the second
+        check finds.
         """
         if self.checks_again and not self.missed_quorum[server]:
             self.missed_quorum[server] = 1

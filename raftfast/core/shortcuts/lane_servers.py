@@ -50,6 +50,7 @@ class LaneServers:
             self.pre_vote_responses[slot] = every(0)
         self.is_unsure = every(0) != 0
         if self.free_running:
+            self.draw_first_timeouts()
             self.draw_timeouts(1)
             for slot in range(self.slots):
                 self.start_free_running(slot)
@@ -92,14 +93,25 @@ class LaneServers:
             self.timeout_ns[slot] = self.timeouts.drawn_ns[slot]
 
     @inline
+    def draw_first_timeouts(self) -> None:
+        """Store in `due` when the free-running timers of servers that boot first expire."""
+        if not self.start.crash:
+            self.draw_timeouts(0)
+            for slot in range(self.slots):
+                self.due[slot] = self.timeout_ns[slot]
+
+    @inline
     def start_free_running(self, slot: int) -> None:
-        """Start a free-running timer that has been running since long before the trial.
+        """Start a free-running timer. Before a crash, it has been running for a long time.
 
         If the first expiry comes too soon after a heartbeat to start a campaign, it is skipped.
         `timeout_ns` must hold the timeout that follows the first expiry.
         """
-        first = self.start.current_timeout(self.id[slot])
-        due = self.start.first_expiry(self.id[slot], first)
+        first = self.due[slot]
+        due = first
+        if self.start.crash:
+            first = self.start.current_timeout(self.id[slot])
+            due = self.start.first_expiry(self.id[slot], first)
         second = self.timeout_ns[slot]
         is_idle = self.start.is_idle(due, self.heard[slot], first)
         self.is_unsure |= is_idle & self.start.is_idle(due + second, self.heard[slot], second)

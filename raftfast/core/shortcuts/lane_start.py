@@ -81,7 +81,7 @@ class LaneStart:
                 tick += quotients(later(heard - tick, 0), tick_ns) * tick_ns
             contact[slot] = pick(tick < heard, tick, tick - tick_ns)
 
-    # A free-running timer has been running since long before the trial.
+    # Before a crash, a free-running timer has been running for a long time.
 
     @inline
     def current_timeout(self, server: Ints) -> Ints:

@@ -96,7 +96,7 @@ class LaneRoundServers:
             self.start.count_from_ticks(self.id, self.heard)
         for slot in range(self.slots):
             due = self.heard[slot] + self.timeout_ns[slot]
-            if self.free_running:
+            if self.free_running and self.crash:
                 timeout_ns = self.start.current_timeout(self.id[slot])
                 self.update(self.timeout_ns, slot, starts, timeout_ns)
                 due = self.start.first_expiry(self.id[slot], timeout_ns)

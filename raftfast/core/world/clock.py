@@ -91,6 +91,10 @@ class Clock:
         """Return the time of a trial's first poll. See `start` for `broadcast_ns`."""
         if not self.has_loop:
             key = random_key(DRAW_POLL_PHASE, phase_of)
+            # A timer with random intervals starts with its server. For a constant interval, the
+            # random phase stands for servers that do not start at the very same moment.
+            if broadcast_ns == 0 and self.poll_low < self.poll_high:
+                return self.poll_interval(key, 0)
             return self.residual(key, self.poll_low, self.poll_high)
         if broadcast_ns == 0:
             return FIRST_PASS_NS

@@ -6,6 +6,7 @@ import math
 import os
 import sys
 import textwrap
+from collections.abc import Iterable
 from itertools import count, pairwise
 from shutil import get_terminal_size
 
@@ -130,14 +131,19 @@ def _fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
                     break
 
     shorten_texts(width // 3)
-    whole, others = [*columns], range(last - 1 if table.is_prose else last, 1, -1)
-    for k in dict.fromkeys((*table.spare, *others)):
-        if k not in table.spare:
-            shorten_texts(_NAME_MIN)
-        if excess() <= 0:
-            break
+
+    def drop(candidates: Iterable[int]) -> None:
+        for k in candidates:
+            if excess() > 0 and k not in dropped:
+                dropped.append(k)
+
+    drop(table.spare)
+    # Very short names are worth their price only if they save all the other columns.
+    whole = [*columns]
+    shorten_texts(_NAME_MIN)
+    if excess() > 0:
         columns[:] = whole
-        dropped.append(k)
+        drop(range(last - 1 if table.is_prose else last, 1, -1))
     shorten_texts(_NAME_MIN)
     return dropped
 

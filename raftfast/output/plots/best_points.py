@@ -19,7 +19,7 @@ from ...comparisons.regions import Region
 from ...scenarios.range_parts import short_name
 from ...sweeps.results import SweepResult
 from .readouts import explain
-from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, style, with_unit
+from .style import COLOURS, FAINT, GRID, metric_name, new_figure, plain_log_axis, style, with_unit
 from .sweep_columns import Dimension, label_of
 
 _ROWS_MAX = 40
@@ -79,7 +79,8 @@ def _draw_regions(ranking: Ranking, groups: Sequence[Group], title: str, facts: 
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = figure.subplots()
     low, high = np.array([*spans.values()]).T
-    axes.barh([*spans], high - low, 0.5, low, color=COLOURS[0])
+    is_weak = [ranking.has_limits and not x.region.is_reliable for x in groups if x.region]
+    axes.barh([*spans], high - low, 0.5, low, color=[GRID if x else COLOURS[0] for x in is_weak])
     axes.use_sticky_edges = False
     if 0 < _LOG_RATIO / 4 * low.min() < high.max():
         plain_log_axis(axes)

@@ -116,7 +116,7 @@ def _common(spec: Spec) -> list[str]:
 
 def _notes(ranking: Ranking) -> list[str]:
     """Return notes on the marks in the table, and on the points that it leaves out."""
-    notes: list[str] = []
+    notes: list[str] = _few_trials(ranking)
     if empty := [values_of(group) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
@@ -151,6 +151,14 @@ def _notes(ranking: Ranking) -> list[str]:
             f"The table omits {counted(ranking.without_election, 'point')} without an election."
         )
     return notes
+
+
+def _few_trials(ranking: Ranking) -> list[str]:
+    text = (
+        f"A share that small needs at least {ranking.trials_needed:,} trials per point, so points "
+        "may qualify by chance. To add trials, repeat the sweep with a larger -n."
+    )
+    return [Strong(text)] if ranking.trials_needed else []
 
 
 def values_of(group: Group) -> str:
@@ -262,11 +270,12 @@ class RankingReport(Report):
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
         effects = importance.sections(self.importance, None, largest=self.ranking.largest)
         ranges = regions(self.ranking)[1:] if self.ranking.regions else []
+        among = " among the points that qualify" if self.ranking.where else ""
         points = sections(self.ranking) if self.ranking.rows else []
         parts: list[Sequence[Item]] = [
             [Strong(self.headline())],
-            [Topic("Effects of the keys"), *chain(*effects)],
             [Topic("Ranges"), *chain(*ranges)],
+            [Topic(f"Effects of the keys{among}"), *chain(*effects)],
             *more,
             [Topic("Best points"), *chain(*points)],
         ]
@@ -335,16 +344,21 @@ def regions_sentence(ranking: Ranking) -> str:
     found = [(x, x.region) for x in ranking.groups if x.region]
     if not ranking.has_limits and len({y.values[key] for _, y in found}) == 1 < len(found):
         return f"The best {key} is {text(found[0][1].values[key])} for every {joined(ranking.per)}."
+    rest = ""
+    if ranking.has_limits:
+        found = [(group, region) for group, region in found if region.is_reliable]
+        if not found:
+            return f"No range of {key} reliably gives {' and '.join(ranking.where)}."
+        if others := [x for x in ranking.groups if not (x.region and x.region.is_reliable)]:
+            more = f", or in {counted(len(others) - 1, 'more row')}" if others[1:] else ""
+            rest = f" No range is reliable for {values_of(others[0])}{more}."
     ends = []
     for group, region in (found[0], found[-1]):
-        others = [f"{x} = {text(value)}" for x, value in region.values.items() if x != key]
-        share = f" ({_share(region)} qualify{' with ' if others else ''}{', '.join(others)})"
-        ends.append(
-            f"{text(region.values[key])} for "
-            f"{values_of(group)}{share if ranking.has_limits else ''}"
-        )
+        fixed = [f"{x} = {text(value)}" for x, value in region.values.items() if x != key]
+        needs = f" (with {joined(fixed)})" if fixed and ranking.has_limits else ""
+        ends.append(f"{text(region.values[key])} for {values_of(group)}{needs}")
     start = f"For {' and '.join(ranking.where)}, the" if ranking.has_limits else "The"
-    return f"{start} best {key} is {', and '.join(dict.fromkeys(ends))}."
+    return f"{start} best {key} is {', and '.join(dict.fromkeys(ends))}.{rest}"
 
 
 def _share(region: Region) -> str:
@@ -370,12 +384,14 @@ def regions(ranking: Ranking) -> list[Sequence[Item]]:
     if ranking.has_limits:
         last = "qualify"
         note = (
-            "Each row has the range in which the largest share of points meets the conditions, "
-            "whatever their other keys are. To fix another key, add a condition on it to --where."
+            "Each row has the settings with which the largest share of points meets the "
+            "conditions. "
+            "Keys that are not shown have any value. To fix a key yourself, add it to --per "
+            "or --where."
         )
     header = [*map(CodeText, (*ranking.per, *keys)), "points", last]
     table = Table(header, rows, (), spare=[len(header) - 2])
-    return [[Strong(regions_sentence(ranking))], [table], [note]]
+    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
 
 
 def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> list[Sequence[Item]]:

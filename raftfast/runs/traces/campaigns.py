@@ -235,10 +235,10 @@ class _CampaignReader:
         request = server.asked.get((event.peer, is_pre))
         if request is None:
             return
-        # A voter adopts a higher term unless it is protecting a leader.
-        protects = not is_pre and event.term < request.term
-        if protects and self.protocol.refusals == "silent":
+        if not is_pre and event.term < request.term:
             return  # It is the answer to an earlier request.
+        # A voter adopts a higher term unless it is protecting a leader.
+        protects = not is_pre and server.term < request.term and request.protection
         if event.granted:
             server.pre_votes[event.peer] = request.term
         answer = _answer(campaign, event.server, request.term)

@@ -189,11 +189,12 @@ def _summaries() -> Callable[[int], int]:
     return run
 
 
+# The start of a process varies by about 600,000 instructions, so each workload has over 35 million.
 WORKLOADS: Mapping[str, Workload] = {
-    "c0": Workload("trial", 20_000, ENGINE, _trials({}, "compiled")),
+    "c0": Workload("trial", 100_000, ENGINE, _trials({}, "compiled")),
     # Valgrind offers AVX2 but not AVX-512. Without vectors, these take about three times as many.
     **{
-        name: Workload("trial", 20_000, ENGINE, _trials(tables, "compiled"))
+        name: Workload("trial", 100_000, ENGINE, _trials(tables, "compiled"))
         for name, tables in {**REALISTIC, "consul": {"preset": "consul"}}.items()
     },
     "leader crash, 51 servers": Workload(
@@ -203,9 +204,9 @@ WORKLOADS: Mapping[str, Workload] = {
         _trials({"cluster": {"nodes": 51}, "scenario": {"kind": "leader-crash"}}, "compiled"),
     ),
     "many strategies": Workload("trial", 1_000, ENGINE, _trials(_RICH, "compiled")),
-    "a formula": Workload("trial", 5_000, ENGINE, _trials({"strategy": "slots"}, "compiled")),
+    "a formula": Workload("trial", 100_000, ENGINE, _trials({"strategy": "slots"}, "compiled")),
     "a formula in the event loop": Workload(
-        "trial", 2_000, ENGINE, _trials({"strategy": "slots", "stop.on": "followed"}, "compiled")
+        "trial", 10_000, ENGINE, _trials({"strategy": "slots", "stop.on": "followed"}, "compiled")
     ),
     **{
         name: Workload("trial", 5_000, ENGINE, _trials(tables, "compiled"))
@@ -215,7 +216,9 @@ WORKLOADS: Mapping[str, Workload] = {
         "trial", 200, ENGINE, _trials({"preset": "etcd-3.5", "strategy": "dynatune"}, "compiled")
     ),
     **{
-        name: Workload("trial", 20, ENGINE, _trials(tables, "compiled"))
+        name: Workload(
+            "trial", 400 if "stalls" in name else 40, ENGINE, _trials(tables, "compiled")
+        )
         for name, tables in HOURS.items()
     },
     "steady, with events": Workload("trial", 100, ENGINE, _trials(_STEADY, "compiled")),
@@ -232,11 +235,11 @@ WORKLOADS: Mapping[str, Workload] = {
 
 def main(name: str) -> None:
     """Warm up, run the workload, and print the events per unit as JSON."""
+    gc.disable()  # A collection that falls into only one of two runs would count as a change.
     # All workloads, in a fixed order, so that imports and memory are the same whatever runs.
     ready = {key: load.prepare() for key, load in WORKLOADS.items() if load.prepare is not None}
     for run in ready.values():
         run(_WARM)
-    gc.disable()  # A collection that falls into only one of two runs would count as a change.
     size = 0 if name == NOTHING else WORKLOADS[name].size
     print(json.dumps({"events": ready[name](size) / size if size else None}))
 

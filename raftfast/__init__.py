@@ -124,6 +124,15 @@ _NAMES = {
     "tuning.recommendation": "Objective Option Recommendation",
 }
 """The public names of each module. A module is imported when one of its names is first used."""
+SUPPORTED = (
+    "run", "sweep", "compare", "rank", "measure", "check", "history", "trace", "tune",
+    "Scenario", "Spec", "Draw", "Raft",
+    "Result", "SweepResult", "Compared", "Leaderboard", "Failovers", "Verdict", "History",
+    "Transcript", "Recommendation",
+    "RaftfastError", "InputError", "RunError", "BaselineError", "Interrupted", "Notice",
+)  # fmt: skip
+"""The supported API: the functions, and their inputs, results and errors. Only these names are in
+the reference. The other public names are their parts, and keep working."""
 _MODULES = {name: module for module, names in _NAMES.items() for name in names.split()}
 
 _moved.install()

@@ -17,6 +17,9 @@ START_S = 1_772_400_000
 MEMBERS = range(len(IDS))
 SYNC_LIMITS_S = 0.001 * 2.0 ** np.arange(14)
 _LATE = "leader failed to send out heartbeat on time; took too long, leader is overloaded likely"
+_LOST = "lost TCP streaming connection with remote peer"
+_NO_QUORUM = "stepped down to follower since quorum is not active"
+_WARNINGS = (_LATE, _LOST, _NO_QUORUM, "slow fdatasync", "took too long")
 _SCRAPE_S = 3600
 
 Form = Literal["json", "text", "k3s", "rke2", "pd"]
@@ -35,6 +38,7 @@ class History:
         self._syncs: defaultdict[int, list[tuple[float, float]]] = defaultdict(list)
         self._leaders = [(0.0, 0)]
         self._starts_s = [-1.0]
+        self._restarts_s: defaultdict[int, list[float]] = defaultdict(list)
 
     def _log(self, member: int, at_s: float, message: str, **fields: str) -> None:
         self._lines.append((member, at_s, message, fields))
@@ -49,9 +53,11 @@ class History:
             self._log(member, at_s, "starting an etcd server", name=f"m{member}", **settings)
             state = f"[peers: [{','.join(IDS)}], term: {self.term}, commit: 9, applied: 9]"
             self._log(member, at_s, f"newRaft {id_} {state}")
-        self.elect(at_s + 1, self.leader)
+        self.elect(at_s + 1, self.leader, has_pre_vote=version >= "3.5")
 
-    def elect(self, at_s: float, leader: int, *, has_pre_vote: bool = True) -> None:
+    def elect(
+        self, at_s: float, leader: int, *, has_pre_vote: bool = True, absent: int | None = None
+    ) -> None:
         """Let a member win the next term."""
         if has_pre_vote:
             self._log(leader, at_s, f"{IDS[leader]} became pre-candidate at term {self.term}")
@@ -60,6 +66,8 @@ class History:
         self._log(leader, at_s, f"{IDS[leader]} became leader at term {self.term}")
         change = f"changed leader from {IDS[old]} to" if old != leader else "elected leader"
         for member, id_ in enumerate(IDS):
+            if member == absent:
+                continue
             self._log(member, at_s, f"raft.node: {id_} {change} {IDS[leader]} at term {self.term}")
             self._counts[member, "leader_changes_seen"].append(at_s)
         self._leaders.append((at_s, leader))
@@ -69,6 +77,30 @@ class History:
         message = f"[term {self.term}] starts to transfer leadership to {IDS[leader]}"
         self._log(self.leader, at_s, f"{IDS[self.leader]} {message}")
         self.elect(at_s + 0.01, leader, has_pre_vote=False)
+
+    def crash(self, at_s: float, down_s: float = 20) -> None:
+        """Let the leader die and come back."""
+        old, term = self.leader, self.term
+        for other in {*MEMBERS} - {old}:
+            self._log(other, at_s, _LOST, **{"remote-peer-id": IDS[old]})
+        self.elect(at_s + 1.3 * self.timeout_ms / 1000, (old + 1) % len(IDS), absent=old)
+        self.restart(at_s + down_s, old, term)
+
+    def restart(self, at_s: float, member: int, term: int | None = None, **fields: str) -> None:
+        """Let one member start again, and find the leader."""
+        id_ = IDS[member]
+        self._restarts_s[member].append(at_s)
+        self._log(member, at_s, "starting an etcd server", name=f"m{member}", **fields)
+        state = f"[peers: [{','.join(IDS)}], term: {term or self.term}, commit: 9, applied: 9]"
+        self._log(member, at_s, f"newRaft {id_} {state}")
+        found = f"raft.node: {id_} elected leader {IDS[self.leader]} at term {self.term}"
+        self._log(member, at_s + 0.1, found)
+        self._counts[member, "leader_changes_seen"].append(at_s + 0.1)
+
+    def cut_off(self, at_s: float) -> None:
+        """Let the network separate the leader from the others for a while."""
+        self._log(self.leader, at_s + 1.9, f"{IDS[self.leader]} {_NO_QUORUM}")
+        self.elect(at_s + 1.4, (self.leader + 1) % len(IDS))
 
     def slow_sync(self, at_s: float, member: int, length_ms: float) -> None:
         """Let a write that begins now take long."""
@@ -107,12 +139,15 @@ class History:
         other = min({*MEMBERS} - {member, self.leader})
         self.elect(at_s + 5, other, has_pre_vote=False)
 
-    def write_logs(self, folder: Path, days: float, form: Form = "json") -> list[str]:
+    def write_logs(
+        self, folder: Path, days: float, form: Form = "json", *, has_info: bool = True
+    ) -> list[str]:
         """Write a log for each member, which begins at 0 and ends after some days."""
-        paths = []
+        paths, usual = [], "compact tree index" if has_info else "apply request took too long"
         for member in MEMBERS:
-            ends = [(at_s, "compact tree index", {}) for at_s in (0.0, days * DAY_S)]
+            ends = [(at_s, usual, {}) for at_s in (0.0, days * DAY_S)]
             own = [line[1:] for line in self._lines if line[0] == member]
+            own = [line for line in own if has_info or line[1].endswith(_WARNINGS)]
             lines = sorted([*ends, *own], key=lambda line: line[0])
             path = folder / f"m{member}.log"
             path.write_text("".join(_line(form, f"m{member}", *line) for line in lines))
@@ -123,7 +158,8 @@ class History:
         self, member: int, at_s: np.ndarray, sync_ms: float
     ) -> Iterator[tuple[str, dict[str, str], np.ndarray]]:
         """Yield the name, the labels and the values at some times of each series of a member."""
-        since_s = np.array(self._starts_s)[np.searchsorted(self._starts_s, at_s) - 1]
+        starts_s = np.sort([*self._starts_s, *self._restarts_s[member]])
+        since_s = starts_s[np.searchsorted(starts_s, at_s) - 1]
 
         def counted(times_s: list[float]) -> np.ndarray:
             return np.searchsorted(times_s, at_s) - np.searchsorted(times_s, since_s)
@@ -192,7 +228,8 @@ def _line(form: Form, host: str, at_s: float, message: str, fields: Mapping[str,
         elif "took" in fields:
             message = f"sync duration of {fields['took']}, expected less than 1s"
         return f"{at:%Y-%m-%d %H:%M:%S.%f} I | etcdserver: {message}\n"
-    entry = {"level": "info", "ts": at.isoformat(), "caller": "etcdserver/raft.go:1"}
+    level = "warn" if message.endswith(_WARNINGS) else "info"
+    entry = {"level": level, "ts": at.isoformat(), "caller": "etcdserver/raft.go:1"}
     line = json.dumps({**entry, "msg": message, **fields}, separators=(",", ":"))
     return f"{line}\n" if form == "json" else f"{at:%b %d %H:%M:%S} {host} {form}[9]: {line}\n"
 

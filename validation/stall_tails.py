@@ -34,7 +34,7 @@ import numpy as np
 
 import raftfast
 from raftfast import Scenario
-from raftfast._util.units import MONTH_DAYS
+from raftfast._util.units import DAY_S, MONTH_DAYS
 from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.runs.long_run.stalls import StallRate
 from raftfast.tuning.decision import decide
@@ -119,14 +119,17 @@ def draw_logs(law: Law, days: float, present_ms: int, rng: np.random.Generator) 
     gaps_ms = lengths_ms + rng.uniform(0, HEARTBEAT_MS, count)
     logged = (gaps_ms > THRESHOLD_MS) & (~lost | (rng.random(count) < LOGGED))
     others = rng.poisson(law.others / MONTH_DAYS * days)
-    causes = ["stall"] * int((lost & logged).sum())
-    causes += ["unknown"] * (int((lost & ~logged).sum()) + int(others))
+    # A generator of its own keeps the lengths independent of how the times are drawn.
+    times_s = np.random.default_rng(count).uniform(0, days * DAY_S, count + others)
+    causes = [*zip(times_s[:count][lost], np.where(logged[lost], "stall", "unknown"), strict=True)]
+    causes += [(at_s, "unknown") for at_s in times_s[count:]]
+    stalls = zip(times_s[:count][logged].tolist(), gaps_ms[logged].tolist(), strict=True)
     return ClusterData(
         members=(), leader=None, version=None, preset="etcd-3.5", heartbeat_ms=HEARTBEAT_MS,
         election_ms=present_ms, rtt_ms=(), fsyncs=None, fsyncs_per_s=None,
-        stalls=tuple(Stall(0.0, ms, None, "heartbeats") for ms in gaps_ms[logged].tolist()),
+        stalls=tuple(Stall(at_s, ms, None, "heartbeats") for at_s, ms in stalls),
         stall_threshold_ms=THRESHOLD_MS,
-        elections=tuple(Election(0.0, 2, None, "", cause, present_ms) for cause in causes),
+        elections=tuple(Election(at_s, 2, None, "", str(x), present_ms) for at_s, x in causes),
         days=days, leader_days=days, notes=(),
     )  # fmt: skip
 

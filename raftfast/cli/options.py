@@ -421,6 +421,10 @@ seed_option = click.option(
     "-s", "--seed", type=whole(0, SEED_MAX), metavar="S",
     help="Random seed.  [default: from the scenario]",
 )  # fmt: skip
+jobs_option = click.option(
+    "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
+    help="Number of workers. It does not affect the result.  [default: all cores]",
+)  # fmt: skip
 
 
 def run_options(
@@ -434,11 +438,14 @@ def run_options(
         "-n", "--trials", type=whole(1, INT64_MAX), metavar="N",
         help=trials_help,
     )  # fmt: skip
-    jobs = click.option(
-        "-j", "--jobs", type=whole(1, _JOBS_MAX), metavar="J",
-        help="Number of workers. It does not affect the result.  [default: all cores]",
-    )  # fmt: skip
-    options = (trials, seed_option, jobs, format_option(*formats), quiet_option, progress_option)
+    options = (
+        trials,
+        seed_option,
+        jobs_option,
+        format_option(*formats),
+        quiet_option,
+        progress_option,
+    )
     return combined("settings", RunOptions, *options)(command)
 
 

@@ -17,15 +17,19 @@ from .options import (
     FILE,
     as_argument,
     clients_option,
+    divert_prints,
     examples,
     format_option,
     is_preset_name,
+    jobs_option,
     keys_option,
     preset_option,
     quiet_option,
     repeat,
     seconds,
+    seed_option,
     stall_ms_option,
+    strategy_option,
 )
 from .output import picture_options, show
 
@@ -61,8 +65,10 @@ from .output import picture_options, show
     "and 'availability' minimises the total time without a leader.",
 )  # fmt: skip
 @click.option(
-    "--crashes", type=rate, metavar="RATE", default="1/month", show_default=True,
-    help="How often the leader crashes.",
+    "--crashes", type=rate, metavar="RATE",
+    help=(
+    "How often the leader crashes.  [default: as observed if that is often, otherwise 1/month]"
+    ),
 )  # fmt: skip
 @clients_option
 @click.option(
@@ -86,6 +92,9 @@ from .output import picture_options, show
     "--for", "--place", "place", type=click.Choice(PLACES),
     help="Print the settings in the form that this platform expects, and assume its defaults.",
 )  # fmt: skip
+@strategy_option()
+@seed_option
+@jobs_option
 @picture_options
 @format_option(*formats.FORMATS)
 @quiet_option
@@ -96,7 +105,7 @@ def command(
     demo: bool,
     needless: float,
     goal: str,
-    crashes: float,
+    crashes: float | None,
     clients: str | None,
     lost_leases: float | None,
     preset: str | None,
@@ -105,6 +114,9 @@ def command(
     stall_ms: Any,
     save: str | None,
     place: str | None,
+    strategy: str | None,
+    seed: int | None,
+    jobs: int | None,
 ) -> None:
     """Recommend an election timeout from a cluster's logs and metrics.
 
@@ -115,15 +127,16 @@ def command(
     options override the stalls found in them.
 
     With a shorter timeout, a crashed leader is replaced sooner. But leaders also stall now and
-    then, and every stall that outlasts the timeout causes a needless election. If the files show
-    why leaders stall, the answer begins with that cause.
+    then, and every stall that outlasts the timeout causes a needless election. The answer begins
+    with the changes of leader that the files show, and with their causes.
 
-    This command chooses its own number of trials and uses all cores, so it has no -n or -j option.
+    This command chooses its own number of trials, so it has no -n option.
     """
     from ..output.reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario
     from ..tuning.api import tune
     from .progress import reporting
+    from .strategy_options import Loader
 
     if preset is None and files and is_preset_name(files[0]):
         preset, files = files[0], files[1:]
@@ -136,14 +149,17 @@ def command(
             raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")
         if stalls is None:
             raise click.UsageError("a preset without files needs --stalls and --stall-ms")
-    with reporting(1, "simulations") as progress:
+    loader = Loader(strategy, divert_prints)
+    with loader.blaming_option(), reporting(1, "simulations") as progress:
+        keys = loader.overrides(overrides)
         advice = tune(
             files, goal=goal, needless_per_month=needless * MONTH_DAYS,
-            crashes_per_month=crashes * MONTH_DAYS,
+            crashes_per_month=None if crashes is None else crashes * MONTH_DAYS,
             lost_leases_per_month=None if lost_leases is None else lost_leases * MONTH_DAYS,
-            clients=clients, preset=preset, overrides=overrides, stalls_per_day=stalls,
+            clients=clients, preset=preset, overrides=keys, stalls_per_day=stalls,
             stall_ms=stall_ms, place=place, prometheus=prometheus, since_days=since / DAY_S,
-            demo=demo, progress=progress,
+            demo=demo, progress=progress, seed=seed, jobs=jobs,
+            strategy=next(iter(loader.codes.values()), None),
         )  # fmt: skip
     scenario = advice.cluster.scenario
     if save:

@@ -59,9 +59,8 @@ def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
 
     Files in a folder are sorted by name. Files in an archive keep their stored order.
 
-    Raises:
-        InputError: A file cannot be read, is in a format that the user must unpack first, or is
-            larger than 8 GiB when unpacked. The error names the path.
+    Raises InputError if a file cannot be read, is in a format that the user must unpack first, or
+    is larger than 8 GiB when unpacked. The error names the path.
     """
     name = os.fspath(path)
     if not os.path.isdir(name):
@@ -187,18 +186,11 @@ _WITHOUT_MARK = re.compile(rb"(?:[\t\n\r -~]\0){8}")
 
 
 def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
-    """Yield the contents of a file in blocks that end at a line break or at the end of the file.
+    """Yield a file in blocks of whole lines. `start` has its first bytes, which were only peeked
+    at.
 
-    The file may be in UTF-16, the encoding that PowerShell uses. Its lines may end with a bare
-    carriage return.
-
-    Args:
-        file: The open file.
-        start: The first bytes of the file, which were peeked at but not consumed.
-        source: The name of the file in error messages.
-
-    Raises:
-        InputError: A line is longer than 64 MiB.
+    The file may be in UTF-16, as PowerShell writes it, and its lines may end with a bare carriage
+    return.
     """
     if start.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         file = cast(BinaryIO, codecs.EncodedFile(file, "utf-8", "utf-16", "replace"))

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Literal
 
-Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "connection", "unknown"]
+Cause = Literal[
+    "first", "transfer", "restart", "stall", "rejoin", "quorum", "connection", "unknown"
+]
 HEARTBEAT_MS = 100.0
-"""The default etcd heartbeat interval, in ms."""
 _PERCENTILE_COUNT = 10_000
 
 
@@ -22,11 +24,6 @@ class Member:
     """The member's id in hexadecimal, as it appears in the logs."""
     name: str | None
     days: float | None
-    """The number of days that the member's logs cover, or None if the member has no logs.
-
-    The period runs from the first log line to the last line, or to the time at which the member's
-    metrics were read.
-    """
     hint: str | None = field(default=None, compare=False)
     """The member's host name or file name, which identifies a member whose name is unknown."""
     leader_days: float | None = None
@@ -35,9 +32,7 @@ class Member:
     stalls: int = 0
     """The number of times that the member stalled as leader. A burst of stalls counts once."""
     slow_syncs_ms: tuple[float, ...] = ()
-    """The durations in ms of the disk syncs that the member logged as slow, in any role."""
     fsyncs: Histogram | None = None
-    """A histogram of the member's disk sync durations."""
     leader_losses: int | None = None
     """The number of times that the member lost its leader although the leader had not stalled."""
     watched_days: float | None = None
@@ -45,7 +40,6 @@ class Member:
 
     @property
     def label(self) -> str:
-        """The name under which the member appears in messages and reports."""
         if self.name or not self.hint:
             return self.name or self.id
         return self.hint if self.id == self.hint else f"{self.id} ({self.hint})"
@@ -56,19 +50,16 @@ class Stall:
     """A period during which a leader sent no heartbeats."""
 
     end_s: float
-    """The Unix time at which the stall ended."""
     length_ms: float
     """The length of the stall in ms. For a stall detected from late heartbeats, this is the time
     between two consecutive heartbeats."""
     leader: str | None
-    """The id of the member that stalled."""
     known_from: Literal["heartbeats", "fsync", "lease"]
     """The evidence for the stall: a late heartbeat, a slow disk sync or a lease check. In a lease
     check, a hashicorp/raft leader logs how long it has been out of contact with a follower."""
 
     @property
     def start_s(self) -> float:
-        """The Unix time at which the stall began."""
         return self.end_s - self.length_ms / 1000
 
     def paused_ms(self, heartbeat_ms: float) -> float:
@@ -93,11 +84,12 @@ class Election:
     cause: Cause
     """The reason why the old leader was replaced.
 
-    - "first": The cluster is new and had no leader before.
+    - "first": The cluster is new, or the logs begin with its start.
     - "transfer": The leader handed over its leadership, on request or while shutting down.
     - "restart": One or more members had stopped.
     - "stall": A logged stall was long enough to cause the election.
     - "rejoin": A follower came back with a higher term.
+    - "quorum": The leader stepped down because it had lost contact with a majority.
     - "connection": Members lost their connection to a leader that kept running.
     - "unknown": No other cause applies. The cause may be an unlogged stall or the network.
     """
@@ -109,7 +101,7 @@ class Election:
     @property
     def is_unexplained(self) -> bool:
         """Whether the election was needless and was not caused by a logged stall."""
-        return self.cause in ("rejoin", "connection", "unknown")
+        return self.cause in ("rejoin", "quorum", "connection", "unknown")
 
 
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
@@ -118,12 +110,16 @@ def needless(elections: Sequence[Election]) -> tuple[int, int]:
     return explained, sum(election.is_unexplained for election in elections)
 
 
+def changes(elections: Sequence[Election]) -> dict[str, int]:
+    """Count the changes of leader by cause. A broken connection does not show why it broke."""
+    count: Counter[str] = Counter(election.cause for election in elections)
+    known = {cause: count[cause] for cause in ("stall", "restart", "transfer", "rejoin", "quorum")}
+    return {**known, "unknown": count["unknown"] + count["connection"]}
+
+
 @dataclass(frozen=True)
 class Histogram:
-    """The number of durations in each of several buckets.
-
-    A bucket contains the durations above the previous bucket's limit, up to its own limit.
-    """
+    """The number of durations in each bucket, from above the previous limit up to its own."""
 
     limits_ms: tuple[float, ...]
     """The upper limit of each bucket in ms, in ascending order. The last limit is infinite."""
@@ -200,13 +196,14 @@ class ClusterData:
             that the data cover.
         lease_ms: The leader lease, if the logs come from hashicorp/raft. These logs show only
             stalls that last between one and three leases.
-        unmeasured_stalls: The number of times that a leader stepped down without logging how long
-            it had been out of contact with its followers.
-
-    Example:
-        >>> data = tune(demo=True).data
-        >>> len(data.members), data.election_ms
-        (3, 1000.0)
+        unmeasured_stalls: The number of times that a leader was late, or out of contact with its
+            followers, for an unknown time.
+        has_only_counters: Whether the metrics are single /metrics pages, without a history.
+        hides_elections: Whether the logs lack the info lines in which members report elections.
+        is_size_known: Whether the data show that the cluster has no further members.
+        timeouts_ms: The election timeout of each member, by its label, if the members differ.
+        expired_leases: The number of times that PD's leader stepped down as its lease had expired.
+        slowest_trips_ms: The highest 99th percentile of the round trips between two members.
     """
 
     members: tuple[Member, ...]
@@ -233,6 +230,12 @@ class ClusterData:
     timeout_changed: bool = False
     lease_ms: float | None = None
     unmeasured_stalls: int = 0
+    has_only_counters: bool = False
+    hides_elections: bool = False
+    is_size_known: bool = False
+    timeouts_ms: Mapping[str, float] = field(default_factory=dict, hash=False)
+    expired_leases: int = 0
+    slowest_trips_ms: float = 0.0
 
     @property
     def interval_ms(self) -> float:

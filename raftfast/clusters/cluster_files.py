@@ -23,7 +23,7 @@ from ..readers.text_files import TextFile
 from .archives import LINE_MAX, InputFile, read_sources
 from .cluster_data import ClusterData, Histogram
 from .etcd_log import EtcdLog
-from .etcd_metrics import FSYNC, Page, PageReader, pages_of, series_in
+from .etcd_metrics import FSYNC, LEADERS, Page, PageReader, pages_of, series_in
 from .etcd_summary import EtcdSummary
 from .hashicorp_log import HashicorpLog, summarise
 from .log_lines import COLOURS
@@ -33,6 +33,15 @@ from .mixed_files import MixedFile
 _WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
 _EMPTY = "is empty or is not a text file"
 _ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
+_UNREAD = {
+    "redpanda": r"redpanda|\[shard +\d", "kafka": r"kafka|raftmanager",
+    "mongodb": r'mongo|"c":"(?:repl|election)"', "tikv": r"tikv|raftstore|\.rs:\d+\]",
+    "cockroachdb": r"cockroach|kv/kvserver", "clickhouse-keeper": r"clickhouse|raftinstance",
+    "nats": r"\bnats\b|jetstream", "rabbitmq-ra": r"rabbit|> queue '", "rethinkdb": r"rethinkdb",
+    "redis-cluster": r"redis|valkey|failover election", "ratis": r"\bratis\b", "jraft": r"jraft",
+    "braft": r"braft", "dragonboat": r"dragonboat", "openraft": r"openraft",
+}  # fmt: skip
+"""The presets of systems whose logs are not read, and what identifies such a log."""
 _COUNTED_MAX = 10**6
 _EXAMPLE = 120
 SINCE_DAYS = 90
@@ -51,41 +60,16 @@ def read_cluster(
     since_days: float = SINCE_DAYS,
     present: Mapping[str, float] | None = None,
 ) -> ClusterData:
-    """Read a cluster's files and return the facts gathered from them.
+    """Read a cluster's files, folders or archives, and return the facts gathered from them.
 
-    Each file is recognised by its content, so the order and the names of the files do not matter.
-    These kinds of files are accepted:
-
-    - Logs of etcd 2.3 to 3.7. They may have been rotated, and may come from a journal, a container
-      runtime or a log collector.
-    - Logs of Consul, Nomad or Vault, instead of etcd logs.
-    - Members' responses to GET /metrics. There may be several responses per member.
-    - The output of ping between members, and the output of fio.
-
-    Timestamps without a time zone are read as UTC.
-
-    Args:
-        paths: Files, folders or archives, which may be compressed. Unrelated files inside a folder
-            or an archive are skipped.
-        prometheus: The address of a Prometheus server that scrapes the members, such as
-            "http://localhost:9090".
-        since_days: The number of days of history to read from Prometheus.
-        present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known.
-            These settings determine which stalls count as long, but metrics do not show them.
-
-    Returns:
-        The facts about the cluster. Any value that the data do not show is either None or assumed,
-        as reported in the result's `notes`.
-
-    Raises:
-        InputError: A file is of an unknown kind, belongs to another cluster, or contains unreadable
-            lines about stalls or elections. The error names the file.
+    Each file is recognised by its content. Timestamps without a time zone are read as UTC.
+    `present` has the current "heartbeat-interval" and "election-timeout" in ms, which metrics do
+    not show.
     """
     return read_files(paths, prometheus, since_days).data(present=present)
 
 
 def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: float) -> Files:
-    """Read a cluster's files. See `read_cluster` for the arguments and errors."""
     files = Files()
     for path in dict.fromkeys(os.fspath(path) for path in paths):
         files.read(path)
@@ -105,7 +89,6 @@ class Files:
 
     hashicorp_logs: list[HashicorpLog] = field(default_factory=list)
     disks: list[Histogram] = field(default_factory=list)
-    """A histogram of disk sync durations for each fio output."""
     logs: list[EtcdLog] = field(default_factory=list)
     pages: list[Page] = field(default_factory=list)
     pings_ms: list[float] = field(default_factory=list)
@@ -114,7 +97,6 @@ class Files:
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
     """The name and member ids of each file that lists all the members of its cluster."""
     empty: list[str] = field(default_factory=list)
-    """The empty files that the user has named."""
 
     @property
     def system(self) -> str | None:
@@ -125,12 +107,7 @@ class Files:
     def data(
         self, system: str | None = None, present: Mapping[str, float] | None = None
     ) -> ClusterData:
-        """Return the facts gathered from the files.
-
-        Args:
-            system: A preset to use instead of the system that was detected.
-            present: The current settings, as for `read_cluster`.
-        """
+        """Return the facts, with the preset `system` instead of the one that was detected."""
         system, present = system or self.system, present or {}
         disk = max(self.disks, key=lambda disk: disk.quantile_ms(0.99), default=None)
         if self.hashicorp_logs and system is not None:
@@ -184,7 +161,6 @@ class Files:
         return True
 
     def _read_lines(self, source: InputFile, file: MixedFile) -> None:
-        """Add the log, the metrics and the pings in a file."""
         path, metrics = source.name, PageReader()
         log = EtcdLog(path, LogClock(source.written_until_s))
         other = HashicorpLog(path, LogClock(source.written_until_s))
@@ -227,14 +203,15 @@ class Files:
 
     def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
         """Add members' metrics, and return the value count and member count for the report."""
-        useful = [page for page in pages if page.fsyncs.counts]
+        # A page that was filtered with grep is useful for what it has.
+        useful = [x for x in pages if x.fsyncs.counts or (LEADERS in x.kept and not x.has_history)]
         if not useful and any(page.member or page.round_trips or page.leads for page in pages):
             problem = f"has etcd metrics, but not {FSYNC}_bucket; keep its classic histograms"
             raise _OtherFileError(problem, source=source)
         if not useful:
             raise _OtherFileError(f"has metrics, but none from etcd; {_WANTED}", source=source)
         self.pages += useful
-        self._clusters += [(source, page.ids) for page in useful if page.ids]
+        self._clusters += [(source, page.ids) for page in useful if page.round_trips]
         members = {page.member or page.name for page in useful}
         for page in useful if len(members) == 1 else ():
             page.file = source
@@ -299,12 +276,16 @@ def _unread(log: EtcdLog) -> str:
 
 
 def _other(path: str, block: bytes) -> str:
-    """Return the error message for a file that contains no cluster data."""
     if path.endswith(".toml"):
         return "a scenario must be the only file"
     if re.match(rb"\s*<[!a-zA-Z]", block):
         return f"is a web page, perhaps a login or an error; {_WANTED}"
-    return f"has no etcd log lines; {_WANTED}"
+    text = f"{os.path.basename(path)} {block.decode(errors='replace')}".lower()
+    system = next((name for name, marks in _UNREAD.items() if re.search(marks, text)), None)
+    command = f"raftfast tune {system or 'PRESET'} --stalls 1/day --stall-ms 200..2000"
+    problem = f"is from {system}, whose logs raftfast cannot read; give your estimate of the stalls"
+    problem = problem if system else f"has no etcd log lines; {_WANTED}. For other systems"
+    return f"{problem}: {command}"
 
 
 _JSON = re.compile(rb'\s*(?:\{|\[\s*[\[{"])')
@@ -329,13 +310,8 @@ _FIELD = re.compile(
 
 
 def line_for_each(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
-    """Convert blocks of a log so that each message is on a single line.
-
-    The conversion applies to multi-line JSON values, to tables of log fields, and to the journal's
-    "export" and "verbose" formats.
-
-    Raises:
-        InputError: A JSON value is larger than 64 MiB. The error names `source`.
+    """Put each message on one line: multi-line JSON values, the rows of a table of log fields, and
+    the journal's "export" and "verbose" formats.
     """
     first = next(blocks, b"")
     blocks = chain([first], blocks)

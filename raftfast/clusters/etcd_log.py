@@ -41,6 +41,11 @@ _MARKS = (
     b"fast-forwarding ",
     b"{Name:",
     b"switched to configuration voters=",
+    b"removed member",
+    b"removed peer ",
+    b"removed remote peer",
+    b"since quorum is not active",
+    b"because lease has expired",
     # The journal stores a message with control characters as a list of byte values.
     b'"MESSAGE":[',
     b'"MESSAGE": [',
@@ -113,6 +118,13 @@ _VERSION = re.compile(
 )
 _PRE_VOTE = re.compile(rb"pre-vote\W{1,8}(true|false)")
 _VOTERS = re.compile(rb"(?:\b" + _HEX + rb" )?switched to configuration voters=\(([0-9a-f ]*)\)")
+_REMOVED = re.compile(
+    rb"removed (?:member|peer) %(id)s\b|removed[-_]remote[-_]peer[-_]id\W{1,8}%(id)s\b"
+    % {b"id": _HEX}
+)
+_STEP_DOWN = re.compile(_HEX + rb" stepped down to follower since quorum is not active")
+_INFO = (b'"info', b"INFO", b" I | ", b" N | ", b"\tinfo\t", b" info ", b",info,", b";info;")
+"""The ways in which a line can state the level at which etcd logs its elections."""
 _NAME = re.compile(rb"\{Name:(\S+) ClientURLs")
 # Matches the messages that must not be skipped silently: late heartbeats, slow disk writes and
 # elections.
@@ -164,10 +176,7 @@ class Pause(Stall):
     """Whether the end time of the pause includes fractions of a second."""
 
     def overlaps(self, other: Pause) -> bool:
-        """Return whether two pauses overlap by more than half the length of the shorter pause.
-
-        Pauses that overlap this much are treated as the same stall.
-        """
+        """Return whether two pauses are the same stall: they share over half of the shorter one."""
         shared_ms = 1000 * (min(self.end_s, other.end_s) - max(self.start_s, other.start_s))
         if self.exact != other.exact or (self.known_from != other.known_from and not self.exact):
             # Allow for timestamps in whole seconds. The write that delayed the heartbeats, or the
@@ -184,7 +193,6 @@ class EtcdLog:
     _clock: LogClock
     is_etcd: bool = False
     span: tuple[float, float] | None = None
-    """The Unix times of the earliest and the latest line in the file."""
     own_ids: set[str] = field(default_factory=set)
     """The ids of the members that wrote the file."""
     other_ids: set[str] = field(default_factory=set)
@@ -196,7 +204,13 @@ class EtcdLog:
     voters: tuple[float, frozenset[str]] | None = None
     """The Unix time of the latest membership configuration, and the ids of its voting members."""
     all_voters: set[str] = field(default_factory=set)
-    """The ids of all members that were voters at any time."""
+    removed: set[str] = field(default_factory=set)
+    is_alone: bool = False
+    """Whether the member had no peers when it last started."""
+    step_downs: list[tuple[float, str]] = field(default_factory=list)
+    """The Unix time and the leader's id for each loss of the quorum."""
+    expiries_s: list[float] = field(default_factory=list)
+    has_info: bool = False
     names: dict[str, str] = field(default_factory=dict)
     settings: dict[str, list[tuple[float, Any]]] = field(default_factory=dict)
     """The logged values of "version", "pre_vote", "heartbeat_ms" and "election_ms". Each value is
@@ -208,13 +222,10 @@ class EtcdLog:
     host: str | None = None
     """The host that wrote the file, if the lines of the file name exactly one host."""
     own_name: str | None = None
-    """The name that the member logged for itself at startup."""
     unread: int = 0
     """The number of unreadable lines that are, or might be, about stalls or elections."""
     read: int = 0
-    """The number of lines about stalls or elections that were read."""
     example: str = ""
-    """An example of a line that could not be read."""
     _writers: dict[bytes, str] = field(default_factory=dict)
     _undated: tuple[float, float] | None = None
 
@@ -227,6 +238,7 @@ class EtcdLog:
         """Read a block of whole lines."""
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE])
+        self.has_info = self.has_info or any(mark in block for mark in _INFO)
         # PD logs the messages of its embedded etcd in its own format, without a component name.
         own_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
         for at in range(0, len(block), _SAMPLE):
@@ -258,6 +270,8 @@ class EtcdLog:
         self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
         self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
+        self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
+        self.expiries_s = [*map(settled, self.expiries_s)]
         if self.voters:
             self.voters = (settled(self.voters[0]), self.voters[1])
         for name, values in self.settings.items():
@@ -308,7 +322,6 @@ class EtcdLog:
         self.example = line[:_LINE_MAX].decode(errors="replace")
 
     def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
-        """Read a message, and return whether it was understood."""
         if b"heartbeat on time" in line:
             return self._add_late_heartbeat(entry, line, at_s)
         if event := _raft_event(line, at_s):
@@ -316,6 +329,16 @@ class EtcdLog:
             self.other_ids |= {id_ for id_ in (event.leader, event.old_leader) if id_}
             self._writers[entry.writer] = event.member
             self.raft.append(event)
+            self.has_info = True
+            if event.kind == "started":
+                self.is_alone = f"[peers: [{event.member}]".encode() in line
+        elif match := _STEP_DOWN.search(line):
+            self.own_ids.add(_id(match))
+            self.step_downs.append((at_s, _id(match)))
+        elif match := _REMOVED.search(line):
+            self.removed.add(_id(match))
+        elif b"no longer a leader because lease has expired" in line:
+            self.expiries_s.append(at_s)
         elif _SLOW_SYNC.search(line) and (took_ms := _duration(_SYNC, line)):
             self._add_pause("fsync", entry, at_s, took_ms)
         elif b" TCP streaming" in line and (peer := _LOST_PEER.search(line)):
@@ -418,10 +441,7 @@ def _id(match: re.Match[bytes]) -> str:
 
 
 def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
-    """Find a Go-style duration such as "1m2.5s" in a line, and return it in ms.
-
-    The result is 0 if the line has no duration, or if the duration is a day or longer.
-    """
+    """Return a Go duration such as "1m2.5s" in ms, or 0 if there is none of less than a day."""
     if not (match := pattern.search(line)):
         return 0.0
     text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")

@@ -76,7 +76,6 @@ class Cumulative:
 
     @property
     def total(self) -> int:
-        """The total number of values in the histogram."""
         return max(self.counts.values(), default=0)
 
     def histogram(self) -> Histogram | None:
@@ -117,21 +116,17 @@ class Page:
 
     member: str | None = None
     has_id: bool = False
-    """Whether the metrics include the member's own id."""
     name: str | None = None
     """The name of the member in Prometheus."""
     labels: dict[str, str] = field(default_factory=dict)
-    """The labels that Prometheus has added."""
     version: str | None = None
     leads: bool = False
     started_s: float | None = None
-    """The Unix time at which the member started."""
     taken_s: float | None = None
     """The Unix time at which the metrics were read. It is taken from the last value or from the
     latest garbage collection, which Go runs at least every two minutes."""
     fsyncs: Cumulative = field(default_factory=Cumulative)
     round_trips: dict[str, Cumulative] = field(default_factory=dict)
-    """A histogram of the round-trip times to each peer, keyed by the peer's id."""
     kept: dict[str, list[TimedValue]] = field(default_factory=dict)
     """The history of each metric that gives evidence of stalls, keyed by the metric's name."""
     slow: dict[float, list[TimedValue]] = field(default_factory=dict)
@@ -143,15 +138,18 @@ class Page:
     file: str | None = None
     """The file that contains this page, unless the file also contains other members' pages."""
     values: int = 0
-    """The number of metric values that were used."""
 
     @property
     def ids(self) -> set[str]:
         """The ids of all members that the page mentions."""
         return {*self.round_trips, *([self.member] if self.member else [])}
 
+    @property
+    def has_history(self) -> bool:
+        """Whether the values come from regular scrapes, and not from one or two single pages."""
+        return any(len(points) > 2 for points in self.kept.values())
+
     def add(self, series: MetricSeries) -> None:
-        """Record the values of one metric."""
         name, labels, points = series
         at_s, value = points[-1]
         self.values += len(points)
@@ -192,7 +190,6 @@ class PageReader:
         self._series: dict[bytes, MetricSeries] = {}
 
     def add(self, lines: Iterable[bytes]) -> None:
-        """Read more lines of the file."""
         for series, key in _parsed(lines):
             same = self._series.get(key)
             if same is None:
@@ -204,7 +201,6 @@ class PageReader:
                 self._series = {key: series}
 
     def pages(self) -> list[Page]:
-        """Return the pages in all lines that have been read so far."""
         return [*self._pages, *pages_of(self._series.values())]
 
 
@@ -224,16 +220,9 @@ def _labels(text: bytes) -> list[tuple[str, str]]:
 
 
 def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
-    """Return the series in a Prometheus API response to an instant query or a range query.
+    """Return the series in a response of Prometheus, and append its warnings to `notes`.
 
-    Args:
-        text: The body of the response.
-        notes: A list to which the warnings in the response are appended. A warning means that the
-            response may be incomplete.
-
-    Raises:
-        ValueError: The text is not a successful response. The message is the reason that Prometheus
-            gives, or is empty if there is no reason.
+    Raises ValueError, with the reason if Prometheus gives one, unless the response is a success.
     """
     try:
         answer = json.loads(text)
@@ -254,10 +243,7 @@ def _series(result: dict[str, Any]) -> MetricSeries:
 
 
 def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
-    """Group series into one page for each set of labels that Prometheus has added.
-
-    A member has several pages if its labels changed or if several jobs scrape it.
-    """
+    """Group series into a page for each set of added labels. A member can have several."""
     pages: dict[frozenset[tuple[str, str]], Page] = {}
     used = [sery for sery in series if sery.points and sery.name.startswith(_NAMES)]
     # Add the newest series last. If a member was replaced at the same address, the page then gets
@@ -274,10 +260,7 @@ def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
 
 
 def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:
-    """Return the valid values, each with its Unix time in seconds.
-
-    OpenMetrics writes timestamps in seconds, and the older Prometheus format writes them in ms.
-    """
+    """OpenMetrics writes timestamps in seconds, and the older Prometheus format in ms."""
     points = ((float(at), float(value)) for at, value in written)
     return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]
 

@@ -13,12 +13,12 @@ from itertools import chain
 from typing import Any
 
 from .._util.units import DAY_S
-from .._util.wording import joined
+from .._util.wording import counted, joined
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from .cluster_data import ClusterData, Election, Histogram, Member, Stall, needless
 from .etcd_log import EtcdLog, Pause
-from .etcd_metrics import LATE, MEMBER, STARTED, Page
+from .etcd_metrics import LATE, LEADERS, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
 from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
@@ -31,6 +31,8 @@ heartbeat interval is not the default."""
 _BEFORE_START_S = 3600
 """If a log begins at least this many seconds before its first startup message, the settings before
 that startup are treated as unknown."""
+_SHOWN = 0.9
+"""Logs hide elections unless those with info lines cover at least this share of the time."""
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -38,15 +40,8 @@ _UNNAMED = "leader"
 class EtcdSummary:
     """Combines the logs, metrics and pings of one etcd cluster.
 
-    Args:
-        logs: The parsed log files.
-        pages: The parsed metrics.
-        pings_ms: Round-trip times between members. They are not tied to particular members.
-        present: The current "heartbeat-interval" and "election-timeout" in ms, if they are known
-            from another source.
-        system: The preset of the program that embeds etcd, or None for plain etcd. The defaults of
-            this preset apply.
-        disk: The durations of disk syncs that fio measured.
+    `present` is as for `read_cluster`, `system` is the preset of a program that embeds etcd, and
+    `disk` has the syncs that fio measured.
     """
 
     def __init__(
@@ -69,13 +64,19 @@ class EtcdSummary:
         mentioned = {id_ for page in pages for id_ in page.ids}
         for log in self.logs:
             mentioned |= log.own_ids | log.other_ids | log.all_voters
-        self.removed = removed_members(pages)
+        self.removed = removed_members(pages).union(*(log.removed for log in self.logs))
         mentioned -= self.removed
         self.pages = self._last_pages(pages, mentioned)
         self.all_pages = pages
+        self._has_history = any(page.has_history for page in pages)
         logged_voters = (log.voters for log in self.logs if log.voters)
         voters = max(logged_voters, default=None, key=lambda pair: pair[0])
-        self.ids = voters[1] if voters and voters[1] else frozenset(mentioned)
+        self.ids = frozenset(voters[1] - self.removed if voters and voters[1] else mentioned)
+        # A complete page of a leader has round trips to all its peers.
+        self.is_size_known = bool(voters and voters[1]) or (
+            any(log.is_alone for log in self.logs)
+            or any(x.leads and x.has_id and x.taken_s and x.version for x in self.pages)
+        )
         for log in self.logs:
             # A leader logs late heartbeats to every member but itself, so if a log mentions all
             # members but one, the remaining member wrote it.
@@ -133,10 +134,9 @@ class EtcdSummary:
         return {member: Spans(spans).spans for member, spans in times.items()}
 
     def data(self) -> ClusterData:
-        """Return the combined facts about the cluster."""
         version = self._logged("version", "version")
         versions = (page.version for page in self.pages if page.version)
-        version = version or max(versions, key=_numbers, default=None)
+        version = version or max(versions, key=version_numbers, default=None)
         pre_vote = self._pre_vote(version)
         heartbeat_ms, election_ms = self._timeouts()
         # Prefer the logged interval, because it determined which heartbeats were logged as late.
@@ -152,14 +152,20 @@ class EtcdSummary:
         leader, days = timeline.leader_at(math.inf), _days(logged.spans)
         share = _share_with(timeouts, current_ms, logged)
         is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
+        shown = Spans(log.span for log in self.logs if log.span and log.has_info)
+        is_hidden = shown.seconds < _SHOWN * Spans(x.span for x in self.logs if x.span).seconds
         if history := self._history(leader_days, interval_ms, current_ms):
             stalls, elections = history.stalls, history.elections
             leader, leader_days = history.leader or leader, history.days
             days = max(history.days, days or 0.0)
             share, is_changed = history.share_since, history.changed_s is not None
             members = [replace(member, leader_days=None, stalls=0) for member in members]
-        series, peers = by_member(self.all_pages), len(members) - 1
-        members = [with_metrics(x, series, peers, counts_stalls=bool(history)) for x in members]
+        series = by_member(self.all_pages)
+        members = [with_metrics(x, series, counts_stalls=bool(history)) for x in members]
+        latest_ms = self._latest("election_ms")
+        timeouts_ms = {x.label: latest_ms[x.id][1] for x in members if x.id in latest_ms}
+        is_mixed = len({*timeouts_ms.values()}) > 1 and "election-timeout" not in self.present
+        trips = (x.histogram() for page in self.pages for x in page.round_trips.values())
         fsyncs, fsyncs_per_s = self._fsyncs()
         data = ClusterData(
             members=tuple(members),
@@ -184,19 +190,22 @@ class EtcdSummary:
             platform=max((log.platform or "" for log in self.logs), default="") or None,
             share_at_timeout=share,
             timeout_changed=is_changed,
+            unmeasured_stalls=history.unmeasured if history else 0,
+            has_only_counters=history is not None and not self._has_history,
+            hides_elections=is_hidden and not history,
+            is_size_known=self.is_size_known,
+            timeouts_ms=timeouts_ms if is_mixed else {},
+            expired_leases=len({at_s for log in self.logs for at_s in log.expiries_s}),
+            slowest_trips_ms=max((x.quantile_ms(0.99) for x in trips if x), default=0.0),
         )
         return replace(data, notes=(*data.notes, *self._missing(data)))
 
     def _assumed_ms(self, heartbeat_ms: float) -> float:
-        """Return the election timeout to assume for a heartbeat interval."""
         is_default = heartbeat_ms == self.default_heartbeat_ms
         return self.default_election_ms if is_default else _INTERVALS * heartbeat_ms
 
     def _pre_vote(self, version: str | None) -> bool | None:
-        """Return whether the members ask for pre-votes, or None if the data do not show it.
-
-        A note is added if the result is inferred from the logs or if the etcd version is assumed.
-        """
+        """Return whether the members ask for pre-votes, and note what was inferred or assumed."""
         if (logged := self._logged("pre_vote", "pre-vote")) is not None:
             return bool(logged)
         campaigns = [campaign for log in self.logs for campaign in log.campaigns]
@@ -205,7 +214,7 @@ class EtcdSummary:
         # Ignore campaigns after a leadership transfer, because they always skip the pre-vote.
         transfers = {x.term + 1 for log in self.logs for x in log.raft if x.kind == "transfer"}
         if version is not None:
-            return None if self.system else _numbers(version) >= (3, 5)
+            return None if self.system else version_numbers(version) >= (3, 5)
         if any(log.has_old_format for log in self.logs):
             self.notes.append("The logs have the format of etcd 3.4 or older, without pre-votes.")
             return False
@@ -219,12 +228,12 @@ class EtcdSummary:
     def _elections(
         self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
     ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
-        """Return the election timeout history and the elections.
-
-        Each entry in the history pairs a Unix time with the timeout in ms that applied from then
-        on.
-        """
-        logged = sorted(chain(*(log.settings.get("election_ms", []) for log in self.logs)))
+        """Return the timeouts, each with the Unix time from which it applied, and the elections."""
+        # While members differ, the one with the shortest timeout campaigns first.
+        logged, by_writer = [], {}
+        for at_s, timeout_ms, writer in self._values("election_ms"):
+            by_writer[writer] = timeout_ms
+            logged.append((at_s, min(by_writer.values())))
         first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
         timeouts = logged or [(first_s, current_ms)]
         elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
@@ -246,23 +255,19 @@ class EtcdSummary:
     def _history(
         self, logged_days: float, heartbeat_ms: float, election_ms: float
     ) -> MetricHistory | None:
-        """Return the stalls and elections that the metrics show, or None to use the logs instead.
-
-        The metrics are used if there are no logs from a leader, or if the logs cover a much shorter
-        period.
-        """
-        kept = any(len(points) > 2 for page in self.all_pages for points in page.kept.values())
-        if logged_days and not kept:
+        """Return what the metrics show, if no leader's log covers a similar period."""
+        if logged_days and not self._has_history:
             return None
         default_ms = self._assumed_ms(heartbeat_ms)
         history = history_of(
             self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed, default_ms
         )
-        if history is None and kept and not logged_days:
+        if history is None and self._has_history and not logged_days:
             self._check_series()
         if history is None or history.days < LONGER * logged_days:
             return None
-        self.notes.append("Stall lengths are estimated from metrics; only logs show them exactly.")
+        if history.stalls:
+            self.notes.append("Stall lengths are estimates; only logs show them exactly.")
         if history.changed_s is not None:
             day = datetime.fromtimestamp(history.changed_s, UTC).date()
             self.notes.append(
@@ -291,6 +296,9 @@ class EtcdSummary:
         missing = self.ids - set(self.covered)
         if not data.leader_days:
             yield "Without a log of the leader, its stalls are unknown."
+            if counts := [x.kept[LEADERS][-1][1] for x in self.pages if LEADERS in x.kept]:
+                seen = counted(round(max(counts)), "new leader")
+                yield f"Since they started, members have seen up to {seen}."
         elif missing and data.stalls_from == "logs":
             logs = f"Logs of {len(missing)} of {len(self.ids)} members"
             yield f"{logs} are missing or do not name their member."
@@ -300,18 +308,22 @@ class EtcdSummary:
         if assumed:
             yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
 
-    def _logged(self, name: str, what: str = "") -> Any:
-        """Return the latest logged value of a setting, or None if the setting was never logged.
+    def _values(self, name: str) -> list[tuple[float, Any, str]]:
+        """Return the time, the value and the writer of each line that shows a setting."""
+        return sorted(
+            (at_s, value, " ".join(sorted(log.own_ids)))
+            for log in self.logs
+            if not (log.own_ids and log.own_ids <= self.removed)
+            for at_s, value in log.settings.get(name, ())
+        )
 
-        If `what` is given and the members disagree, add a note, using `what` as the setting's name.
-        """
-        values: dict[frozenset[str], list[tuple[float, Any]]] = defaultdict(list)
-        for log in self.logs:
-            if name in log.settings:
-                values[frozenset(log.own_ids)] += log.settings[name]
-        if not values:
+    def _latest(self, name: str) -> dict[str, tuple[float, Any]]:
+        return {writer: (at_s, value) for at_s, value, writer in self._values(name)}
+
+    def _logged(self, name: str, what: str = "") -> Any:
+        """Return the latest logged value of a setting, and note if members disagree on `what`."""
+        if not (latest := self._latest(name).values()):
             return None
-        latest = [max(of_member) for of_member in values.values()]
         value = max(latest)[1]
         others = sorted({other for _, other in latest} - {value})
         if what and others:
@@ -320,7 +332,6 @@ class EtcdSummary:
         return value
 
     def _timeouts(self) -> tuple[float | None, float | None]:
-        """Return the heartbeat interval and the election timeout in ms, each None if unknown."""
         heartbeat_ms = self.present.get("heartbeat-interval")
         heartbeat_ms = heartbeat_ms or self._logged("heartbeat_ms", "heartbeat interval (ms)")
         election_ms = self.present.get("election-timeout")
@@ -359,6 +370,7 @@ class EtcdSummary:
             [lost for log in self.logs for lost in log.lost_peers],
             leaders[0] if leaders else None,
             {campaign for log in self.logs for campaign in log.campaigns},
+            (down for log in self.logs for down in log.step_downs),
         )
 
     def _pauses(self) -> Iterator[Pause]:
@@ -405,7 +417,7 @@ class EtcdSummary:
         )
 
 
-def _numbers(version: str) -> tuple[int, ...]:
+def version_numbers(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d{1,9}", version)))
 
 
@@ -413,7 +425,7 @@ def _preset(version: str | None, pre_vote: bool | None) -> str:
     """Return the preset for an etcd version. Every cluster without pre-vote gets "etcd-3.4"."""
     if pre_vote is False:
         return "etcd-3.4"
-    minor = _numbers(version or "")[:2]
+    minor = version_numbers(version or "")[:2]
     name = f"etcd-{'.'.join(map(str, minor))}"
     return name if minor > (3, 5) and name in preset.names() else _ETCD
 
@@ -431,5 +443,4 @@ def _show(value: float | bool | str) -> str:
 
 
 def _days(spans: list[tuple[float, float]]) -> float | None:
-    """Return the total length of the periods in days, or None if there are no periods."""
     return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

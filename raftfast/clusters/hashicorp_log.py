@@ -13,9 +13,12 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import re
-from collections.abc import Sequence
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import NamedTuple
 
 from .._util.units import DAY_S, compound_ms
@@ -33,6 +36,7 @@ _SYSTEM = re.compile(
 _EVENT = re.compile(
     rb"(?P<quorum>failed to contact quorum)|(?P<contact>failed to contact\b)"
     rb"|(?P<leader>entering leader state)|(?P<start>initial configuration)"
+    rb"|(?P<follower>entering follower state)|(?P<newer>has newer term)"
     rb"|(?P<transfer>transferring leadership|leadership transfer)",
     re.IGNORECASE,
 )
@@ -46,6 +50,8 @@ _LATE = 1.05
 """A lease check counts as late if it reports more than this many leases without contact."""
 _FOLLOWS_S = 120.0
 """An event must occur within this many seconds of an election to count as its cause."""
+_DOWN_S = 3600.0
+"""A leader that starts again within this many seconds of an election had stopped before it."""
 _MEMBERS_MIN = 3
 
 
@@ -66,6 +72,7 @@ class HashicorpLog:
     events: list[_Event] = field(default_factory=list)
     times_s: list[float] = field(default_factory=list)
     """The Unix times of a sample of the lines, including the first and last lines."""
+    has_info: bool = False
     unread: int = 0
     """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
 
@@ -75,6 +82,7 @@ class HashicorpLog:
             self.system = named.lastgroup
         if self.system is None:
             return
+        self.has_info = self.has_info or b"INFO" in block or b'"info' in block
         lines = block.strip().splitlines()
         for ends in (lines[:20], lines[:-20:-1]):
             if time := next(filter(None, map(self._clock.read, ends)), None):
@@ -97,6 +105,14 @@ class HashicorpLog:
         else:
             self.events.append(_Event(time.at_s, kind, peer, silent_ms))
 
+    def reigns(self) -> Iterator[tuple[_Event, _Event]]:
+        """Yield each event by which the member became leader, and the event that ended its term."""
+        roles = [x for x in self.events if x.kind in ("leader", "follower", "newer", "start")]
+        # Lines with the same time are in alphabetical order, but "follower" is the consequence.
+        roles.sort(key=lambda event: (event.at_s, event.kind == "follower"))
+        roles.append(_Event(max(self.times_s, default=0.0), "end"))
+        return (pair for pair in pairwise(roles) if pair[0].kind == "leader")
+
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
         """Return the stalls of known length, and the times at which the member stepped down."""
         stalls = []
@@ -116,10 +132,7 @@ class HashicorpLog:
 
 
 def _contact(line: bytes) -> tuple[str, float]:
-    """Return the follower's id and the time without contact in ms from a "failed to contact" line.
-
-    The time is 0 if it cannot be read.
-    """
+    """Return the follower and its ms without contact from a line, or 0 ms if it is unreadable."""
     if match := _CONTACT.search(line):
         peer, text = (part.decode(errors="replace") for part in match.groups() if part)
         return peer, compound_ms(text) or 0.0
@@ -150,18 +163,7 @@ def summarise(
     rtt_ms: float | None,
     disk: Histogram | None,
 ) -> ClusterData:
-    """Return the facts gathered from one cluster's logs.
-
-    Args:
-        logs: The logs of some or all members.
-        preset: The name of the system's preset.
-        election_ms: The current election timeout, if the user has given the timeout multiplier.
-        rtt_ms: The round-trip time between members, if it was measured.
-        disk: The durations of disk syncs, if they were measured.
-
-    Raises:
-        InputError: No line has a timestamp.
-    """
+    """Return the facts in one cluster's logs. `election_ms` is the user's value, if any."""
     logged = Spans((min(log.times_s), max(log.times_s)) for log in logs if log.times_s)
     if not logged.spans:
         raise InputError("has no lines with timestamps", source=logs[0].source)
@@ -195,6 +197,7 @@ def summarise(
         elections=elections, days=days, leader_days=days or None, notes=tuple(notes),
         share_at_timeout=float(logged_ms >= current_ms), timeout_changed=logged_ms != current_ms,
         lease_ms=lease_ms, unmeasured_stalls=len({*downs_s}) - measured,
+        hides_elections=not any(log.has_info for log in logs),
     )  # fmt: skip
 
 
@@ -223,19 +226,34 @@ def _elections(
 ) -> tuple[Election, ...]:
     """Return an election for each step-down, and for each new leader without a nearby step-down."""
     ends_s = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
-    causes: list[tuple[float, Cause]] = [
-        (at_s, "stall" if ends_s.has(at_s) else "unknown") for at_s in downs_s
+    causes: list[tuple[float, Cause, str]] = [
+        (at_s, "stall" if ends_s.has(at_s) else "quorum", "") for at_s in downs_s
     ]
     events = sorted({event for log in logs for event in log.events})
-    quorums, starts, transfers = (
+    quorums, transfers = (
         Spans((x.at_s - _FOLLOWS_S, x.at_s + _FOLLOWS_S) for x in events if x.kind == kind)
-        for kind in ("quorum", "start", "transfer")
+        for kind in ("quorum", "transfer")
     )
-    for at_s in (event.at_s for event in events if event.kind == "leader"):
-        if not quorums.has(at_s):
-            other: Cause = "restart" if starts.has(at_s) else "unknown"
-            causes.append((at_s, "transfer" if transfers.has(at_s) else other))
+    starts = sorted({(x.at_s, log.source) for log in logs for x in log.events if x.kind == "start"})
+    reigns = {event: end for log in logs for event, end in log.reigns()}
+    # The leader at the beginning of the logs is the first member that is deposed or restarted.
+    end = next((x for x in events if x.kind in ("start", "newer")), None)
+    for event in (elected := sorted(reigns)):
+        first, last = (bisect_left(starts, (event.at_s + s, "")) for s in (-_FOLLOWS_S, 0))
+        started = {source for _, source in starts[first:last]}
+        cause: Cause = "unknown"
+        if len(started) == len(logs) > 1 and event == elected[0]:
+            cause = "first"
+        elif transfers.has(event.at_s):
+            cause = "transfer"
+        elif end and end.kind == "newer" and end.at_s <= event.at_s and started:
+            cause = "rejoin"
+        elif end and end.kind in ("start", "end") and -_FOLLOWS_S < end.at_s - event.at_s < _DOWN_S:
+            cause = "restart"
+        if not quorums.has(event.at_s):
+            causes.append((event.at_s, cause, starts[last - 1][1] if cause == "rejoin" else ""))
+        end = reigns[event]
     return tuple(
-        Election(at_s, number, None, "", cause, timeout_ms)
-        for number, (at_s, cause) in enumerate(sorted(causes), 1)
+        Election(at_s, number, None, "", cause, timeout_ms, os.path.basename(source) or None)
+        for number, (at_s, cause, source) in enumerate(sorted(causes), 1)
     )

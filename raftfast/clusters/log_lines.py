@@ -51,7 +51,6 @@ class LogEntry(NamedTuple):
 
 
 def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
-    """Yield the messages in a line, using `clock` to read their timestamps."""
     if b"\x1b" in line or b"u001b" in line:
         line = COLOURS.sub(b"", line)
     if line.startswith(b"<"):

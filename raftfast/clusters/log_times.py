@@ -65,10 +65,7 @@ class LogClock:
     """
 
     def __init__(self, written_until_s: float) -> None:
-        """Create a clock for a file that was last written at the Unix time `written_until_s`.
-
-        That time is needed only to date timestamps that have no year.
-        """
+        """`written_until_s`, the file's last change, dates the timestamps that have no year."""
         self._until_s = written_until_s
         self._until = datetime.fromtimestamp(written_until_s, UTC) + timedelta(days=1)
         self._months = MonthNames(datetime.fromtimestamp(written_until_s, UTC).month)
@@ -93,7 +90,6 @@ class LogClock:
                 self._day = 2
 
     def read(self, line: bytes) -> Time | None:
-        """Return the time of a line, or None if it has none."""
         line = _TWELVE_HOURS.sub(_in_24, line, 1)
         if match := _TS.search(line):
             return _parsed(match[1]) if match[1] else Time(float(match[2]), b"." in match[2])
@@ -179,14 +175,12 @@ def unix_time(value: object) -> Time | None:
 
 
 def without_times(text: bytes) -> bytes:
-    """Remove timestamps from the prefix of a line."""
     for pattern in (_TS, _ANY, _DOTS, _WORDS, _SYSLOG, _UNIX, _SINCE_BOOT):
         text = pattern.sub(b"", text, 1)
     return text
 
 
 def _in_24(match: re.Match[bytes]) -> bytes:
-    """Convert a time with AM or PM to the 24-hour clock."""
     return b"%02d%s" % (int(match[1]) % 12 + 12 * (match[3] in b"pP"), match[2])
 
 
@@ -258,10 +252,7 @@ class MonthNames:
     """Converts the month names in one file to numbers, assuming that the file uses one language."""
 
     def __init__(self, latest: int) -> None:
-        """Create a converter for a file that was written in the month `latest`.
-
-        The first unknown month name is assumed to mean that month.
-        """
+        """The first unknown name is assumed to mean `latest`, the month of the last change."""
         self._latest = latest
         self._language: tuple[str, ...] = ()
         self._unknown: dict[str, int] = {}

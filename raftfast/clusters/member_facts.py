@@ -38,10 +38,7 @@ def with_logs(
     pauses: Iterable[Pause],
     stalls: Sequence[Stall],
 ) -> Member:
-    """Return a copy of a member with the facts from its log added.
-
-    `stalls` must contain the stalls of all leaders, sorted by end time.
-    """
+    """Add the facts from a member's log. `stalls` are those of all leaders, sorted by end time."""
     if member.days is None:
         return member
     leader_s = timeline.leader_seconds({member.id: covered[member.id]})
@@ -63,13 +60,9 @@ def with_logs(
 
 
 def with_metrics(
-    member: Member, series: Mapping[str, MemberSeries], peers: int, *, counts_stalls: bool
+    member: Member, series: Mapping[str, MemberSeries], *, counts_stalls: bool
 ) -> Member:
-    """Return a copy of a member with the facts from its metrics added.
-
-    The member's stalls and time as leader are taken from the metrics only if `counts_stalls` is
-    true.
-    """
+    """Add the facts from a member's metrics, and with `counts_stalls` also its time as leader."""
     if (own := series.get(member.id)) is None:
         return member
     if counts_stalls and own.is_leader:
@@ -78,11 +71,13 @@ def with_metrics(
         member = replace(member, leader_days=led.seconds / DAY_S, stalls=stalls)
     if not own.leaders:
         return member
-    # Subtract the leader changes in which the member did not lose its leader. The counter also
-    # increases when the member finds a leader at startup, and after each stall that the member was
-    # the first to notice.
-    others = (peer for id_, peer in series.items() if id_ != member.id)
-    late = sum(step.growth for other in others for step in other.late) / max(1, peers)
-    losses = sum(step.growth for step in own.leaders) - len(own.starts) - late
-    days = Spans(own.leaders).seconds / DAY_S
-    return replace(member, leader_losses=max(0, round(losses)), watched_days=days)
+    # Every member counts each election, so only the excess over the lowest rate is its own.
+    seconds = Spans(own.leaders).seconds
+    lowest = min(_changes(x) / Spans(x.leaders).seconds for x in series.values() if x.leaders)
+    losses = round(_changes(own) - lowest * seconds)
+    return replace(member, leader_losses=losses, watched_days=seconds / DAY_S)
+
+
+def _changes(own: MemberSeries) -> float:
+    """Return how often a member found a leader, apart from the leader that it finds at startup."""
+    return max(0.0, sum(step.growth for step in own.leaders) - len(own.starts))

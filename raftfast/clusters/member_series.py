@@ -49,7 +49,6 @@ class Spans:
         self.seconds = sum(end_s - start_s for start_s, end_s in self.spans)
 
     def between(self, start_s: float, end_s: float) -> Spans:
-        """Return the parts of the spans that lie between two times."""
         parts = ((max(first, start_s), min(last, end_s)) for first, last in self.spans)
         return Spans((first, last) for first, last in parts if first < last)
 
@@ -58,18 +57,14 @@ class Spans:
         return self.has((step.start_s + step.end_s) / 2)
 
     def has(self, at_s: float) -> bool:
-        """Return whether a time is in one of the spans."""
         i = bisect_right(self.spans, (at_s, math.inf))
         return i > 0 and at_s <= self.spans[i - 1][1]
 
 
 class MemberSeries:
-    """The metrics of one member over time, as steps between consecutive values.
+    """The metrics of one member as steps, which neither overlap nor span a gap in the data.
 
-    The steps of a metric never overlap, and no step spans a gap in the data.
-
-    Args:
-        pages: The member's pages, in order of preference.
+    The pages are in order of preference.
     """
 
     def __init__(self, pages: Sequence[Page]) -> None:

@@ -1,7 +1,8 @@
 """Finds stalls and elections in metrics, which are often retained for months.
 
 The metrics give the exact number of times that a leader was late, but the length of each stall must
-be estimated.
+be estimated. That takes a history: single pages do not show whether a stall and an election
+happened at the same time.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from .._util.units import DAY_S
+from ..statistics.counts import binomial_tail
 from .cluster_data import Cause, Election, Stall, needless
 from .etcd_metrics import Page
 from .member_series import MemberSeries, Spans, Step, by_member
@@ -33,6 +35,10 @@ _UNCHANGED = 0.7
 _UNCHANGED_MIN = 3
 """If at least this many needless elections follow a restart of all members, the timeout is assumed
 not to have been raised. Their rate must also be at least `_UNCHANGED` times the earlier rate."""
+_NEAR_STEPS = 2
+"""A late heartbeat can explain an election in this many samples."""
+_BY_CHANCE = 0.05
+"""Stalls explain no elections if chance alone makes them coincide with this probability."""
 _CLEAR = 4
 """The factor by which the average round trip must exceed its usual value to indicate a stall."""
 
@@ -45,7 +51,6 @@ class MetricHistory:
     missing: int
     """The number of members without metrics. Their stalls as leader are unknown."""
     leader: str | None
-    """The id of the member that was leader at the end of the metrics."""
     silent: tuple[str, ...]
     """The ids of members that are still in the cluster but whose metrics have stopped."""
     stalls: tuple[Stall, ...]
@@ -56,6 +61,7 @@ class MetricHistory:
     """The Unix time at which the election timeout is assumed to have changed from the default."""
     share_since: float = 1.0
     """The share of the covered period that falls after `changed_s`."""
+    unmeasured: int = 0
 
 
 Members = Mapping[str, MemberSeries]
@@ -71,17 +77,8 @@ def history_of(
 ) -> MetricHistory | None:
     """Return the stalls and elections during the time for which a leader's metrics are available.
 
-    Args:
-        pages: The metrics of all members.
-        members: The number of members, not counting removed members.
-        heartbeat_ms: The heartbeat interval.
-        election_ms: The current election timeout.
-        removed: The ids of members that have left the cluster.
-        default_ms: The election timeout that the members may have had before their last restart.
-
-    Returns:
-        The history, or None if the metrics are insufficient. They must cover a majority of the
-        members, include a member that was leader, and show over which period they were counted.
+    `default_ms` is the timeout that members may have had before their last restart. The result is
+    None unless the metrics cover a majority, a leader and a known period.
     """
     series = by_member(pages)
     present = series.keys() - removed
@@ -100,7 +97,11 @@ def history_of(
     failures = sum(_grown(sery.late, watched) for sery in series.values())
     if not watched.seconds or not (leader or failures or any(x.is_leader for x in series.values())):
         return None
-    elections = _elections(series, watched, failures, election_ms)
+    elections = _elections(series, watched, election_ms)
+    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
+    if not any(page.has_history for page in pages):
+        late = round(failures / max(1, members - 1))
+        return MetricHistory(days, missing, leader, silent, (), elections, unmeasured=late)
     changed_s = None
     if default_ms not in (None, election_ms):
         changed_s = _changed_at([series[id_] for id_ in present], watched, elections)
@@ -115,7 +116,6 @@ def history_of(
         lengths += lengths_ms(_counts(series, period, own, members, heartbeat_ms, timeout_ms))
         dated += own
     stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
-    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
     share = period.seconds / watched.seconds
     return MetricHistory(days, missing, leader, silent, stalls, (*dated,), changed_s, share)
 
@@ -215,9 +215,7 @@ def _slow_pings(series: Members, late: int) -> dict[float, float]:
     return {limit: sum(n for ms, n in by_limit.items() if ms >= limit) for limit in by_limit}
 
 
-def _elections(
-    series: Members, watched: Spans, failures: float, election_ms: float
-) -> tuple[Election, ...]:
+def _elections(series: Members, watched: Spans, election_ms: float) -> tuple[Election, ...]:
     """Return the observed leader changes, followed by the changes that only a counter shows.
 
     Members are scraped at different moments, so two members can appear to be leader at once. A
@@ -227,17 +225,24 @@ def _elections(
     steps = [(step, member) for member, own in series.items() for step in own.is_leader]
     ends = sorted((step.end_s, member) for step, member in steps if step.before > step.after)
     led = sorted((step.end_s, member) for step, member in steps if step.after)
+    causes = [_cause(at_s, series[old], election_ms) for at_s, old in ends]
+    # Where short stalls are frequent, planned transfers coincide with them by chance.
+    late = Spans(step for own in series.values() for step in own.late if step.growth)
+    chance = min(1.0, _NEAR_STEPS * late.seconds / watched.seconds)
+    stalls = causes.count("stall")
+    if binomial_tail(stalls, stalls + causes.count("unknown"), chance) > _BY_CHANCE:
+        causes = ["unknown" if cause == "stall" else cause for cause in causes]
     elections = []
-    for number, (at_s, old) in enumerate(ends, 1):
+    for number, ((at_s, old), cause) in enumerate(zip(ends, causes, strict=True), 1):
         following = bisect_left(led, (at_s, ""))
         new = led[following][1] if following < len(led) else ""
-        cause = _cause(at_s, series[old], election_ms)
         elections.append(Election(at_s, number, old, new, cause, election_ms))
-    restarts = sum(len(sery.starts) - 1 for sery in series.values())
+    # If the leaders are known, the remaining restarts were those of followers.
+    restarts = 0 if steps else sum(len(sery.starts) - 1 for sery in series.values())
     last_s = watched.spans[-1][1]
     for number in range(len(elections) + 1, _counted(series, watched) + 1):
         restarts -= 1
-        cause = "restart" if restarts >= 0 else "stall" if failures else "unknown"
+        cause = "restart" if restarts >= 0 else "unknown"
         elections.append(Election(last_s, number, None, "", cause, election_ms))
     return tuple(elections)
 
@@ -261,6 +266,7 @@ def _cause(at_s: float, old: MemberSeries, election_ms: float) -> Cause:
     near_s = 2 * old.step_s + election_ms / 1000
     if any(abs(start_s - at_s) <= near_s for start_s in old.starts[1:]):
         return "restart"
-    ends_s = (at_s - near_s, at_s + near_s)
+    # The same scrape usually shows both. A disk that hangs can delay the count until the next one.
+    ends_s = (at_s - old.step_s / 2 - election_ms / 1000, at_s + near_s - old.step_s / 2)
     first, last = (bisect_left(old.late, end_s, key=lambda step: step.end_s) for end_s in ends_s)
     return "stall" if any(step.growth for step in old.late[first:last]) else "unknown"

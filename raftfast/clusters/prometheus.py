@@ -79,17 +79,13 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
 
     Only the given address is contacted.
 
-    Args:
-        address: An http or https URL, with user:password@ or bearer:TOKEN@ if a login is needed.
-            The query string selects a cluster by its labels. For example,
-            "http://localhost:9090/?job=etcd-prod" selects the series with `job="etcd-prod"`.
-            X-Scope-OrgID=NAME in the query string selects a tenant of Mimir or Cortex.
-        since_s: The length of the period in seconds.
-        notes: A list to which the server's warnings are appended.
-
-    Raises:
-        InputError: The server does not respond like Prometheus, or has no etcd metrics. The error
-            never contains the password.
+    `address` is an http or https URL, with user:password@ or bearer:TOKEN@ if a login is needed.
+    The query string selects a cluster by its labels. For example,
+    "http://localhost:9090/?job=etcd-prod" selects the series with `job="etcd-prod"`.
+    X-Scope-OrgID=NAME in the query string selects a tenant of Mimir or Cortex. `since_s` is the
+    length of the period in seconds. `notes` is a list to which the server's warnings are appended.
+    Raises InputError if the server does not respond like Prometheus, or has no etcd metrics. The
+    error never contains the password.
     """
     server = _Prometheus(address, notes)
     end_s = time.time()
@@ -125,10 +121,7 @@ def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]
 
 
 def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:
-    """Return how many seconds of history have metrics, up to a maximum of `since_s`.
-
-    Querying only this period gives a finer resolution.
-    """
+    """Return how many of the last `since_s` seconds have metrics; less gives a finer resolution."""
     while since_s > _POINTS * _STEP_S:
         known_s = end_s - min(_scraped_s(server, end_s, since_s), default=end_s)
         if known_s > since_s / 2:

@@ -108,10 +108,7 @@ def _groups(lengths_ms: Sequence[float]) -> list[tuple[int, float, float]]:
 
 
 def _mixture(parts: Sequence[tuple[int, float, float]]) -> list[str]:
-    """Return the TOML lines for a mixture of uniform distributions.
-
-    Each part consists of a count, the lowest value and the highest value.
-    """
+    """Return TOML for a mixture of uniform distributions, each as (count, lowest, highest)."""
     total = sum(count for count, _, _ in parts)
     lines = []
     for count, low_ms, high_ms in parts:

@@ -128,13 +128,8 @@ def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Float
 def _likelihoods(
     longer: Mapping[float, float], grid: Floats, laws: Floats, factors: Floats | float = 1.0
 ) -> Floats:
-    """Return the log-likelihood of each candidate distribution, given one kind of evidence.
-
-    Args:
-        longer: The number of observations that exceeded each limit in ms.
-        grid: The stall lengths in ms at which the candidates are evaluated.
-        laws: The candidate distributions.
-        factors: The possible ratios between the length of a stall and the value observed for it.
+    """Return the log-likelihood of each of the `laws`, given how many observations were `longer`
+    than each limit. `factors` are the possible ratios of a stall's length to its observed value.
     """
     limits = sorted(longer)
     if not limits or not longer[limits[0]]:

@@ -21,6 +21,8 @@ _CLOCKS_S = 1.0
 _AFTER_STALL_S = 5.0
 """If a follower regains its leader within this many seconds of a stall ending, the stall is assumed
 to be the reason why the follower lost the leader."""
+_OPENING_S = 60.0
+"""If logs begin with the start of the members, an election this soon replaces no known leader."""
 _FIRST_TERM = 2
 """The term of a new cluster's first election. The members of a new cluster begin in term 1."""
 _end_s, _term = attrgetter("end_s"), attrgetter("term")
@@ -50,11 +52,8 @@ class _Term:
 class TermHistory:
     """The sequence of terms in a cluster.
 
-    Args:
-        histories: The events of each member, in the order in which they happened.
-        lost_peers: The Unix time and the peer's id for each broken connection to a member.
-        leader: The id of the last leader, which is used if the logs show no term.
-        campaigns: The campaigns of all members.
+    `histories` has each member's events in order. `lost_peers` and `step_downs` pair a Unix time
+    with the id of the lost peer or of the leader. `leader` is used if the logs show no term.
     """
 
     def __init__(
@@ -63,16 +62,16 @@ class TermHistory:
         lost_peers: Sequence[tuple[float, str]],
         leader: str | None,
         campaigns: Iterable[LoggedCampaign],
+        step_downs: Iterable[tuple[float, str]] = (),
     ) -> None:
+        self._step_downs = sorted({*step_downs})
         self._campaigns = sorted((x for x in campaigns if x.kind != "pre-vote"), key=_term)
         self._regained_s: defaultdict[str, list[float]] = defaultdict(list)
         """The Unix times at which each member regained a leader that it had lost."""
         self._terms: dict[int, _Term] = {}
         self._starts_s: list[float] = []
         self._started_in: set[tuple[str | None, int]] = set()
-        """A (member id, term) pair for each term in which a member started up."""
         self._transfers_s: defaultdict[int, list[float]] = defaultdict(list)
-        """The Unix times of leadership transfers, keyed by term."""
         self._lost_peers = lost_peers
         self._noticed = {
             (event.member, event.term): event.at_s
@@ -107,8 +106,9 @@ class TermHistory:
             elif event.kind == "lost":
                 leader, has_lost = event.leader, True
             elif event.leader and event.term == known_term:
-                self._regained_s[event.member] += [event.at_s] * has_lost
-                has_lost = False
+                if has_lost:
+                    self._regained_s[event.member].append(event.at_s)
+                has_lost = fresh = False
             elif event.leader:
                 has_lost = False
                 led = event.kind == "led"
@@ -120,7 +120,6 @@ class TermHistory:
                     leader, fresh, known_term = event.leader, False, event.term
 
     def _old_leader(self, number: int) -> str | None:
-        """Return the id of the member that was leader before a term, or None if it is unknown."""
         before = self._terms.get(number - 1)
         return before.leader if before else self._terms[number].old_leader
 
@@ -153,14 +152,10 @@ class TermHistory:
         )
 
     def leader_at(self, at_s: float) -> str | None:
-        """Return the id of the leader at a Unix time, or None if it is unknown."""
         return self._reigns[bisect_right(self._reigns, at_s, key=lambda reign: reign[0]) - 1][1]
 
     def leader_seconds(self, covered: dict[str, list[tuple[float, float]]]) -> float:
-        """Return the number of seconds for which the leader's own log is available.
-
-        `covered` gives the periods that each member's logs cover.
-        """
+        """Return for how many seconds the leader's own log is among the `covered` periods."""
         ends = [at_s for at_s, _ in self._reigns[1:]] + [math.inf]
         return sum(
             max(0.0, min(end_s, last_s) - max(start_s, first_s))
@@ -196,12 +191,8 @@ class TermHistory:
     ) -> tuple[Election, ...]:
         """Return the elections during the logged period, each with its cause.
 
-        Args:
-            stalls: The leader stalls, sorted by end time.
-            heartbeat_ms: The heartbeat interval.
-            timeouts: The election timeout history, sorted by time. Each entry pairs a Unix time
-                with the timeout in ms that applied from then on.
-            covered: The periods that each member's logs cover.
+        `stalls` are sorted by end time, and `timeouts` pairs Unix times with the timeout in ms that
+        applied from then on.
         """
         # Use binary searches rather than scans, because a flapping cluster has thousands of
         # elections a day.
@@ -214,21 +205,24 @@ class TermHistory:
             if not any(start <= at_s < end - _CLOCKS_S for start, end in covered.get(peer, ())):
                 stopped_s[peer].append(at_s)
         longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
+        began_s = min((start for spans in covered.values() for start, _ in spans), default=0.0)
         last_term: dict[str | None, int] = {}
+        step_downs = dict.fromkeys(self._step_downs)  # Those that no election accounts for.
+
+        def timeout_at(at_s: float) -> float:
+            return timeouts[max(0, bisect_right(timeouts, (at_s, math.inf)) - 1)][1]
 
         def cause(number: int, old: str | None, timeout_ms: float) -> Cause:
-            """Return why the old leader was replaced in the given term."""
             term, wait_s = self._terms[number], 2 * timeout_ms / 1000 + _CLOCKS_S
 
             def follows(times_s: Sequence[float]) -> bool:
-                """Return whether the term began within two timeouts after any of `times_s`.
-
-                `times_s` must be sorted.
-                """
+                """Return whether the term began within two timeouts after any of the sorted
+                times."""
                 before = bisect_right(times_s, term.at_s + _CLOCKS_S)
                 return before > 0 and term.at_s <= times_s[before - 1] + wait_s
 
-            if old is None and (number <= _FIRST_TERM or self._is_new):
+            is_opening = term.after_start and term.at_s < began_s + _OPENING_S
+            if old is None and (number <= _FIRST_TERM or self._is_new or is_opening):
                 return "first"
             if follows(sorted(self._transfers_s[number - 1])):
                 return "transfer"
@@ -254,9 +248,16 @@ class TermHistory:
         for number, term in sorted(self._terms.items()):
             if term.seen:
                 old = self._old_leader(number)
-                known = bisect_right(timeouts, term.at_s, key=lambda timeout: timeout[0])
-                timeout_ms = timeouts[max(0, known - 1)][1]
+                timeout_ms = timeout_at(term.at_s)
                 why, returned = cause(number, old, timeout_ms), None
+                # A leader that is cut off may step down after the others have replaced it.
+                until_s = term.at_s + 2 * timeout_ms / 1000 + _CLOCKS_S
+                since_s = -math.inf if before is None else self._terms[before].at_s
+                first, last = (bisect_left(self._step_downs, (x, "")) for x in (since_s, until_s))
+                downs = [x for x in self._step_downs[first:last] if old in (x[1], None)]
+                if downs and downs[-1] in step_downs:
+                    del step_downs[downs[-1]]
+                    why = "quorum" if why in ("connection", "unknown") else why
                 if why in ("connection", "unknown") and before is not None:
                     logged = [
                         member
@@ -267,4 +268,5 @@ class TermHistory:
                     why = "rejoin" if returned else why
                 out.append(Election(term.at_s, number, old, term.leader, why, timeout_ms, returned))
             last_term[term.leader] = before = number
+        out += (Election(at_s, 0, old, "", "quorum", timeout_at(at_s)) for at_s, old in step_downs)
         return tuple(out)

@@ -121,7 +121,9 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     name or a formula has no code. Raises InputError if the argument is anything else, or if the
     file cannot be read or run.
     """
-    if not isinstance(strategy, str):
+    if isinstance(strategy, Code):
+        code = strategy
+    elif not isinstance(strategy, str):
         code = _of_object(strategy)
     elif match := CODE_FILE.fullmatch(strategy):
         source = read_text(match["path"], "a Python file", most_mib=MIB_MAX)

@@ -12,12 +12,14 @@ from typing import Any
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.files import whole_file
+from .._util.units import MONTH_DAYS
 from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
+from ..scenarios.layers import split_override
 from ..scenarios.scenario import Scenario
 from . import places
-from .inputs import of_steady, read
+from .inputs import TunedCluster, of_steady, read
 from .recommendation import Objective, Recommendation, recommend
 
 _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
@@ -28,7 +30,7 @@ def tune(
     *,
     goal: str = "failover",
     needless_per_month: float = 1.0,
-    crashes_per_month: float = 1.0,
+    crashes_per_month: float | None = None,
     lost_leases_per_month: float | None = None,
     clients: str | None = None,
     preset: str | None = None,
@@ -41,17 +43,21 @@ def tune(
     demo: bool = False,
     save: FilePath | None = None,
     progress: Progress | None = None,
+    seed: int | None = None,
+    strategy: object = None,
+    jobs: int | None = 1,
 ) -> Recommendation:
     """Recommend an election timeout, as `raftfast tune` does.
 
     Args:
-        files: One or more logs, /metrics pages, and outputs of ping or fio (see `read_cluster`).
+        files: One or more logs, /metrics pages, and outputs of ping or fio.
             Alternatively, this can be a scenario whose leader stalls repeatedly, given as a
             `Scenario`, a dict or a file.
         goal: "failover" finds the fastest failover that causes at most `needless_per_month`
             needless elections. "availability" minimises the time without a working leader.
         needless_per_month: The acceptable number of leader changes per month without a crash.
-        crashes_per_month: The expected number of leader crashes per month.
+        crashes_per_month: The expected number of leader crashes per month. By default it is the
+            observed rate if the data show frequent crashes, and otherwise 1.
         lost_leases_per_month: The acceptable number of times per month that a client loses its
             lease.
         clients: The kind of client whose lease is simulated: "kubernetes", "patroni", "pd" or
@@ -69,6 +75,9 @@ def tune(
         save: The path of a file to which the cluster is written as a scenario.
         progress: A function that is called with the number of finished simulations and the
             estimated total number.
+        seed: The random seed, instead of the scenario's.
+        strategy: The timeout strategy, as for `run`.
+        jobs: The number of processes, or None for all cores. It does not affect the result.
 
     Returns:
         The recommended settings, the current settings, some alternatives, and the findings.
@@ -82,7 +91,11 @@ def tune(
         {'raft_multiplier': 5}
     """
     limit = math.inf if lost_leases_per_month is None else lost_leases_per_month
-    objective = Objective(goal, needless_per_month, crashes_per_month, limit)
+    objective = (
+        Objective(goal, needless_per_month, 1.0, limit, "assumed")
+        if crashes_per_month is None
+        else Objective(goal, needless_per_month, crashes_per_month, limit)
+    )
     stalls = _stalls(stalls_per_day, stall_ms)
     if not since_days > 0:
         raise Origin("since_days").wrong(since_days, "must be above 0")
@@ -90,7 +103,8 @@ def tune(
         raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
-    overrides = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    given = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    overrides = [key for text in given for key in _with_lease_of_pd(text)]
     if isinstance(files, Scenario | dict):
         if preset or prometheus or demo:
             raise InputError("a scenario cannot be combined with preset, prometheus or demo")
@@ -104,13 +118,40 @@ def tune(
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
         paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
         cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
-    if lost_leases_per_month is not None and cluster.scenario.clients.lease == "none":
-        scenario = cluster.scenario.overridden(["clients.lease=kubernetes"])
-        cluster = replace(cluster, scenario=scenario)
+    if overrides != given and cluster.scenario.clients.lease != "pd":
+        raise InputError("is a setting of PD; add --preset pd", key="lease")
+    cluster = _adjusted(cluster, seed, strategy, needs_lease=lost_leases_per_month is not None)
+    crashes = next((x.evidence for x in cluster.findings if x.kind == "crashes"), None)
+    if crashes and crashes_per_month is None:
+        observed = crashes["count"] / crashes["days"] * MONTH_DAYS
+        objective = replace(objective, crashes_per_month=observed, crashes_source="observed")
     if save is not None:
         with whole_file(os.fspath(save), "save") as file:
             file.write(cluster.scenario.to_short_toml().encode())
-    return recommend(cluster, objective, progress)
+    return recommend(cluster, objective, progress, jobs)
+
+
+def _adjusted(
+    cluster: TunedCluster, seed: int | None, strategy: object, *, needs_lease: bool
+) -> TunedCluster:
+    if cluster.is_too_small and cluster.data is None:
+        problem = f"{cluster.voters} servers can vote, too few to replace a crashed leader"
+        raise InputError(problem, key="cluster")
+    scenario = cluster.scenario if seed is None else cluster.scenario.replace(seed=seed)
+    scenario = scenario if strategy is None else scenario.with_strategy(strategy)
+    if needs_lease and scenario.clients.lease == "none":
+        scenario = scenario.overridden(["clients.lease=kubernetes"])
+    return replace(cluster, scenario=scenario)
+
+
+def _with_lease_of_pd(override: str) -> list[str]:
+    """Replace PD's setting `lease`, in seconds, with the keys that it determines."""
+    key, text = split_override(override)
+    if key != "lease":
+        return [override]
+    if not (text.isdecimal() and int(text)):
+        raise Origin("lease").wrong(text, "must be a whole number of seconds, at least 1")
+    return [f"clients.expires_ms={int(text) * 1000}", f"clients.renew_ms={int(text) * 1000 / 3}"]
 
 
 def _stalls(per_day: float | None, length_ms: Lengths | None) -> Stalls | None:

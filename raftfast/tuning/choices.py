@@ -37,7 +37,7 @@ class Bound(NamedTuple):
     """One end of the search range: its election timeout in ms, and the rule that determines it."""
 
     timeout_ms: float
-    rule: Literal["round trips", "heartbeats", "system", "search", "profiles"]
+    rule: Literal["round trips", "heartbeats", "system", "search", "profiles", "present"]
 
 
 class Choices:
@@ -56,7 +56,6 @@ class Choices:
     values: Sequence[int]
 
     def __init__(self, scenario: Scenario, round_trip_ms: float = 0.0) -> None:
-        """Find the candidate values, given the current scenario and its slowest round trip."""
         self._scenario = scenario
         declared, now_ms = scenario.declared_settings, scenario.timeouts.election_ms[0]
         name = settings.election_setting(declared)
@@ -82,10 +81,7 @@ class Choices:
         self.must_change = "round trips" if self.changes or is_short else None
 
     def _heartbeat_for(self, round_trip_ms: float) -> SettingValues:
-        """Return the setting that raises the heartbeat interval to one round trip.
-
-        The result is empty if the interval is already long enough or cannot be set on its own.
-        """
+        """Return the setting that raises the heartbeat interval to one round trip, if any."""
         scenario, now_ms = self._scenario, self._scenario.timeouts.heartbeat_ms
         # Round up to a whole step, because round trips are not known to the millisecond.
         wanted_ms = _FINE_STEP_MS * math.ceil(round_trip_ms / _FINE_STEP_MS - 1e-6)
@@ -101,7 +97,6 @@ class Choices:
         return {name: value} if value > scenario.settings[name] else {}
 
     def _accepted(self, changes: SettingValues) -> range:
-        """Return the values that the system permits."""
         if not self._has_setting:
             tick_ms = math.ceil(self._scenario.timeouts.tick_ms) or 1
             return range(tick_ms, 10**8, tick_ms)
@@ -122,9 +117,9 @@ class Choices:
         is_fine = not self._has_setting and now_ms < _FINE_BELOW_MS
         step_ms = _FINE_STEP_MS if is_fine else _STEP_MS
         step = accepted.step * max(1, round(step_ms / self._unit_ms / accepted.step))
-        heartbeats_ms = min(HEARTBEATS * scenario.timeouts.heartbeat_ms, default_ms, now_ms)
+        heartbeats = Bound(HEARTBEATS * scenario.timeouts.heartbeat_ms, "heartbeats")
         lowest = max(
-            Bound(heartbeats_ms, "heartbeats"),
+            min(heartbeats, Bound(min(default_ms, now_ms), "present")),
             Bound(max(advised_ms, self._in_ms(accepted[0])), "system"),
             Bound(ROUND_TRIPS * round_trip_ms, "round trips"),
             key=lambda bound: round(bound.timeout_ms, 3),
@@ -140,11 +135,9 @@ class Choices:
 
     @property
     def varied(self) -> tuple[str, ...]:
-        """The names of the settings that a recommendation may change."""
         return (*self.changes, self.name)
 
     def scenario(self, value: int) -> Scenario:
-        """Return the scenario with the setting changed to `value`."""
         if not self._has_setting:
             low_ms, high_ms = self._scenario.timeouts.election_ms
             ends = [value, round(value * high_ms / low_ms)]
@@ -159,7 +152,6 @@ class Choices:
         return {key: scenario.value(key) for key in (HEARTBEAT, ELECTION)}
 
     def nearest(self, value: float) -> int:
-        """Return the entry of `values` that is closest to a number."""
         return min(self.values, key=lambda choice: abs(choice - value))
 
 
@@ -181,9 +173,7 @@ class Profiles(Choices):
 
     @property
     def varied(self) -> tuple[str, ...]:
-        """The names of the two settings that a profile determines."""
         return (*self._profiles[self.values[0]],)
 
     def scenario(self, value: int) -> Scenario:
-        """Return the scenario with the profile that has this election timeout."""
         return self._scenario.replace(**self._profiles[value])

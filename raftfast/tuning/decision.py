@@ -5,6 +5,9 @@ meet the limit. If no timeout meets the limit, the recommended timeout brings th
 elections close to its minimum. For a cluster that is already within the limit, the shortest timeout
 that meets the limit is recommended.
 
+A longer timeout needs two separate incidents with stalls of known length, and no number is
+recommended if the simulation does not explain the observed elections.
+
 The current timeout is kept unless a change cuts the number of elections or the timeout by a third.
 As a result, a cluster with too many elections never gets a shorter timeout, and accepting more
 elections never leads to a longer timeout.
@@ -19,11 +22,12 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 from .._util.units import MONTH_DAYS
+from ..statistics.counts import poisson_tail
 
 Reason = Literal[
     "longer", "shorter", "chosen", "round trips", "profiles", "leases", "longer for leases", "keep",
     "lower bound", "few days", "stalls", "unexplained", "chance", "changed", "cause", "unseen",
-    "incident", "no rate",
+    "incident", "no rate", "counters", "hidden", "misfit", "unknown change", "too small",
 ]  # fmt: skip
 """The reason why a timeout is recommended.
 
@@ -48,11 +52,18 @@ Reasons for keeping the current timeout:
 - "changed": The timeout was changed recently, and there is too little evidence to change it again.
 - "cause": A problem that was found in the cluster should be fixed before the timeout is shortened.
 - "unseen": The logs do not show the short stalls that would matter with a shorter timeout.
-- "incident": The logs cover only a single incident.
+- "incident": The stalls that matter belong to a single incident.
 - "no rate": The data do not show how often leaders stall.
+- "counters": Single /metrics pages count stalls and changes of leader, but show nothing else.
+- "hidden": The logs lack the lines that report elections.
+- "misfit": The simulation of the current timeout disagrees with the observed elections.
+- "unknown change": The timeout is not shortened, because stalls do not explain some elections.
+- "too small": The cluster has too few members to replace a leader.
 """
+WITHOUT_RATES = ("incident", "no rate", "counters", "hidden", "misfit", "too small")
+"""The reasons with which the simulated rates say nothing about the cluster."""
 
-Shortfall = Literal["few days", "upper bound"]
+Shortfall = Literal["few days", "upper bound", "no rate"]
 
 VOUCHING_DAYS = 14.0
 """The number of days that logs must cover to verify a limit of one needless election per month. A
@@ -63,7 +74,7 @@ break a limit of one a month, because a month is slightly longer."""
 NEAR_LEAST = 1.1
 """A timeout counts as long enough if it causes at most this many times the minimum possible number
 of elections."""
-_WORTH = 2 / 3
+WORTH = 2 / 3
 """A change is worthwhile only if it reduces the number of elections, or the timeout, to at most
 this share of its current value."""
 _WORTH_AGAIN = 1 / 2
@@ -74,6 +85,12 @@ second time, even if no election has happened since the first change."""
 _CHANCE = 0.03
 """A significance level. Changing the timeout a second time is justified if, at the accepted rate,
 the probability of seeing so many elections since the first change is below this level."""
+_MORE, _MORE_CHANCE = 2.5, 0.001
+"""There are too many elections for the simulation if their number is this unlikely even at this
+multiple of the simulated rate. The margin is wide, because many stalls leave no line in a log."""
+_FEWER, _FEWER_CHANCE = 0.8, 0.01
+"""The same for too few elections."""
+INCIDENTS_MIN = 2
 
 
 @dataclass(frozen=True)
@@ -93,6 +110,9 @@ class Evidence:
         is_changed: Whether the timeout changed during the logged period.
         is_incident: Whether the logs are only an excerpt around one incident.
         against_shorter: A reason not to shorten the timeout, regardless of the stalls.
+        incidents: The number of separate incidents in which a stall of known length was long
+            enough to cause an election. It is infinite if the user gave the stalls.
+        hides_elections: Whether there may have been elections that the data cannot show.
     """
 
     days: float = math.inf
@@ -103,6 +123,8 @@ class Evidence:
     is_changed: bool = False
     is_incident: bool = False
     against_shorter: Reason | None = None
+    incidents: float = math.inf
+    hides_elections: bool = False
 
     @property
     def months(self) -> float:
@@ -114,13 +136,30 @@ class Evidence:
         """The lowest monthly limit on needless elections that logs of this length can verify."""
         return VOUCHING_DAYS / math.ceil(self.days) if 0 < self.days < math.inf else 0.0
 
+    @property
+    def elections(self) -> int:
+        return self.by_stalls + self.others
+
+    def unless_unexplained(self, reason: Reason) -> Reason:
+        """Return `reason`, or "unexplained" if stalls caused less than half of the elections."""
+        return "unexplained" if self.others > self.by_stalls else reason
+
     def tells_rate(self, accepted: float) -> bool:
         """Return whether the rate of stalls is known well enough to check a monthly limit."""
         return self.days > 0 and not (self.is_incident and accepted * self.days / MONTH_DAYS < 1)
 
     def per_month(self, elections: int) -> float:
-        """Convert a number of elections in the logs to a rate per month."""
         return elections / self.months if elections and self.months else 0.0
+
+    def contradicts(self, simulated_per_month: float) -> bool:
+        """Return whether the observed elections rule out a simulated rate of needless ones."""
+        if not 0 < self.months < math.inf:
+            return False
+        expected, observed = simulated_per_month * self.months, self.elections
+        if poisson_tail(observed, _MORE * expected + 1) < _MORE_CHANCE:
+            return True
+        fewer = 1 - poisson_tail(observed + 1, _FEWER * expected)
+        return fewer < _FEWER_CHANCE and not self.hides_elections
 
 
 class Decision(NamedTuple):
@@ -131,7 +170,8 @@ class Decision(NamedTuple):
         reason: The reason for the recommendation.
         shortfall: The reason why a longer recommended timeout still exceeds the limit, or None.
             "few days" means that the logs are too short to justify a lower target. "upper bound"
-            means that even the longest timeout would hardly reduce the elections further.
+            means that even the longest timeout would hardly reduce the elections further. "no
+            rate" means that a rule demands the change, but the data give no rates.
     """
 
     value: int
@@ -149,16 +189,9 @@ def decide(
 ) -> Decision:
     """Decide whether to keep the current value of a setting or to change it to one of `values`.
 
-    Args:
-        values: The possible values in ascending order. A larger value gives a longer timeout.
-        needless: A function that returns the number of needless elections per month that stalls
-            cause at a given value of the setting.
-        is_at_most: A function that returns whether a value causes at most a given number of
-            needless elections per month. If it returns True for one number, it must return True for
-            every larger number, or the advice will be inconsistent.
-        current: The current value.
-        accepted: The acceptable number of needless elections per month.
-        evidence: The elections that the logs show.
+    The values ascend, and a larger one gives a longer timeout. `needless` returns the needless
+    elections per month that stalls cause with a value. If `is_at_most` holds for one limit, it must
+    hold for every larger limit, or the advice will be inconsistent.
     """
 
     def shortest(most: float) -> int | None:
@@ -167,50 +200,53 @@ def decide(
 
     if not evidence.tells_rate(accepted):
         return Decision(current, "incident" if evidence.days else "no rate")
-    elections, reliable = evidence.by_stalls + evidence.others, evidence.reliable_per_month
+    if evidence.contradicts(expected := needless(current)):
+        return Decision(current, evidence.unless_unexplained("misfit"))
     if evidence.shows_trouble and not is_at_most(current, SLACK * accepted):
-        expected = needless(current)
-        is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)
-        if is_settling and not _is_clearly_more(elections, accepted * evidence.months):
-            return Decision(current, "changed")
         # Apart from random variation, the longest timeout causes the fewest elections.
         least = NEAR_LEAST * needless(values[-1])
-        worth = _WORTH * max(expected, evidence.per_month(evidence.by_stalls))
-        target = min(max(accepted, reliable, least), worth)
         # The longest timeout meets the target, even if a more precise estimate says otherwise.
-        longer = (shortest(target) or values[-1]) if max(reliable, least) <= worth else None
-        if longer is None or longer <= current:
-            return Decision(current, "few days" if least <= worth < reliable else "stalls")
-        shortfall: Shortfall = "few days" if reliable > least else "upper bound"
-        return Decision(longer, "longer", shortfall if target > accepted else None)
-    if evidence.per_month(elections) > accepted:
-        is_unexplained = evidence.others > evidence.by_stalls
-        return Decision(current, "unexplained" if is_unexplained else "chance")
+        return _longer(
+            lambda most: shortest(most) or values[-1], current, expected, least, accepted, evidence
+        )
+    if evidence.per_month(evidence.elections) > accepted:
+        return Decision(current, evidence.unless_unexplained("chance"))
+    if evidence.hides_elections:
+        return Decision(current, "hidden")
     return _shorter(shortest(accepted), values[0], current, accepted, evidence)
+
+
+def _longer(
+    shortest: Callable[[float], int], current: int, expected: float, least: float, accepted: float,
+    evidence: Evidence,
+) -> Decision:  # fmt: skip
+    """Decide whether to lengthen a timeout that causes `expected` needless elections a month."""
+    reliable = evidence.reliable_per_month
+    is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)
+    if is_settling and poisson_tail(evidence.elections, accepted * evidence.months) >= _CHANCE:
+        return Decision(current, "changed")
+    if evidence.incidents < INCIDENTS_MIN:
+        return Decision(current, evidence.unless_unexplained("incident"))
+    worth = WORTH * max(expected, evidence.per_month(evidence.by_stalls))
+    target = min(max(accepted, reliable, least), worth)
+    longer = shortest(target) if max(reliable, least) <= worth else current
+    if longer <= current:
+        return Decision(current, "few days" if least <= worth < reliable else "stalls")
+    shortfall: Shortfall = "few days" if reliable > least else "upper bound"
+    return Decision(longer, "longer", shortfall if target > accepted else None)
 
 
 def _shorter(
     best: int | None, lowest: int, current: int, accepted: float, evidence: Evidence
 ) -> Decision:
-    """Decide whether to shorten the timeout of a cluster that already meets the limit.
-
-    `best` is the smallest value that meets the limit, or None if no value does.
-    """
+    """Decide whether to shorten a timeout that meets the limit to `best`, the lowest that does."""
     if accepted < evidence.reliable_per_month:
         return Decision(current, "few days")
-    if best is None or best > _WORTH * current:
-        is_bound = best == lowest and lowest > _WORTH * current
+    if best is None or best > WORTH * current:
+        is_bound = best == lowest and lowest > WORTH * current
         return Decision(current, "lower bound" if is_bound else "keep")
     if evidence.against_shorter is not None:
         return Decision(current, evidence.against_shorter)
     if evidence.is_changed and best > _WORTH_AGAIN * current:
         return Decision(current, "changed")
     return Decision(best, "shorter")
-
-
-def _is_clearly_more(count: int, mean: float) -> bool:
-    """Return whether a Poisson variable with the given mean is unlikely to reach `count`."""
-    if not mean:
-        return count > 0
-    below = (math.exp(k * math.log(mean) - mean - math.lgamma(k + 1)) for k in range(count))
-    return 1 - math.fsum(below) < _CHANCE

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from ..clusters.cluster_data import ClusterData, Histogram, Member
+from .._util.units import MONTH_DAYS
+from ..clusters.cluster_data import ClusterData, Histogram, Member, changes
+from ..clusters.etcd_summary import version_numbers
+from ..statistics.counts import binomial_tail
 
 SYNC_P99_MS = 10.0
 """The limit in ms that etcd's FAQ recommends for the 99th percentile of write-ahead log syncs."""
@@ -19,8 +22,19 @@ _OTHER_CHANCE = 0.002
 behave alike."""
 _RATIO_MIN = 2.0
 """A member is blamed only if its rate is at least this many times the other members' rate."""
+_SLOW_SYNC_MS = 1000
+"""etcd warns about a sync that takes longer than this."""
+TRIP_P99_MS = 150.0
+"""The 99th percentile of the round trips in ms above which etcd's own alerts report a slow link."""
+_CRASHES_MIN, _CRASHES_PER_MONTH = 3, 2
+"""Crashes are reported if there were this many separate ones, and more than this many a month."""
+_INCIDENT_GAP_S, _INCIDENT_MAX_S = 3600, 6 * 3600
+"""An incident ends with the first pause of this length, or when it has lasted this long."""
 
-Kind = Literal["slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote"]
+Kind = Literal[
+    "slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote", "crashes",
+    "members differ", "expired leases", "slow link", "lost quorum",
+]  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -30,21 +44,23 @@ class Finding:
     The keys of `evidence` depend on the kind of finding:
 
     - "slow disk": `p50_ms` and `p99_ms` are percentiles of the syncs on the slowest disk.
-    - "slow syncs": etcd logged `count` slow syncs, which took from `shortest_ms` to `longest_ms`.
+    - "slow syncs": `count` syncs took from `shortest_ms` to `longest_ms`. If `is_bound` is 1, these
+      are the lower limits of a histogram's buckets.
     - "member stalls": The member had `count` of the `total` stalls, although its share of the time
       as leader was only `share`.
     - "member loses leader": The member lost its leader `count` times in `days` days. No other
       member lost its leader more than `others` times.
     - "no pre-vote": Of the `total` needless elections, `count` followed the return of a member.
+      `has_flag` is 1 if the version is known to have --pre-vote, and 0 if it is known to lack it.
+    - "crashes", "lost quorum" and "expired leases": In `days` days, the leader stopped, was cut off
+      or, as the leader of PD, lost its lease `count` times.
+    - "members differ": The members have a timeout of `shortest_ms`, but others have `longest_ms`.
+    - "slow link": `p99_ms` is a percentile of the round trips on the slowest link.
 
     Attributes:
         kind: The kind of cause, which is one of the strings above.
         members: The names of the affected members. It is empty if no member stands out.
         evidence: The numbers that support the finding.
-
-    Example:
-        >>> [finding.kind for finding in tune(demo=True).findings]
-        []
     """
 
     kind: Kind
@@ -53,14 +69,60 @@ class Finding:
 
 
 def findings(data: ClusterData | None, disk: Histogram | None) -> tuple[Finding, ...]:
-    """Return the findings in a cluster's data, with the most specific cause first.
-
-    `disk` contains the disk syncs that fio measured, and is used only if `data` is None.
-    """
+    """Return the findings, the most specific first. fio's `disk` is used only without `data`."""
     if data is None:
         return (*_slow_disks((), disk),)
-    disks = [*_slow_disks(data.members, data.fsyncs)] or [*_slow_syncs(data)]
-    return (*_rejoins(data), *_lone_losses(data.members), *_stalling(data.members), *disks)
+    return (
+        *_mixed_timeouts(data.timeouts_ms), *_lost_leaders(data), *_rejoins(data),
+        *_lone_losses(data.members), *_stalling(data.members), *_slow_links(data),
+        *_slow_disks(data.members, data.fsyncs), *([*_slow_syncs(data)] or _slow_buckets(data)),
+    )  # fmt: skip
+
+
+def incidents(times_s: Iterable[float]) -> list[tuple[float, float]]:
+    """Group Unix times into separate incidents, and return the first and last time of each."""
+    spans: list[tuple[float, float]] = []
+    for at_s in sorted(times_s):
+        start_s, end_s = spans[-1] if spans else (-math.inf, -math.inf)
+        if at_s - end_s <= _INCIDENT_GAP_S and at_s - start_s <= _INCIDENT_MAX_S:
+            spans[-1] = (start_s, at_s)
+        else:
+            spans.append((at_s, at_s))
+    return spans
+
+
+def _mixed_timeouts(timeouts_ms: Mapping[str, float]) -> Iterator[Finding]:
+    if timeouts_ms:
+        low_ms, high_ms = min(timeouts_ms.values()), max(timeouts_ms.values())
+        names = tuple(name for name, ms in timeouts_ms.items() if ms == low_ms)
+        yield Finding("members differ", names, {"shortest_ms": low_ms, "longest_ms": high_ms})
+
+
+def _lost_leaders(data: ClusterData) -> Iterator[Finding]:
+    crashes_s, days = [x.at_s for x in data.elections if x.cause == "restart"], data.days or 0.0
+    is_frequent = len(crashes_s) * MONTH_DAYS > _CRASHES_PER_MONTH * days > 0
+    if is_frequent and len(incidents(crashes_s)) >= _CRASHES_MIN:
+        yield Finding("crashes", (), {"count": len(crashes_s), "days": days})
+    if count := changes(data.elections)["quorum"]:
+        yield Finding("lost quorum", (), {"count": count, "days": days})
+    if data.expired_leases:
+        yield Finding("expired leases", (), {"count": data.expired_leases, "days": days})
+
+
+def _slow_links(data: ClusterData) -> Iterator[Finding]:
+    # Distant members are not a fault, so the round trips must also vary.
+    usual_ms = max((ms or 0.0 for row in data.rtt_ms for ms in row), default=0.0)
+    if data.slowest_trips_ms > max(TRIP_P99_MS, 2 * _RATIO_MIN * usual_ms):
+        yield Finding("slow link", (), {"p99_ms": data.slowest_trips_ms})
+
+
+def _slow_buckets(data: ClusterData) -> Iterator[Finding]:
+    """Yield the syncs that a log would report as slow, if only a histogram shows them."""
+    buckets = data.fsyncs.buckets() if data.fsyncs else []
+    if slow := [(count, low_ms) for count, low_ms, _ in buckets if low_ms >= _SLOW_SYNC_MS]:
+        own = [x.label for x in data.members if x.fsyncs and x.fsyncs.share_above(_SLOW_SYNC_MS)]
+        lengths = {"shortest_ms": slow[0][1], "longest_ms": slow[-1][1], "is_bound": 1}
+        yield Finding("slow syncs", (*own,), {"count": sum(n for n, _ in slow), **lengths})
 
 
 def _is_slow(syncs: Histogram | None) -> bool:
@@ -80,7 +142,7 @@ def _slow_disks(members: Sequence[Member], pooled: Histogram | None) -> Iterator
     # Name members only if their disks are clearly slower. Disks just below and just above the limit
     # hardly differ.
     others_ms = [x.fsyncs.quantile_ms(0.99) for x in measured if x.fsyncs and x not in slow]
-    stands_out = others_ms and min(times)[0] >= _RATIO_MIN * max(others_ms)
+    stands_out = len(members) == 1 or (others_ms and min(times)[0] >= _RATIO_MIN * max(others_ms))
     names = tuple(member.label for member in slow) if stands_out else ()
     yield Finding("slow disk", names, {"p50_ms": p50_ms, "p99_ms": p99_ms})
 
@@ -103,10 +165,7 @@ def _slow_syncs(data: ClusterData) -> Iterator[Finding]:
 
 
 def _stalling(members: Sequence[Member]) -> Iterator[Finding]:
-    """Yield a finding if one member stalls unusually often for its time as leader.
-
-    The time as leader is the right measure because only a leader logs late heartbeats.
-    """
+    """Only a leader logs late heartbeats, so stalls are related to the time as leader."""
     leaders = [member for member in members if member.leader_days]
     counts, days = [x.stalls for x in leaders], [x.leader_days or 0.0 for x in leaders]
     if (index := _outlier(counts, days, _STALLS_CHANCE)) is not None:
@@ -129,6 +188,8 @@ def _rejoins(data: ClusterData) -> Iterator[Finding]:
         labels = {member.id: member.label for member in data.members}
         names = tuple(labels.get(id_, id_) for id_ in returned)
         evidence = {"count": returned.total(), "total": sum(data.needless)}
+        if data.version or data.lease_ms:
+            evidence["has_flag"] = int(version_numbers(data.version or "") >= (3, 4))
         yield Finding("no pre-vote", names, evidence)
 
 
@@ -148,10 +209,4 @@ def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> in
     count = counts[index]
     if count / share < _RATIO_MIN * (total - count) / (1 - share):
         return None
-
-    def log_chance(k: int) -> float:
-        ways = math.lgamma(total + 1) - math.lgamma(k + 1) - math.lgamma(total - k + 1)
-        return ways + k * math.log(share) + (total - k) * math.log1p(-share)
-
-    tail = math.fsum(math.exp(log_chance(k)) for k in range(count, min(total, count + 10_000) + 1))
-    return index if tail <= chance / len(counts) else None
+    return index if binomial_tail(count, total, share) <= chance / len(counts) else None

@@ -17,7 +17,7 @@ from typing import Any, Literal
 
 from .._util.error_messages import Origin
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_data import ClusterData, Histogram, needless
+from ..clusters.cluster_data import ClusterData, Histogram, changes, needless
 from ..clusters.cluster_files import Files, read_files
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
@@ -41,20 +41,20 @@ from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, HEARTBEATS
 from .decision import Evidence, Reason
-from .findings import Finding, findings
-from .stall_rates import SHORTEST, of_cluster
+from .findings import Finding, findings, incidents
+from .stall_rates import NEAR, SHORTEST, of_cluster
 
 _ETCD = "etcd-3.5"
 _EVENTS = "scenario.event"
+_MEMBERS = 3
+_AT_ONCE_S = 60
+"""A stall and its election lie within this many seconds."""
 _STALL_GROUPS = 100
 _STALL_MAX_MS = 60_000.0
 """The longest simulated stall in ms. Longer stalls in the logs are shortened to this length."""
 _TRIALS_MIN, _TRIALS_MAX = 100, 10_000
 _CHECKED_STALLS = 100_000
 """The approximate number of stalls that are simulated when a user checks a recommendation."""
-_INCIDENT_S = 3600
-"""Logs that cover less than a day count as a single incident if all their long stalls and needless
-elections fall within this many seconds."""
 _OF_CLUSTER = re.compile(r'^etcd_\w+[ {]|"caller":| [A-Z] \| \w+: ')
 """Matches lines of metrics or logs, which a file may contain alongside the output of ping."""
 _FILES_OF = {"consul": "consul", "nomad": "nomad", "vault": "vault", "openbao": "vault"}
@@ -91,11 +91,14 @@ class TunedCluster:
     data: ClusterData | None = None
     disk: Histogram | None = None
 
-    def __post_init__(self) -> None:
-        voters = set(self.scenario.cluster.voters) & set(self.scenario.cluster.running)
-        if len(voters) <= self.scenario.cluster.votes_needed:
-            problem = f"{len(voters)} servers can vote, too few to replace a crashed leader"
-            raise InputError(problem, key="cluster")
+    @property
+    def voters(self) -> int:
+        return len(set(self.scenario.cluster.voters) & set(self.scenario.cluster.running))
+
+    @property
+    def is_too_small(self) -> bool:
+        """Whether the other servers are too few to replace a crashed leader."""
+        return self.voters <= self.scenario.cluster.votes_needed
 
     @property
     def logs(self) -> ClusterData | None:
@@ -110,7 +113,6 @@ class TunedCluster:
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """The causes of needless elections found in the data."""
         return findings(self.data, self.disk)
 
     @property
@@ -148,20 +150,8 @@ def read(
     prometheus: str | None,
     since_days: float,
 ) -> TunedCluster:
-    """Read a cluster from files, from Prometheus or from a preset.
-
-    Args:
-        files: Either the logs and metrics of a cluster (see `read_cluster`) or at most one scenario
-            file. The output of ping and fio can be added in both cases.
-        preset: A preset to use instead of the system that the files describe.
-        overrides: "KEY=VALUE" strings, as accepted by the -p option.
-        stalls: Stalls to use instead of the stalls in the files.
-        place: One of `places.PLACES`, or None.
-        prometheus: The address of a Prometheus server that scrapes the members, or None.
-        since_days: The number of days of history to read from Prometheus.
-
-    Raises:
-        InputError: The files cannot be read or do not fit together.
+    """Read a cluster from files, from Prometheus or from a preset. The arguments are those of
+    `tune`.
     """
     paths = [os.fspath(path) for path in files]
     scenarios = [path for path in paths if path.endswith(".toml")]
@@ -194,11 +184,7 @@ def _is_measurement(path: str) -> bool:
 
 
 def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, Histogram | None]:
-    """Apply the latencies from ping and the slowest disk from fio to a scenario.
-
-    Returns:
-        The new scenario, and the sync durations of the slowest disk (None without fio output).
-    """
+    """Apply ping's latencies and fio's slowest disk to a scenario, and return that disk too."""
     links, disks = [], []
     for path in map(os.path.abspath, paths):
         file = load(locate(path, Origin(None), Path()))
@@ -222,7 +208,6 @@ def _of_files(
     files: Files, preset: str | None, overrides: Sequence[str], stalls: Stalls | None,
     place: str | None,
 ) -> TunedCluster:  # fmt: skip
-    """Return the cluster that logs and metrics describe. See `read` for the other arguments."""
     system = preset or (place if place in places.WITH_PRESET and not files.hashicorp_logs else None)
     system = system or files.system
     declared = Scenario.preset(system or _ETCD).declared_settings
@@ -281,11 +266,7 @@ def of_steady(
 def _placed(scenario: Scenario, place: str | None, *, has_leases: bool) -> tuple[Scenario, bool]:
     """Apply the default settings and the client leases of a place, such as k3s, to a scenario.
 
-    Returns:
-        The new scenario, and whether the cluster stores Kubernetes leases.
-
-    Raises:
-        InputError: The place needs etcd's settings, but the scenario describes another system.
+    The second result is whether the cluster stores Kubernetes leases.
     """
     if place not in (None, "flags") and places.TIMEOUT not in scenario.settings:
         problem = f"needs an etcd cluster, not {scenario.system or 'one without a preset'}"
@@ -321,11 +302,12 @@ def for_long(scenario: Scenario, events: list[dict[str, Any]], per_day: float) -
 def of_data(
     data: ClusterData, overrides: Sequence[str], stalls: Stalls | None, place: str | None
 ) -> TunedCluster:
-    """Return the cluster that logs, metrics and pings describe.
-
-    Raises InputError if the cluster has fewer than three members, or if the metrics lack a
-    necessary series.
-    """
+    """Return the cluster that logs, metrics and pings describe."""
+    has_size = any(split_override(text)[0] == "cluster.nodes" for text in overrides)
+    if len(data.members) < _MEMBERS and not (data.is_size_known or has_size):
+        note = f"The files show too few members, so {_MEMBERS} are assumed (-p cluster.nodes)."
+        data = replace(data, notes=(*data.notes, note))
+        overrides = [f"cluster.nodes={_MEMBERS}", *overrides]
     scenario = cluster_scenario(data, overrides)
     typed = {settings.whole_key(split_override(text)[0]) for text in overrides}
     name = settings.election_setting(scenario.declared_settings)
@@ -333,7 +315,8 @@ def of_data(
     source = "user" if typed & {ELECTION, f"settings.{name}"} else source
     known = scenario.given_settings
     scenario, is_kubernetes = _placed(scenario, place, has_leases=data.platform is not None)
-    if stalls is None and (data.leader_days or data.lack):
+    is_counted = data.has_only_counters and bool(data.unmeasured_stalls or any(data.needless))
+    if stalls is None and (data.leader_days or data.lack) and not is_counted:
         rate = of_cluster(data)
         shortest_ms = SHORTEST * data.interval_ms
         event = rate.event(shortest_ms, _STALL_MAX_MS, _STALL_GROUPS)
@@ -342,26 +325,14 @@ def of_data(
         cluster = TunedCluster(scenario, [rate], evidence_of(data, timeout_ms))
     else:
         cluster = of_steady(scenario.replace(**{_EVENTS: []}), stalls, None, needs_stalls=False)
-    cluster = replace(
+        evidence = replace(cluster.evidence, against_shorter=_against_shorter(data))
+        cluster = replace(cluster, evidence=evidence)
+    return replace(
         cluster, source=source, known=known, place=place, is_kubernetes=is_kubernetes, data=data
     )
-    # Do not shorten the timeout if either of these problems was found. The elections that they
-    # cause are not simulated, and a shorter timeout would make them more frequent.
-    if {finding.kind for finding in cluster.findings} & {"member loses leader", "no pre-vote"}:
-        cluster = replace(cluster, evidence=replace(cluster.evidence, against_shorter="cause"))
-    return cluster
 
 
 def cluster_scenario(data: ClusterData, overrides: Sequence[str] = ()) -> Scenario:
-    """Return the scenario for a cluster's current state, with the overrides applied.
-
-    Raises InputError if the cluster has fewer than three members, because it then cannot replace a
-    crashed leader.
-    """
-    has_size = any(split_override(text)[0] == "cluster.nodes" for text in overrides)
-    if len(data.members) < 3 and not has_size:
-        problem = "fewer than 3 members are known, too few to replace a crashed leader; if there "
-        raise InputError(f"{problem}are more, give their logs, or their number: -p cluster.nodes=3")
     tables = tomllib.loads(to_scenario(data))
     return Scenario.from_dict(tables, source="the cluster's data", overrides=overrides)
 
@@ -375,12 +346,11 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
     explained, unexplained = needless(counted)
     # Some stalls leave no log line. For each explained election, attribute one unexplained election
     # to a stall as well.
-    by_stalls = explained + min(explained, unexplained)
-    long_s = [x.end_s for x in data.stalls if x.paused_ms(data.interval_ms) > timeout_ms]
-    troubles_s = long_s + [x.at_s for x in counted if x.cause == "stall" or x.is_unexplained]
+    by_stalls = explained + min(explained, changes(counted)["unknown"])
+    long_s = long_stalls_s(data, timeout_ms)
+    troubles_s = long_s + [x.at_s for x in counted if x.is_unexplained]
     days = data.leader_days or math.inf
-    is_brief = bool(troubles_s) and max(troubles_s) - min(troubles_s) < _INCIDENT_S
-    against_shorter: Reason | None = None
+    against_shorter = _against_shorter(data)
     if data.lease_ms is not None:
         against_shorter = "unseen"
     elif data.timeout_changed and data.stalls_from == "metrics":
@@ -389,9 +359,37 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
         days=days,
         by_stalls=by_stalls,
         others=explained + unexplained - by_stalls,
-        shows_trouble=bool(explained or long_s or data.unmeasured_stalls),
+        shows_trouble=bool(long_s),
         share=data.share_at_timeout,
         is_changed=data.timeout_changed,
-        is_incident=days < 1 and is_brief,
+        is_incident=days < 1 and len(incidents(troubles_s)) == 1,
         against_shorter=against_shorter,
+        incidents=_supporting(data, long_s),
+        hides_elections=data.hides_elections,
     )
+
+
+def long_stalls_s(data: ClusterData, timeout_ms: float) -> list[float]:
+    """Return the Unix times at which stalls caused an election, or could have with this timeout."""
+    caused = (x for x in data.elections if x.cause == "stall")
+    times_s = [x.at_s for x in caused if x.timeout_ms >= timeout_ms or not data.timeout_changed]
+    if data.stalls_from == "logs":  # Metrics do not show when the long stalls were.
+        times_s += [x.end_s for x in data.stalls if x.paused_ms(data.interval_ms) > timeout_ms]
+    return times_s
+
+
+def _supporting(data: ClusterData, long_s: Sequence[float]) -> int:
+    """Count the incidents that support a longer timeout. One long stall is no outlier if others
+    come close to it, so those count too.
+    """
+    spans = incidents(long_s)
+    if len(spans) != 1 or spans[0][1] - spans[0][0] > _AT_ONCE_S or data.stalls_from != "logs":
+        return len(spans)
+    least_ms = max(stall.length_ms for stall in data.stalls) / NEAR
+    return len(incidents(x.end_s for x in data.stalls if x.length_ms >= least_ms))
+
+
+def _against_shorter(data: ClusterData) -> Reason | None:
+    if data.hides_elections:
+        return "hidden"
+    return "unknown change" if data.needless[1] else None

@@ -57,9 +57,6 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 
 
 def profile_of(settings: Mapping[str, float]) -> str:
-    """Return the fastest OpenShift profile whose values are all at least as long as the settings.
-
-    If no profile qualifies, return the slowest profile.
-    """
+    """Return the fastest OpenShift profile that is as slow as the settings, or else the slowest."""
     fits = (x for x, own in PROFILES.items() if all(own[key] >= settings[key] for key in own))
     return next(fits, [*PROFILES][-1])

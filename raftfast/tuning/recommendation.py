@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, Literal
 
 from .._util.aliases import Progress
 from .._util.displayed import Displayed
@@ -16,12 +17,24 @@ from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.long_run.expectation import Expectation
+from ..runs.long_run.pool import each_result, workers_for
+from ..runs.long_run.stalls import StallRate
 from ..runs.long_run.trials import ROUGH, LongTrials
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, Bound, Choices, Profiles
-from .decision import SLACK, Decision, Reason, decide
+from .decision import (
+    INCIDENTS_MIN,
+    SLACK,
+    WITHOUT_RATES,
+    WORTH,
+    Decision,
+    Evidence,
+    Reason,
+    Shortfall,
+    decide,
+)
 from .findings import Finding
 from .inputs import TunedCluster
 from .stall_rates import counted_per_day
@@ -39,17 +52,24 @@ _STEPS = 8
 """The number of steps from the shortest to the longest timeout for the "availability" goal."""
 _CLEAR = 0.15
 """If the rough rate differs from a limit by more than this share, no precise rate is needed."""
+_LESS_OUTAGE = 0.9
+"""The "availability" goal changes a timeout only to cut the time without a leader to this share."""
 _SURVIVED_MAX_MS = 100_000
 _KUBERNETES_LOST_PER_MONTH = 1 / 12
 _KUBERNETES_MARGIN = 1.2
 """The margin for random variation in lost Kubernetes leases. Unless the user sets a limit, a longer
 election timeout is accepted if it loses at most this factor more leases than the current timeout,
 plus one lease a year."""
+_FAR_FEWER = 10
+"""With only a few days of logs, the timeout is shortened if that divides lost leases by this."""
+_NOTHING = Expectation(math.nan, math.nan, math.nan, math.nan)
 
 
 @dataclass(frozen=True)
 class Objective:
     """The goal and the limits for a recommendation.
+
+    Raises InputError if the goal is unknown or a rate is negative.
 
     Attributes:
         goal: "failover" finds the fastest failover that causes at most `needless_per_month`
@@ -58,20 +78,14 @@ class Objective:
         crashes_per_month: The expected number of leader crashes per month.
         lost_leases_per_month: The acceptable number of times per month that a client loses its
             lease. Timeouts that exceed this limit are ruled out, unless all timeouts exceed it.
-
-    Raises:
-        InputError: The goal is unknown or a rate is negative.
-
-    Example:
-        >>> advice = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=500, needless_per_month=2)
-        >>> advice.objective == Objective(needless_per_month=2)
-        True
+        crashes_source: Where `crashes_per_month` comes from.
     """
 
     goal: str = "failover"
     needless_per_month: float = 1.0
     crashes_per_month: float = 1.0
     lost_leases_per_month: float = math.inf
+    crashes_source: Literal["given", "observed", "assumed"] = field(default="given", compare=False)
 
     def __post_init__(self) -> None:
         if self.goal not in GOALS:
@@ -89,11 +103,6 @@ class Option:
         settings: The values of the system's settings, keyed by name.
         timeout_ms: The shortest election timeout that a server can draw with these settings.
         expectation: The expected failover times and rates with these settings.
-
-    Example:
-        >>> option = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=500).current
-        >>> option.settings
-        {'heartbeat-interval': 100, 'election-timeout': 1000}
     """
 
     settings: Mapping[str, Any]
@@ -163,7 +172,8 @@ class Recommendation(Displayed):
     @property
     def has_rates(self) -> bool:
         """Whether the rate of stalls is known. Otherwise, the options' rates are meaningless."""
-        return self.cluster.evidence.tells_rate(self.objective.needless_per_month)
+        tells_rate = self.cluster.evidence.tells_rate(self.objective.needless_per_month)
+        return tells_rate and not {self.reason, self.decision.shortfall} & {*WITHOUT_RATES}
 
     @property
     def is_shortest(self) -> bool:
@@ -218,7 +228,8 @@ class Recommendation(Displayed):
         """Whether `best` meets the limit on needless elections."""
         limit = self.objective.needless_per_month * (1 if self.is_new else SLACK)
         is_rare = self.best.expectation.needless_per_month <= limit
-        return is_rare and self.has_rates and self.reason != "unexplained"
+        others = self.cluster.evidence.per_month(self.cluster.evidence.others)
+        return is_rare and self.has_rates and self.reason != "unexplained" and others <= limit
 
     @property
     def is_new(self) -> bool:
@@ -259,6 +270,8 @@ class Recommendation(Displayed):
             `has_rates` is false.
         """
         values = vars(option.expectation).items()
+        if self.cluster.is_too_small:
+            return dict.fromkeys(vars(option.expectation))
         return {k: x if self.has_rates or "_per_month" not in k else None for k, x in values}
 
     @property
@@ -294,6 +307,11 @@ class _Search:
         self._simulated = count(1)
         self._trials: dict[int | None, LongTrials] = {}
         self._options: dict[int | None, Option] = {}
+        self.evidence = cluster.evidence
+        # These problems cause elections that are not simulated, or show that the cluster is
+        # already beyond its limits.
+        if {finding.kind for finding in cluster.findings} - {"crashes", "member stalls"}:
+            self.evidence = replace(self.evidence, against_shorter="cause")
 
     def _key(self, value: int | None) -> int | None:
         is_current = value == self.choices.current and not self.choices.must_change
@@ -309,7 +327,6 @@ class _Search:
             self._progress(done, max(done, len(self.choices.values).bit_length() + 6))
 
     def trials(self, value: int | None) -> LongTrials:
-        """Return the simulation of the cluster's stalls and crashes for a candidate value."""
         if (key := self._key(value)) not in self._trials:
             self._report()
             crashes = self.objective.crashes_per_month
@@ -317,7 +334,6 @@ class _Search:
         return self._trials[key]
 
     def rough_per_month(self, value: int) -> float:
-        """Return a rough rate of needless elections for a candidate value."""
         return self.trials(value).needless_per_month(ROUGH)
 
     def is_at_most(self, value: int, limit: float) -> bool:
@@ -327,14 +343,31 @@ class _Search:
         return self.trials(value).needless_per_month() <= limit
 
     def option(self, value: int | None) -> Option:
-        """Return the settings and the expected results for a candidate value."""
         if (key := self._key(value)) not in self._options:
-            self._report()
-            scenario = self._scenario_of(key)
-            expectation = self.trials(key).expectation()
-            timeout_ms = scenario.timeouts.scaled_ms[0]
-            self._options[key] = Option(self.choices.settings_of(scenario), timeout_ms, expectation)
+            self._add(
+                key, _NOTHING if self.cluster.is_too_small else self.trials(key).expectation()
+            )
         return self._options[key]
+
+    def _add(self, key: int | None, expectation: Expectation) -> None:
+        self._report()
+        scenario = self._scenario_of(key)
+        timeout_ms = scenario.timeouts.scaled_ms[0]
+        self._options[key] = Option(self.choices.settings_of(scenario), timeout_ms, expectation)
+
+    def simulate(self, values: Sequence[int], jobs: int | None) -> None:
+        """Simulate side by side those of the values that the search has not tried."""
+        keys = [key for key in map(self._key, values) if key not in {*self._trials, *self._options}]
+        scenarios = {key: self._scenario_of(key) for key in keys}
+        work = partial(_expect, scenarios, self.cluster.stalls, self.objective.crashes_per_month)
+        for key, expectation in each_result(work, keys, workers_for([self._scenario], jobs)):
+            self._add(key, expectation)
+
+    def _nearest_supported(self, value: int) -> int:
+        """Return the value, or the current one if the data do not support a change towards it."""
+        if value > self.start:
+            return value if self.evidence.incidents >= INCIDENTS_MIN else self.start
+        return value if self.evidence.against_shorter is None else self.start
 
     @property
     def start(self) -> int:
@@ -344,43 +377,64 @@ class _Search:
             return current
         return values[min(bisect_left(values, current), len(values) - 1)]
 
-    def decision(self) -> Decision:
+    def decision(self, jobs: int | None) -> Decision:
         """Return the decision for the goal, ignoring its effect on client leases."""
-        values, evidence = self.choices.values, self.cluster.evidence
-        accepted = self.objective.needless_per_month
-        if self.objective.goal == "availability" and evidence.tells_rate(accepted):
-            tried = {round((len(values) - 1) * (i / _STEPS) ** 3) for i in range(_STEPS + 1)}
-            options = {values[i]: self.option(values[i]) for i in sorted(tried)}
-            best = min(options, key=lambda value: options[value].expectation.outage_ms_per_month)
-            return Decision(best, "chosen")
+        values, evidence, data = self.choices.values, self.evidence, self.cluster.data
+        if self.cluster.is_too_small:
+            return Decision(self.choices.current, "too small")
         if self.choices.must_change:
             evidence = replace(evidence, against_shorter="keep")
+        accepted = self.objective.needless_per_month
         decision = decide(
-            values,
-            self.rough_per_month,
-            self.is_at_most,
-            self.start,
-            accepted,
-            evidence,
+            values, self.rough_per_month, self.is_at_most, self.start, accepted, evidence
         )
+        if data and data.expired_leases and evidence.days:
+            leases = Evidence(evidence.days, data.expired_leases, hides_elections=True)
+            if leases.contradicts(self._lost(self.start)):
+                decision = Decision(self.start, "misfit")
+        if self.objective.goal == "availability" and _is_explained(decision):
+            return Decision(self._most_available(jobs), "chosen")
         if self.choices.must_change and decision.value == self.start:
-            return Decision(self.start, self.choices.must_change)
+            lack: Shortfall | None = None if _is_explained(decision) else "no rate"
+            return Decision(self.start, self.choices.must_change, lack)
+        if decision.reason == "no rate" and data and data.has_only_counters:
+            return Decision(self.start, "counters")
         return decision
 
-    def with_leases(self, decision: Decision) -> Decision:
-        """Adjust a decision to a nearby timeout that meets the limit on lost leases.
+    def _most_available(self, jobs: int | None) -> int:
+        values = self.choices.values
+        steps = (round((len(values) - 1) * (i / _STEPS) ** 3) for i in range(_STEPS + 1))
+        tried = sorted({self.start, *(self._nearest_supported(values[i]) for i in steps)})
+        self.simulate(tried, jobs)
+        outages = {value: self.option(value).expectation.outage_ms_per_month for value in tried}
+        best = min(tried, key=outages.__getitem__)
+        return best if outages[best] <= _LESS_OUTAGE * outages[self.start] else self.start
 
-        Shorter timeouts are tried first. If no timeout meets the limit, the decision is unchanged.
-        """
+    def with_leases(self, decision: Decision) -> Decision:
+        """Move a decision to a nearby timeout that meets the limit on lost leases, if there is
+        one."""
         values, limit = self.choices.values, self.objective.lost_leases_per_month
-        if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
+        tells_rate = self.evidence.tells_rate(self.objective.needless_per_month)
+        if not (tells_rate and _is_explained(decision)):
             return decision
-        ends = [values[0], values[-1]]
-        if limit == math.inf:
-            if not self.cluster.is_kubernetes or decision.value <= self.start:
-                return decision
+        if limit < math.inf:
+            ends = map(self._nearest_supported, (values[0], values[-1]))
+            return self._within(decision, limit, [*ends])
+        if self.cluster.is_kubernetes and decision.value > self.start:
             limit = _KUBERNETES_MARGIN * self._lost(self.start) + _KUBERNETES_LOST_PER_MONTH
-            ends = [self.start]
+            limited = self._within(decision, limit, [self.start])
+            now, then = (self.option(x).expectation for x in (self.start, limited.value))
+            if limited == decision or then.needless_per_month <= WORTH * now.needless_per_month:
+                return limited
+            return Decision(self.start, "leases")
+        # A timeout that itself costs leases is a known harm, however short the quiet logs are.
+        is_quiet = decision.reason == "few days" and not self.evidence.shows_trouble
+        if self.cluster.is_kubernetes and is_quiet:
+            limit = max(_KUBERNETES_LOST_PER_MONTH, self._lost(self.start) / _FAR_FEWER)
+            return self._within(decision, limit, [self._nearest_supported(values[0])])
+        return decision
+
+    def _within(self, decision: Decision, limit: float, ends: Sequence[int]) -> Decision:
         for end in ends:
             value = decision.value
             while self._lost(value) > limit and value != end:
@@ -394,7 +448,6 @@ class _Search:
         return self.option(value).expectation.lost_leases_per_month or 0.0
 
     def _towards(self, value: int, end: int) -> int:
-        """Return an allowed value that is one step closer to `end`, or `end` itself."""
         between = [x for x in self.choices.values if min(value, end) < x < max(value, end)]
         wanted = value * (1 + math.copysign(_STEP, end - value))
         return min([*between, end], key=lambda choice: abs(choice - wanted))
@@ -403,7 +456,8 @@ class _Search:
         """Return the values to show in addition to the current and recommended values."""
         choices, value = self.choices, decision.value
         values = choices.values
-        if not self.cluster.evidence.tells_rate(self.objective.needless_per_month):
+        tells_rate = self.evidence.tells_rate(self.objective.needless_per_month)
+        if decision.reason != "counters" and (decision.reason in WITHOUT_RATES or not tells_rate):
             return set()
         at = bisect_left(values, value)
         is_one_of_few = len(values) <= _FEW
@@ -421,8 +475,22 @@ class _Search:
         return others - {value, choices.current}
 
 
+def _is_explained(decision: Decision) -> bool:
+    return decision.reason not in (*WITHOUT_RATES, "unexplained")
+
+
+def _expect(
+    scenarios: Mapping[int | None, Scenario], stalls: Sequence[StallRate], crashes: float,
+    key: int | None,
+) -> Expectation:  # fmt: skip
+    return LongTrials(scenarios[key], stalls, crashes).expectation()
+
+
 def recommend(
-    cluster: TunedCluster, objective: Objective, progress: Progress | None = None
+    cluster: TunedCluster,
+    objective: Objective,
+    progress: Progress | None = None,
+    jobs: int | None = 1,
 ) -> Recommendation:
     """Recommend a value for the setting that controls the election timeout.
 
@@ -430,10 +498,11 @@ def recommend(
     OpenShift profile.
     """
     search = _Search(cluster, objective, progress)
-    choices, unlimited = search.choices, search.decision()
+    choices, unlimited = search.choices, search.decision(jobs)
     decision = search.with_leases(unlimited)
     wanted = {unlimited.value} - {decision.value}
     others = sorted((search.others(decision) | wanted) - {choices.current})
+    search.simulate(others, jobs)
     return Recommendation(
         objective=objective,
         cluster=cluster,
@@ -445,5 +514,6 @@ def recommend(
         wanted=search.option(unlimited.value) if wanted else None,
         lowest=choices.lowest,
         highest=choices.highest,
-        is_possible=search.is_at_most(choices.values[-1], objective.needless_per_month),
+        is_possible=cluster.is_too_small
+        or search.is_at_most(choices.values[-1], objective.needless_per_month),
     )

@@ -7,19 +7,19 @@ import math
 import numpy as np
 
 from .._util.array_types import Floats
-from ..clusters.cluster_data import ClusterData
+from ..clusters.cluster_data import ClusterData, changes
 from ..errors import InputError
 from ..runs.long_run.stalls import StallRate
+from ..statistics.counts import poisson_mean
 
 SHORTEST = 3
 """The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no elections,
 whatever the timeout, and say nothing about long stalls."""
 _TAIL = 10
 """The tail of the distribution is estimated from at most this many of the longest stalls."""
-_NEAR = 3
+NEAR = 3
 """A stall is used to estimate the tail only if its length is within this factor of the longest
 stall. A much shorter stall may have a different cause."""
-_LOGGED_LEASES = 3
 
 
 def of_cluster(data: ClusterData) -> StallRate:
@@ -36,26 +36,19 @@ def of_cluster(data: ClusterData) -> StallRate:
     fit the tail. The remaining unexplained elections are ignored, because they could have any
     cause.
 
-    For hashicorp/raft, a step-down without a logged length counts as the shortest stall that would
-    not have been logged.
-
-    Raises:
-        InputError: There is no log from a leader, so nothing is known about stalls.
+    Raises InputError if there is no log from a leader, so nothing is known about stalls.
     """
     seen, days = _observed(data)
-    explained, unexplained = data.needless
+    explained, unexplained = data.needless[0], changes(data.elections)["unknown"]
     hidden: list[float] = []
     doubtful: list[float] = []
-    if data.lease_ms is not None:
-        # A leader that logs no length either stalled for over three leases or was cut off.
-        hidden = [max(_LOGGED_LEASES * data.lease_ms, *seen[-1:], 0.0)] * data.unmeasured_stalls
-    elif known := min(explained, unexplained, seen.size):
+    if known := min(explained, unexplained, seen.size):
         shares = (np.arange(known) + 0.5) / known
         hidden = np.quantile(seen[-explained:], shares).tolist()
         doubtful = [float(seen[-explained:][0])] if unexplained > known else []
     least_ms = SHORTEST * data.interval_ms
     lengths = np.sort([*seen, *hidden])
-    longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / _NEAR)]
+    longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / NEAR)]
     start = longest[0] if longest else least_ms
     # The average follows from a Gamma(1, 1) prior on the Pareto exponent.
     count, logarithms = max(1, len(longest)), 1 + float(np.log(np.divide(longest, start)).sum())
@@ -78,31 +71,14 @@ def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
     `ms` exceeds that timeout, the stall may or may not have been longer than `ms`, so the election
     raises only the upper end of the interval.
 
-    Raises:
-        InputError: There is no log from a leader.
+    Raises InputError if there is no log from a leader.
     """
     seen, days = _observed(data)
     timeouts_ms = [election.timeout_ms for election in data.elections if election.is_unexplained]
     longer = int((seen > ms).sum())
     least = longer + sum(ms <= timeout_ms for timeout_ms in timeouts_ms)
     most = longer + len(timeouts_ms)
-    return _mean_with(least, 0.025) / days, _mean_with(most + 1, 0.975) / days
-
-
-def _mean_with(count: int, chance: float) -> float:
-    """Return the mean at which a Poisson variable reaches `count` with probability `chance`.
-
-    The result is a quantile of the gamma distribution. It is computed here because importing scipy
-    would take longer than the whole tuning.
-    """
-    smaller = np.arange(count)
-    factorials = np.cumsum(np.log(np.maximum(smaller, 1)))
-    low, high = 0.0, count + 10 * math.sqrt(count) + 10
-    for _ in range(60):
-        mean = (low + high) / 2
-        below = float(np.exp(smaller * math.log(mean) - mean - factorials).sum())
-        low, high = (mean, high) if 1 - below < chance else (low, mean)
-    return low
+    return poisson_mean(least, 0.025) / days, poisson_mean(most + 1, 0.975) / days
 
 
 def _observed(data: ClusterData) -> tuple[Floats, float]:

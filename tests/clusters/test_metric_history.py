@@ -67,7 +67,7 @@ def read(*pages: Page, members: int = 3) -> MetricHistory | None:
 
 
 FIRST, SECOND = set(range(0, 100)), set(range(100, 241))
-LATE_HOURS = [*range(10, 90, 2), 100]
+LATE_HOURS = [*[10] * 40, 100]
 
 
 def test_a_stall_that_cost_the_leadership() -> None:
@@ -85,6 +85,22 @@ def test_a_stall_that_cost_the_leadership() -> None:
     assert len(lengths_ms) == len(LATE_HOURS) + 1
     assert lengths_ms[0] > 200
     assert sum(ms > 1333 for ms in lengths_ms) == 1
+
+
+def test_frequent_short_stalls_do_not_explain_transfers() -> None:
+    often = [*range(1, 241, 2)]
+    found = read(
+        page("a", often[:50], FIRST, [0, 100]), page("b", often[50:], SECOND, [0, 100]),
+        page("c", [], set(), [0, 100]),
+    )  # fmt: skip
+    assert [one.cause for one in found.elections] == ["unknown"]
+
+
+def test_what_a_counter_gained_after_a_restart_counts() -> None:
+    found = read(
+        page("a", [5, 5, 5, 50], {*HOURS}, [0], (50,)), *(page(x, [], set(), [0]) for x in "bc")
+    )
+    assert len(found.stalls) == 4
 
 
 def test_restarts_are_not_needless() -> None:
@@ -155,7 +171,7 @@ def test_reads_of_leaders_and_pings_are_traces() -> None:
     """Members that start or follow are slow for other reasons."""
 
     def longest_ms(slow_hours: range, restarts: tuple[int, ...] = ()) -> float:
-        leader = page("a", [*range(0, 240, 6)], {*range(0, 200)}, [0], restarts)
+        leader = page("a", [*[6] * 39, 200], {*range(0, 200)}, [0], restarts)
         times = leader.kept[IS_LEADER]
         leader.kept[READ] = [
             (t, 5.0 if h in slow_hours else 0.01) for h, (t, _) in enumerate(times)

@@ -26,7 +26,6 @@ import base64
 import code
 import contextlib
 import doctest
-import inspect
 import io
 import json
 import os
@@ -52,11 +51,6 @@ from ..support.command import ROOT, environment, raftfast as run
 from ..support.key_reference import default_file, entries
 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-PUBLIC = [
-    name
-    for name in raftfast.__all__
-    if inspect.isclass(value := getattr(raftfast, name)) or inspect.isfunction(value)
-]
 TUNE = cache(raftfast.tune)
 """Several examples ask for the same advice."""
 SAMPLE = ROOT / "raftfast/clusters/sample"
@@ -222,7 +216,7 @@ def test_the_reference_is_current(name, page):
 
 
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
-@pytest.mark.parametrize("name", PUBLIC)
+@pytest.mark.parametrize("name", raftfast.SUPPORTED)
 def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     shorten_turns(monkeypatch)

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import inspect
-import re
 
 import click
 
 import raftfast
 from raftfast import cli
 
+INTRODUCTION = (
+    "This page lists the supported API, which you import from `raftfast`. The types of the "
+    "parts of a "
+    "result can be imported too, and `help()` describes their attributes."
+)
 GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
-MAIN = (
-    "run", "compare", "rank", "sweep", "measure", "check", "history", "trace", "tune", "Scenario",
-    "Result", "Compared", "Failovers", "Leaderboard", "Spec", "SweepResult", "Verdict",
-    "Recommendation", "Draw", "Raft",
-)  # fmt: skip
 
 
 def commands_page() -> str:
@@ -55,14 +54,11 @@ def _members(kind: type) -> list[str]:
 
 def python_page() -> str:
     """The docstrings of the public names."""
-    parts = ["# Python API", GENERATED, "Every name on this page can be imported from `raftfast`."]
-    for name in MAIN:
+    parts = ["# Python API", GENERATED, INTRODUCTION]
+    for name in raftfast.SUPPORTED:
         value = getattr(raftfast, name)
         text = inspect.getdoc(value)
         text = text if inspect.isclass(value) else f"{_call(name, value)}\n\n{text}"
         parts += [f"## {name}", f"```text\n{text}\n```"]
         parts += _members(value) if inspect.isclass(value) else []
-    others = sorted(x for x in raftfast.__all__ if x not in MAIN and re.match("[A-Z]", x))
-    rows = (f"| `{name}` | {_summary(getattr(raftfast, name))} |" for name in others)
-    parts += ["## Other types", "\n".join(["| type | purpose |", "|---|---|", *rows])]
     return "\n\n".join(parts) + "\n"

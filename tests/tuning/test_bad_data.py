@@ -108,7 +108,7 @@ CASES: dict[str, tuple[Sequence[Content] | Mapping[str, Content], str]] = {
     "one line": ([LEADER.splitlines()[9]], NO_LEADER),
     "a single member": (
         [other_cluster(quiet(LEADER, 30)).replace("1 2 3", "1")],
-        "refused: fewer than 3 members are known, too few to replace a crashed leader; ",
+        "0 stalls; first; 29 days.",
     ),
     "metrics only": (PAGES, NO_LEADER),
     "pings only": ([PING], "refused: no logs or metrics found; give the logs or metrics of all"),

@@ -128,7 +128,7 @@ def test_a_returning_follower_needs_pre_vote(tmp_path):
     for day in (3, 8, 15):
         history.rejoin(day * DAY_S, 2)
     text = command("tune", *history.write_logs(tmp_path, 21, "text")).stdout
-    assert text.startswith("All 3 needless elections came when c3c3")
+    assert "\nAll 3 needless elections came when c3c3" in text
     assert "--pre-vote=true" in text and "Keep 1000 ms" in text
 
 

@@ -1,4 +1,4 @@
-"""validation/real_etcd.py crashes the leader of a real etcd cluster."""
+"""validation/real_etcd.py and real_transfers.py disturb the leader of a real etcd cluster."""
 
 from __future__ import annotations
 
@@ -35,3 +35,12 @@ def test_a_crash_costs_the_leadership(tmp_path: Path):
         assert trial["changed"] == "1"
         # An election timeout is 10 to 19 ticks of 50 ms, the first of which may be short.
         assert float(trial["new_leader_after_ms"]) > 400
+
+
+@pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
+def test_pauses_and_transfers_get_no_longer_timeout():
+    command = [sys.executable, "validation/real_transfers.py", "--transfers=2"]
+    said = subprocess.check_output(command, cwd=ROOT, env=environment(), text=True)
+    metrics, logs = said.splitlines()
+    assert metrics.startswith("metrics: 1000 ms (counters)")
+    assert int(logs.split()[1]) <= 1000 and "'transfer': 2" in logs

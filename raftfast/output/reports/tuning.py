@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 from ..._util.toml import inline
 from ..._util.wording import time
-from ...clusters.cluster_data import ClusterData
+from ...clusters.cluster_data import ClusterData, changes
 from ...errors import InputError
 from ...tuning.places import PROFILES
 from ...tuning.recommendation import Option, Recommendation
 from .document import Document, Figure, Item, Lines, Report, Strong, Table
 from .rates import often, without_leader, yearly
 from .tuning_answer import answer, days
-from .tuning_findings import diagnosis
+from .tuning_findings import account, diagnosis
 from .tuning_remarks import basis, check, current_settings, remarks
 
 _NAME_MAX = 30
@@ -33,24 +34,24 @@ class TuningReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         advice, place = self.advice, self.advice.cluster.place
-        causes: list[Item] = [Strong(" ".join(diagnosis(x))) for x in advice.findings]
-        headline, table = Strong(answer(advice)), _table(advice, width)
+        causes: list[Item] = [*map(Strong, _causes(advice))]
+        headline = Strong(answer(advice))
         lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
         if width and place is None and advice.text.keys() >= {"environment", "flags"}:
             lines.append(f"or: {' '.join(advice.text['environment'].splitlines())}")
         # Do not indent the text for a platform, because indentation changes the meaning of YAML.
         settings = Lines(lines, "sh", indent=2 if place is None else 0)
-        if width is None:
-            parts = [headline, *[settings] * advice.is_new, table, *remarks(advice), *self.repeat()]
-            return Document([[*causes, *parts]])
         # If no stall explains the elections, or no stalls are known, there is nothing to compare.
-        has_table = advice.reason != "unexplained" and (advice.has_rates or advice.is_new)
+        has_table = advice.reason != "unexplained" and (len(advice.options) > 1 or advice.has_rates)
         sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
-        sections += [[table] if has_table else [], [*remarks(advice), *check(advice, self.saved)]]
+        sections += [[_table(advice, width)] if has_table else [], [*remarks(advice)]]
+        if width is None:
+            return Document([[*chain(*sections), *self.repeat()]])
+        sections[-1] += check(advice, self.saved)
         return Document(sections)
 
     def json(self) -> object:
-        advice, data = self.advice, self.advice.data
+        advice, data, objective = self.advice, self.advice.data, self.advice.objective
 
         def entry(option: Option) -> dict[str, Any]:
             return {"settings": dict(option.settings), **advice.expected(option)}
@@ -78,6 +79,11 @@ class TuningReport(Report):
             "reason": advice.reason,
             "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
             "current": {**entry(advice.current), "source": advice.cluster.source},
+            "changes": changes(data.elections) if data and account(data) else None,
+            "crashes": {
+                "per_month": objective.crashes_per_month,
+                "source": objective.crashes_source,
+            },
         }
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
@@ -103,8 +109,16 @@ class TuningReport(Report):
         return {"Scenario": self.advice.cluster.scenario.to_short_toml()}
 
 
+def _causes(advice: Recommendation) -> list[str]:
+    """Return paragraphs on the changes of leader and on the findings, with each remedy once."""
+    texts = [account(advice.data)] if advice.data and not advice.cluster.is_too_small else []
+    evidence: dict[str, list[str]] = {}
+    for found in map(diagnosis, advice.findings):
+        evidence.setdefault(found.remedy, []).append(found.evidence)
+    return [*filter(None, texts), *(" ".join([*x, remedy]) for remedy, x in evidence.items())]
+
+
 def _table(advice: Recommendation, width: int | None) -> Table:
-    """Return a table of the options, from the shortest timeout to the longest."""
     # The stalls themselves account for most of the time without a leader, whatever the timeout.
     shows_outage = advice.has_rates and advice.objective.goal == "availability"
     shows_leases = advice.has_rates and advice.best.expectation.lost_leases_per_month is not None
@@ -115,7 +129,7 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     header += [*["no leader"] * shows_outage, *["lost leases"] * shows_leases, ""]
     marks = {
         "assumed" if advice.present is None else "now": advice.current.settings,
-        "best": advice.best.settings,
+        "best": advice.best.settings if advice.has_rates or advice.is_new else None,
         **(PROFILES if is_openshift else {}),
     }
     rows = []
@@ -148,11 +162,13 @@ def _observed(data: ClusterData) -> dict[str, Any]:
         "days": data.leader_days or data.days,
         "members": [member.name or member.id for member in data.members],
         "settings": present if any(present.values()) else None,
-        "stalls": len(data.stalls),
+        "stalls": data.unmeasured_stalls if data.has_only_counters else len(data.stalls),
         "stall_ms": [stall.length_ms for stall in data.stalls],
         "elections": dict(Counter(election.cause for election in data.elections)),
         "round_trip_ms": data.rtt_ms,
         "syncs_per_s": data.fsyncs_per_s,
         "notes": data.notes,
         "stalls_of_unknown_length": data.unmeasured_stalls,
+        "stall_lengths": "estimated" if data.stalls_from == "metrics" else "logged",
+        "hides_elections": data.hides_elections,
     }

@@ -5,14 +5,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from ..._util.units import DAY_S
+from ..._util.units import MONTH_DAYS
 from ..._util.wording import counted, duration, time, time_range
 from ...tuning.choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
 from ...tuning.decision import SLACK, VOUCHING_DAYS
+from ...tuning.findings import incidents
+from ...tuning.inputs import long_stalls_s
 from ...tuning.places import PROFILES, profile_of
 from .rates import often, yearly
+from .tuning_findings import period_of
 
 if TYPE_CHECKING:
     from ...tuning.recommendation import Option, Recommendation
@@ -23,13 +27,21 @@ _UNKNOWN_RATE = (
     "Nothing shows how often leaders stall; add two weeks of logs and the /metrics pages of all "
     "members, or give an estimate with --stalls and --stall-ms."
 )
-_WHOLE_DAY = 0.95
-"""If the logs cover at least this many days, their duration is rounded to whole days."""
+_MINUTE_S = 60
+_FAR = 2.0
+"""The headline states the upper end of a rate's interval if it is this many times the lower end."""
 
 
 def answer(advice: Recommendation) -> str:
-    """Return the sentences that state which timeout to set and why."""
-    return _ANSWERS[advice.reason](advice) + _other_elections(advice)
+    return _ANSWERS[advice.reason](advice) + _other_elections(advice) + _uncertainty(advice)
+
+
+def crashes(advice: Recommendation) -> str:
+    """Return the rate of crashes, with a word on where it comes from."""
+    source = {"given": "", "observed": "the observed ", "assumed": "an assumed "}
+    return source[advice.objective.crashes_source] + often(
+        advice.objective.crashes_per_month, "crash"
+    )
 
 
 def named(advice: Recommendation, option: Option) -> str:
@@ -46,9 +58,7 @@ def named(advice: Recommendation, option: Option) -> str:
 
 
 def days(advice: Recommendation) -> str:
-    """Return the time that the logs or metrics cover."""
-    number = (advice.data and advice.data.leader_days) or 0.0
-    return duration(DAY_S * number) if number < _WHOLE_DAY else counted(round(number), "day")
+    return period_of((advice.data and advice.data.leader_days) or 0.0)
 
 
 def recorded(advice: Recommendation) -> str:
@@ -81,6 +91,8 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
         + {
             "round trips": f"which is {ROUND_TRIPS} round trips",
             "heartbeats": f"because a timeout should be at least {HEARTBEATS} heartbeat intervals",
+            "present": "because raftfast does not go below the current or the default timeout if "
+            f"that is under {HEARTBEATS} heartbeat intervals",
             "system": f"the {end} that the system permits",
             "search": f"the {end} that raftfast considers",
             "profiles": f"the {end} that OpenShift offers",
@@ -91,14 +103,17 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
 def _trouble(advice: Recommendation) -> str:
     """Return a sentence on the elections that stalls cause with the current settings."""
     data, now = advice.cluster.logs, advice.current
-    cost = f"With {named(advice, now)}, stalls cause {_rate(now)}."
+    stalls = "stalls" if data else "these stalls"
+    cost = f"With {named(advice, now)}, {stalls} would cause {_rate(now)}."
     explained = 0 if data is None or data.timeout_changed else data.needless[0]
     if data is None or not explained or not data.stalls:
         return cost
     longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
     stalls, lengths = "A stall" if explained == 1 else "Stalls", (longest_ms[0], longest_ms[-1])
     elections = counted(explained, "election")
-    return f"{stalls} of {time_range(*lengths)} caused {elections} in {days(advice)}."
+    if data.stalls_from == "metrics":
+        return f"{stalls} of an estimated {time_range(*lengths)} coincided with {elections}."
+    return f"{stalls} of {time_range(*lengths)} caused {elections}."
 
 
 def _longest(advice: Recommendation) -> str:
@@ -132,13 +147,22 @@ def _shorter(advice: Recommendation) -> str:
 
 
 def _chosen(advice: Recommendation) -> str:
-    crashes = often(advice.objective.crashes_per_month, "crash")
-    return f"With {crashes}, {named(advice, advice.best)} gives the least time without a leader."
+    if not advice.is_new:
+        return (
+            f"{_keep(advice)}: with {crashes(advice)}, no timeout that the data support cuts the "
+            "time without a leader by a tenth."
+        )
+    return (
+        f"With {crashes(advice)}, {named(advice, advice.best)} gives the least time without a "
+        "leader."
+    )
 
 
 def _outcome(advice: Recommendation) -> str:
     if not advice.has_rates:
-        return _UNKNOWN_RATE
+        return (
+            "The data give no rate of needless elections." if advice.cluster.logs else _UNKNOWN_RATE
+        )
     return f"Expect {_rate(advice.best)}."
 
 
@@ -169,10 +193,17 @@ def _leases(advice: Recommendation) -> str:
             f"Use {named(advice, best)}, which is about the {end} election timeout with at most "
             f"{yearly(limit, 'lost lease')}, and expect {_rate(best)}."
         )
-    choice = f"Use {named(advice, best)}" if advice.is_new else _keep(advice)
     lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
+    if best.timeout_ms < advice.current.timeout_ms:
+        return (
+            f"Use {named(advice, best)}: with {named(advice, wanted)} and {crashes(advice)}, "
+            f"failover is so slow that Kubernetes would lose {lost}. In {recorded(advice)}, no "
+            f"stall needed that timeout, but a cautious estimate is {_rate(best)}."
+        )
+    choice = f"Use {named(advice, best)}, and expect {_rate(best)}"
+    choice = choice if advice.is_new else f"{_keep(advice)}, and fix the stalls"
     return (
-        f"{_trouble(advice)} {choice}, and expect {_rate(best)}. With {named(advice, wanted)} "
+        f"{_trouble(advice)} {choice}. With {named(advice, wanted)} "
         f"there would be only {_rate(wanted, '')}, but Kubernetes would lose {lost}, and a "
         "controller that loses its lease exits."
     )
@@ -232,23 +263,18 @@ def _stalls(advice: Recommendation) -> str:
 
 
 def _unexplained(advice: Recommendation) -> str:
-    elections = () if advice.data is None else advice.data.elections
-    if any(finding.kind == "no pre-vote" for finding in advice.findings):
-        return f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
-    broken = sum(election.cause == "connection" for election in elections)
-    unknown = sum(election.is_unexplained for election in elections) - broken
-    parts = [f"{counted(broken, NEEDLESS)} came when connections to a running leader broke"] * (
-        broken > 0
-    ) + [f"{counted(unknown, 'election')} had no known cause"] * (unknown > 0)
-    return (
-        f"{_keep(advice)}. In {days(advice)}, {' and '.join(parts)}, and nothing shows that a "
-        f"longer election timeout avoids them: {_CHECK_OTHERS}."
-    )
+    text = f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
+    causes = [election.cause for election in advice.data.elections] if advice.data else []
+    if broken := causes.count("connection"):
+        text += f" In {counted(broken, 'election')}, connections to a running leader broke."
+    if broken or "unknown" in causes:
+        text += f" No logged stall explains them, so {_CHECK_OTHERS}."
+    return text
 
 
 def _chance(advice: Recommendation) -> str:
     evidence = advice.cluster.evidence
-    elections = counted(evidence.by_stalls + evidence.others, NEEDLESS)
+    elections = counted(evidence.elections, NEEDLESS)
     return (
         f"{_meets(advice)} The {_source(advice)} show {elections} in {days(advice)}, but in the "
         f"long run, such stalls cause {_rate(advice.best, '')}."
@@ -276,6 +302,17 @@ def _unseen(advice: Recommendation) -> str:
 def _incident(advice: Recommendation) -> str:
     data = advice.cluster.logs
     assert data is not None
+    long = incidents(long_stalls_s(data, advice.current.timeout_ms))
+    if long and not advice.cluster.evidence.is_incident:
+        (start_s, end_s), *_ = long
+        start = f"{datetime.fromtimestamp(start_s, UTC):%Y-%m-%d at %H:%M} UTC"
+        length = f", and lasted {duration(end_s - start_s)}" if end_s - start_s >= _MINUTE_S else ""
+        return (
+            f"{_keep(advice)} for now. In {recorded(advice)}, the only incident with a stall that "
+            f"was long enough for an election began on {start}{length}. One incident gives no "
+            "rate. "
+            "Find out what happened then, and run this again if it recurs."
+        )
     lengths_ms = sorted(stall.length_ms for stall in data.stalls)
     happened = f"{counted(sum(data.needless), NEEDLESS)}"
     if lengths_ms:
@@ -292,13 +329,63 @@ def _no_rate(advice: Recommendation) -> str:
     return f"{_keep(advice)} for now. {_UNKNOWN_RATE}"
 
 
+def _counters(advice: Recommendation) -> str:
+    assert advice.data is not None
+    changed = len(advice.data.elections) / (advice.data.leader_days or 1) * MONTH_DAYS
+    return (
+        f"{_keep(advice)} for now. The counters show {often(changed, 'leader change')} and "
+        f"{counted(advice.data.unmeasured_stalls, 'late heartbeat')}, but neither how long a stall "
+        "lasted nor whether a stall, a transfer or the network changed the leader. Give the logs "
+        "of all members, with their info lines, or the history with --prometheus."
+    )
+
+
+def _hidden(advice: Recommendation) -> str:
+    return f"{_keep(advice)} for now, and run this again with logs that have their info lines."
+
+
+def _misfit(advice: Recommendation) -> str:
+    evidence, now, data = advice.cluster.evidence, advice.current, advice.data
+    simulated, observed = _rate(now), often(evidence.per_month(evidence.elections), "")
+    advised = " Check that it is the timeout of all members, and that the files are complete."
+    if data and data.expired_leases:
+        simulated, advised = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease"), ""
+        observed = yearly(evidence.per_month(data.expired_leases))
+    return (
+        f"{_keep(advice)} for now: the simulation does not explain this cluster. It gives "
+        f"{simulated} for that timeout, but the {_source(advice)} show {observed}.{advised}"
+    )
+
+
+def _unknown_change(advice: Recommendation) -> str:
+    return f"{_keep(advice)}: while a change of leader is unexplained, a shorter timeout is a risk."
+
+
+def _too_small(advice: Recommendation) -> str:
+    cluster = "A single server" if advice.cluster.voters == 1 else "A cluster of this size"
+    return f"{_keep(advice)}. {cluster} cannot replace its leader, so no election timeout helps."
+
+
+def _uncertainty(advice: Recommendation) -> str:
+    """Return a sentence on the highest rate that the data allow, if that is far from the lowest."""
+    if not (advice.is_new and advice.has_rates and (interval := advice.counted_per_month)):
+        return ""
+    low, high = interval
+    if high <= _FAR * low:
+        return ""
+    return f" With so little data, the rate could be up to {often(high)}; check again in a month."
+
+
 def _other_elections(advice: Recommendation) -> str:
     """Return a sentence on the elections without a known cause, if they alone exceed the limit."""
     evidence = advice.cluster.evidence
     is_many = evidence.per_month(evidence.others) > advice.objective.needless_per_month
     if advice.reason not in ("longer", "stalls", "leases") or not is_many:
         return ""
-    return f" {counted(evidence.others, 'other election')} had no known cause: {_CHECK_OTHERS}."
+    return (
+        f" {counted(evidence.others, 'other election')} followed no logged stall, and that rate "
+        f"leaves such elections out: {_CHECK_OTHERS}."
+    )
 
 
 _ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
@@ -306,5 +393,7 @@ _ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
     "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _kept,
     "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
     "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
-    "unseen": _unseen, "incident": _incident, "no rate": _no_rate,
+    "unseen": _unseen, "incident": _incident, "no rate": _no_rate, "counters": _counters,
+    "hidden": _hidden, "misfit": _misfit, "unknown change": _unknown_change,
+    "too small": _too_small,
 }  # fmt: skip

@@ -5,16 +5,20 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ..._util.units import DAY_S
 from ..._util.wording import counted, duration, joined, time, time_range
-from ...tuning.findings import SYNC_P99_MS, Finding
-
-if TYPE_CHECKING:
-    from ...clusters.cluster_data import Stall
+from ...clusters.cluster_data import ClusterData, Stall, changes
+from ...tuning.findings import SYNC_P99_MS, TRIP_P99_MS, Finding
 
 _FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writes to."
+_CAUSES = {
+    "stall": "after a stall", "restart": "after a crash or restart", "transfer": "by a transfer",
+    "rejoin": "when a follower returned", "quorum": "after losing its quorum",
+    "unknown": "for an unknown reason",
+}  # fmt: skip
+_WHOLE_DAY = 0.95
 
 
 class Diagnosis(NamedTuple):
@@ -24,8 +28,7 @@ class Diagnosis(NamedTuple):
     remedy: str
 
 
-def diagnosis(finding: Finding) -> Diagnosis:
-    """Return the sentences that describe a finding and its remedy."""
+def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each kind
     facts, names = finding.evidence, joined(finding.members) if finding.members else ""
     count = round(facts.get("count", 0))
     if finding.kind == "slow disk":
@@ -39,6 +42,10 @@ def diagnosis(finding: Finding) -> Diagnosis:
         )
     if finding.kind == "slow syncs":
         lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
+        if facts.get("is_bound"):
+            lengths = f"over {time(facts['shortest_ms'])}"
+            if facts["longest_ms"] > facts["shortest_ms"]:
+                lengths += f", the longest over {time(facts['longest_ms'])}"
         return Diagnosis(
             f"A disk has stalled: {counted(count, 'sync')}{f' on {names}' if names else ''} took "
             f"{lengths}, but etcd expects every sync to finish within 1 s.",
@@ -51,9 +58,37 @@ def diagnosis(finding: Finding) -> Diagnosis:
             "time.",
             "Check its disk and its processor load, and move the leadership to another member.",
         )
+    if finding.kind == "members differ":
+        return Diagnosis(
+            f"The members differ: the election timeout of {names} is {facts['shortest_ms']:g} ms, "
+            f"not {facts['longest_ms']:g} ms, and the shortest timeout starts the elections.",
+            "Finish the rollout, so that all members have the same settings.",
+        )
+    if finding.kind == "slow link":
+        return Diagnosis(
+            f"A link is slow at times: the 99th percentile of its round trips is about "
+            f"{time(facts['p99_ms'])}, but etcd's alerts allow {TRIP_P99_MS:g} ms.",
+            "Check the network and the load of the members.",
+        )
+    period = period_of(facts.get("days", 0.0))
+    if finding.kind == "crashes":
+        return Diagnosis(
+            f"The leader crashed or was restarted {count} times in {period}.",
+            "Unless that was planned, look for out-of-memory kills and failed liveness probes.",
+        )
+    if finding.kind == "lost quorum":
+        return Diagnosis(
+            f"A running leader was cut off from its majority {times(count)}, for an unknown time.",
+            "Check the network, and whether the followers stalled.",
+        )
+    if finding.kind == "expired leases":
+        return Diagnosis(
+            f"PD's leader stepped down {times(count)} in {period} because its lease had "
+            "expired, which the election timeout does not prevent.",
+            'Look for slow requests ("kv gets too slow") and a slow disk, or raise PD\'s setting '
+            "`lease` (give raftfast its value with -p lease=SECONDS).",
+        )
     if finding.kind == "member loses leader":
-        days = facts["days"]
-        period = counted(round(days), "day") if days >= 2 else duration(DAY_S * days)
         others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
         return Diagnosis(
             f"Only {names} keeps losing contact with the leader. That happened about {count} "
@@ -62,11 +97,42 @@ def diagnosis(finding: Finding) -> Diagnosis:
         )
     share = f"{count} of the {facts['total']:.0f}" if count < facts["total"] else f"All {count}"
     elections = "A needless election" if count == 1 else f"{share} needless elections"
+    remedy = {
+        1: "Start all members with --pre-vote=true, which is the default from etcd 3.5 on.",
+        0: "Upgrade to a version that has pre-vote, such as the current release.",
+        None: "Upgrade to etcd 3.5, or start etcd 3.4 with --pre-vote=true. Older versions do not "
+        "start with that flag.",
+    }[round(facts["has_flag"]) if "has_flag" in facts else None]
     return Diagnosis(
         f"{elections} came when {names} returned with a higher term, which deposes the leader "
-        "because pre-vote is off.",
-        "Start all members with --pre-vote=true, which is the default from etcd 3.5 on.",
+        "unless members ask for pre-votes.",
+        remedy,
     )
+
+
+def period_of(days: float) -> str:
+    """Return a number of days in words, or in a smaller unit if it is less than about a day."""
+    return duration(DAY_S * days) if days < _WHOLE_DAY else counted(round(days), "day")
+
+
+def times(count: int) -> str:
+    return {1: "once", 2: "twice"}.get(count) or counted(count, "time")
+
+
+def account(data: ClusterData) -> str:
+    """Return sentences on how often the leader changed, and why, or "" if nothing shows that."""
+    counts = {_CAUSES[cause]: count for cause, count in changes(data.elections).items() if count}
+    causes = joined([f"{times(count)} {cause}" for cause, count in counts.items()] or [""])
+    if len(counts) > 1:
+        causes = f"{sum(counts.values())} times: {causes}"
+    if data.hides_elections:
+        text = "These logs have no info lines, so they hide most elections."
+        shown = f" They show that in {period_of(data.days or 0.0)}, the leader changed {causes}."
+        return text + shown if counts else text
+    if data.stall_threshold_ms is None or data.days is None:
+        return ""
+    happened = f"changed {causes}" if counts else "did not change"
+    return f"In {period_of(data.days)} of {data.stalls_from}, the leader {happened}."
 
 
 _RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))

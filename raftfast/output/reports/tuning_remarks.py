@@ -8,14 +8,14 @@ import shlex
 from typing import TYPE_CHECKING
 
 from ..._util.toml import inline
-from ..._util.wording import counted, joined, time
+from ..._util.wording import joined, time
 from ...scenarios import preset
 from ...tuning.choices import ELECTION
 from ...tuning.places import HEARTBEAT
 from .document import Lines
-from .rates import DAYS, RARE, often, yearly
-from .tuning_answer import NEEDLESS, named, recorded
-from .tuning_findings import habit
+from .rates import DAYS, RARE, yearly
+from .tuning_answer import crashes, named, recorded
+from .tuning_findings import habit, times
 
 if TYPE_CHECKING:
     from ...clusters.cluster_data import ClusterData
@@ -43,7 +43,7 @@ def remarks(advice: Recommendation) -> list[str]:
     data = advice.data
     texts: list[str] = []
     if advice.has_rates and advice.reason != "unexplained":
-        texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price, _fewer_stalls))
+        texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price))
     if data is not None:
         texts.append(" ".join([*basis(advice, data), *data.notes]))
     texts += [current_settings(advice), *advice.cluster.scenario.caveats]
@@ -56,7 +56,6 @@ def remarks(advice: Recommendation) -> list[str]:
 
 
 def current_settings(advice: Recommendation) -> str:
-    """Return a sentence on where the current settings come from."""
     cluster, name, now = advice.cluster, advice.varied[-1], advice.current
     setting = "election timeout" if name == ELECTION else name
     value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
@@ -104,17 +103,6 @@ def _leader_lease(advice: Recommendation) -> str:
     )
 
 
-def _fewer_stalls(advice: Recommendation) -> str:
-    """Return a warning if fewer stalls were simulated because heartbeats could not be skipped."""
-    scenario = advice.cluster.scenario.replace(**advice.best.settings)
-    if advice.cluster.round_trip_ms <= scenario.timeouts.heartbeat_ms:
-        return ""
-    return (
-        "A round trip is longer than the heartbeat interval, which makes the simulation slow. The "
-        "rates therefore rest on fewer stalls, and are less precise."
-    )
-
-
 def _lost_leases(advice: Recommendation) -> str:
     """Return sentences on how the timeout affects a client that holds a lease."""
     best = advice.best.expectation
@@ -131,11 +119,12 @@ def _lost_leases(advice: Recommendation) -> str:
         texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")
     elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _CLEAR * min(lost)):
         texts.append("Another timeout would lose far fewer leases; try --lost-leases 1/year.")
-    crashes = 0.0
+    always = 0.0
     if lease.holder != "client":
-        crashes = advice.objective.crashes_per_month
-        texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(crashes)}).")
-    if min(lost) > max(lost) / _CLEAR and min(lost) > _CLEAR * crashes and len(lost) > 1:
+        always = advice.objective.crashes_per_month
+        texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(always)}).")
+    is_wide = advice.options[-1].timeout_ms >= _CLEAR * advice.options[0].timeout_ms
+    if min(lost) > max(lost) / _CLEAR and min(lost) > _CLEAR * always and is_wide:
         texts.append(
             "The election timeout hardly matters to clients with a lease: they lose it when "
             "leaders stall, often on a slow disk."
@@ -153,10 +142,9 @@ def _price(advice: Recommendation) -> str:
     best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
     if advice.objective.goal == "availability" or best <= _DEARER * now:
         return ""
-    crashes = often(advice.objective.crashes_per_month, "crash")
     return (
         f"In return, the cluster has no leader for {time(best)} a month instead of {time(now)}, "
-        f"given {crashes}. To minimise that time instead, add --goal availability."
+        f"with {crashes(advice)}. To minimise that time instead, add --goal availability."
     )
 
 
@@ -173,41 +161,23 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
 
 
 def basis(advice: Recommendation, data: ClusterData) -> list[str]:
-    """Return sentences on the data behind the recommendation, and on the resulting uncertainty."""
-    if not advice.has_rates or advice.counted_per_month is None:
+    if advice.cluster.logs is None:
         return _coverage(data)
     if data.stalls:
-        about = "about " if data.stalls_from == "metrics" else ""
-        stalled = counted(len(data.stalls), "time")
+        about = "an estimated " if data.stalls_from == "metrics" else ""
+        stalled = times(len(data.stalls))
         seen = f"leaders stalled {stalled}, for up to {about}{time(advice.longest_stall_ms)}"
     else:
-        seen = f"no leader logged a stall of over {time(data.stall_threshold_ms or 0.0)}"
-    total, unexplained = sum(data.needless), data.needless[1]
-    needless = f"{counted(total, 'election')} {'was' if total == 1 else 'were'} needless"
-    needless = needless if total else "no election was needless"
-    if unexplained and advice.reason != "unexplained":
-        needless += f", {unexplained} of them without a logged stall"
-    texts = [f"In {recorded(advice)}, {seen}, and {needless}.", *_coverage(data)]
-    low, high = advice.counted_per_month
-    if high > _CLEAR * low and advice.is_new:
-        texts.append(
-            f"That is little data: with {named(advice, advice.best)}, there could be up to "
-            f"{often(high, NEEDLESS)}. Run this again in a month."
-        )
-    return [*texts, *filter(None, [habit(data.stalls)])]
+        seen = f"no leader reported a stall of over {time(data.stall_threshold_ms or 0.0)}"
+    texts = [f"In {recorded(advice)}, {seen}.", *_coverage(data), habit(data.stalls)]
+    return [text for text in texts if text]
 
 
 def _coverage(data: ClusterData) -> list[str]:
     """Return a note on which stalls are visible in hashicorp/raft logs."""
     if data.lease_ms is None:
         return []
-    text = (
+    return [
         "These logs show the length of a stall only if it is one to three leader leases "
         f"({time(data.lease_ms)} to {time(3 * data.lease_ms)})."
-    )
-    if data.unmeasured_stalls:
-        text += (
-            f" The length of {counted(data.unmeasured_stalls, 'other stall')} is unknown, so the "
-            "rates for longer timeouts may be too low."
-        )
-    return [text]
+    ]

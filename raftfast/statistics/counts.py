@@ -1,0 +1,41 @@
+"""Exact probabilities for counts of events. Importing scipy would take longer than most uses."""
+
+from __future__ import annotations
+
+import math
+
+_TERMS_MAX = 10_000
+
+
+def binomial_tail(count: int, total: int, share: float) -> float:
+    """Return the probability of at least `count` successes in `total` tries."""
+    if count <= 0 or share >= 1:
+        return 1.0
+    if share <= 0:
+        return 0.0
+
+    def log_chance(k: int) -> float:
+        ways = math.lgamma(total + 1) - math.lgamma(k + 1) - math.lgamma(total - k + 1)
+        return ways + k * math.log(share) + (total - k) * math.log1p(-share)
+
+    if count <= total * share:
+        return 1 - binomial_tail(total - count + 1, total, 1 - share)
+    last = min(total, count + _TERMS_MAX)
+    return math.fsum(math.exp(log_chance(k)) for k in range(count, last + 1))
+
+
+def poisson_tail(count: int, mean: float) -> float:
+    """Return the probability that a Poisson variable is at least `count`."""
+    if not mean:
+        return float(count <= 0)
+    below = (math.exp(k * math.log(mean) - mean - math.lgamma(k + 1)) for k in range(count))
+    return 1 - math.fsum(below)
+
+
+def poisson_mean(count: int, chance: float) -> float:
+    """Return the mean at which a Poisson variable reaches `count` with probability `chance`."""
+    low, high = 0.0, count + 10 * math.sqrt(count) + 10
+    for _ in range(45):
+        mean = (low + high) / 2
+        low, high = (mean, high) if poisson_tail(count, mean) < chance else (low, mean)
+    return low

@@ -109,24 +109,10 @@ class Strategy(Protocol):
     If you pass a class, each server gets a new instance in each trial, and the instance may keep
     state. If you pass an instance, all servers and trials share it, so its results must depend only
     on `draw`.
-
-    Example:
-        >>> class Backoff:
-        ...     def timeout_ms(self, draw):
-        ...         return draw.uniform_ms * (1 + draw.lost)
-        >>> run(trials=20, strategy=Backoff(), jobs=1).trials
-        20
     """
 
     def timeout_ms(self, draw: Draw) -> float:
-        """Return the server's next election timeout.
-
-        Args:
-            draw: The server's state, its timeout range and a random number.
-
-        Returns:
-            The timeout in ms, which must be above 0 and at most 1e9.
-        """
+        """Return the server's next election timeout, which must be above 0 and at most 1e9."""
 
 
 class Callback:
@@ -207,12 +193,10 @@ def failure(error: BaseException, path: str, when: str) -> InputError:
 
 
 def is_python(strategy: object) -> bool:
-    """Return whether a strategy is a Python class or an instance of such a class."""
     return callable(getattr(strategy, "timeout_ms", None))
 
 
 def name_of(strategy: object) -> str:
-    """Return the name by which error messages refer to a strategy."""
     if isinstance(strategy, int):
         return f"the function at {strategy:#x}"
     return str(getattr(strategy, "__name__", type(strategy).__name__))

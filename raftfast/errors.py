@@ -45,6 +45,7 @@ class InputError(RaftfastError):
         problem: A description of what is wrong and what was expected.
         key: The key, option or argument that has the invalid value, or None.
         source: The file or option that contains the invalid value, or None.
+        line: The line of a syntax error in a TOML file, or None.
 
     Example:
         >>> try:
@@ -56,7 +57,15 @@ class InputError(RaftfastError):
 
     exit_code = 2
 
-    def __init__(self, problem: str, *, key: str | None = None, source: str | None = None) -> None:
+    def __init__(
+        self,
+        problem: str,
+        *,
+        key: str | None = None,
+        source: str | None = None,
+        line: int | None = None,
+    ) -> None:
+        self.line = line
         self.problem = problem
         self.key = key
         self.source = source

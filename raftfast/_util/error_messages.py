@@ -17,15 +17,12 @@ class Origin(NamedTuple):
     source: str | None = None
 
     def part(self, name: object) -> Origin:
-        """Return the origin of the key `name` inside the table at this origin."""
         return Origin(f"{self.key}.{name}", self.source)
 
     def item(self, index: int) -> Origin:
-        """Return the origin of item `index` in the list at this origin."""
         return Origin(f"{self.key}[{index}]", self.source)
 
     def error(self, problem: str) -> InputError:
-        """Return an error that names the source and the key."""
         return InputError(problem, key=self.key, source=self.source)
 
     def wrong(self, value: object, problem: str) -> InputError:
@@ -45,15 +42,10 @@ class Origin(NamedTuple):
             raise type(error)(error.problem, key=self.key, source=self.source) from None
 
     def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
-        """Return `value` after checking that it is a TOML table.
+        """Return `value` if it is a TOML table with only the given `keys`, or with any if there are
+        none.
 
-        Args:
-            value: The value to check.
-            header: The table's header in a file, such as "[base]", for the error message.
-            keys: The keys that the table may contain. If empty, any key is allowed.
-
-        Raises:
-            InputError: The value is not a table, or it contains an unknown key.
+        `header` is how a file would begin the table, such as "[base]".
         """
         if not isinstance(value, Mapping):
             raise self.mismatch(value, f"a table, {header}" if header else "a table")

@@ -23,21 +23,10 @@ _READ_BYTES = 2**20
 def read_text(
     path: FilePath, what: str, *, most_mib: int, pipes: bool = True, any_encoding: bool = False
 ) -> str:
-    """Return the contents of a text file.
+    """Return a file in UTF-8, or in UTF-16 with a byte order mark (as written by PowerShell).
 
-    The file must be in UTF-8, or in UTF-16 with a byte order mark (as written by PowerShell).
-
-    Args:
-        path: The file to read.
-        what: A description of the expected file for error messages, such as "a baseline".
-        most_mib: The maximum size of the file, in MiB.
-        pipes: Whether the file may be a pipe or a device.
-        any_encoding: Whether to fall back to Windows-1252 if the file is not valid UTF-8. At worst,
-            a wrong guess garbles names in other alphabets.
-
-    Raises:
-        InputError: The file is unreadable, too large or not text, or it is a pipe that delivers no
-            data for 15 s. The error names the path as its source.
+    `what` describes the expected file in errors, such as "a baseline". With `any_encoding`, invalid
+    UTF-8 is read as Windows-1252, which at worst garbles names in other alphabets.
     """
     refused = partial(InputError, source=os.fspath(path))
     try:

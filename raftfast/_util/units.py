@@ -113,20 +113,10 @@ def compound_ms(text: str) -> float | None:
 
 
 def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
-    """Return the number in a quantity, multiplied by the unit's conversion factor.
+    """Return a quantity such as "1.5 s" times its unit's factor, or None if it has no allowed unit.
 
-    A time such as "3M" is read as minutes, with a warning that it does not mean months.
-
-    Args:
-        text: The quantity, such as "1.5 s".
-        units: The conversion factor for each allowed unit.
-        bare: The factor for a number without a unit, or None if a unit is required.
-
-    Returns:
-        The value, or None if the text is not a quantity with an allowed unit.
-
-    Raises:
-        InputError: The number is ambiguous, as in "1,500 ms". The error has no key.
+    `bare` is the factor for a number without a unit. "3M" is read as minutes, with a warning. An
+    ambiguous number such as "1,500 ms" raises an InputError without a key.
     """
     if (parts := split(text)) is None:
         return compound_ms(text) if units is TIMES_MS else None

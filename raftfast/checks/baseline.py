@@ -38,7 +38,7 @@ from ..scenarios.schema import FORMULA, STRATEGY, Stop
 from ..statistics.histograms.format_2 import to_format_3
 from ..statistics.histograms.histograms import Histograms
 from ..sweeps.specs import contents
-from ..sweeps.specs.identity import Identity, differences, fingerprint
+from ..sweeps.specs.identity import Identity, KeyChange, differences, fingerprint
 from ..version import VERSION
 from . import git
 from .throughput import Throughput
@@ -50,6 +50,7 @@ FORMAT = 2
 """The version of the baseline file format."""
 
 _MIB_MAX = 16
+_PLACES = "in the baseline", "now"
 _TRIALS_MAX = 4_000_000
 """The maximum number of trials in a baseline record, unless the new run has at least as many.
 
@@ -138,13 +139,13 @@ class Reference(NamedTuple):
 
     Attributes:
         record: The record, or None if there is no baseline.
-        own: One line for each change that the user made to the scenario.
+        own: Each change that the user made to the scenario.
         others: Other possible reasons for a different digest, such as a new raftfast version.
     """
 
     record: Record | None = None
-    own: Sequence[str] = ()
-    others: Sequence[str] = ()
+    own: Sequence[KeyChange] = ()
+    others: Sequence[KeyChange | str] = ()
 
 
 class Machine(msgspec.Struct, frozen=True, kw_only=True):
@@ -158,7 +159,6 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def here(cls) -> Machine:
-        """Return a description of the current machine."""
         return cls(
             cores=os.cpu_count(),
             processor=platform.machine(),
@@ -248,12 +248,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     @classmethod
     def load(cls, path: FilePath) -> Baseline:
-        """Read a baseline from a file, or from git if the path has the form REVISION:PATH.
-
-        Raises:
-            BaselineError: The file does not exist.
-            InputError: The file is damaged, is not a baseline, or has a newer format.
-        """
+        """Read a file, or REVISION:PATH from git. Raises BaselineError if it does not exist."""
         source = os.fspath(path)
         if git.is_revision(source):
             try:
@@ -293,10 +288,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     def reference(self, scenario: Scenario, *, changed: bool) -> Reference:
         """Return the record that a scenario is compared with, and how the two differ.
 
-        Raises:
-            BaselineError: The baseline has no record of the scenario, or the record has too many
-                trials. The error is also raised if `changed` is False and the keys, seed or number
-                of trials differ.
+        Raises BaselineError if there is no suitable record. Only `changed` permits other keys,
+        another seed or another number of trials.
         """
         record = self.scenarios.get(scenario.name)
         where = f"{self.source}: scenario {show(scenario.name)}"
@@ -310,19 +303,21 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
                 f"{where} differs from the baseline: {own[0]}{more}; add --allow-changed to "
                 f"compare it, or {self.renew}"
             )
-            raise StaleError(problem, scenario, own[0].partition(": ")[0])
+            raise StaleError(problem, scenario, own[0].key)
         if record.trials > max(scenario.trials, _TRIALS_MAX):
             problem = f"has {record.trials:,} trials in the baseline; run at least as many"
             raise BaselineError(f"{where} {problem} with -n {record.trials}")
-        others = [
-            f"{x} (raftfast corrected the {'strategy' if x.startswith(FORMULA) else 'preset'})"
+        others: list[KeyChange | str] = [
+            x._replace(
+                note=f"raftfast corrected the {'strategy' if x.key == FORMULA else 'preset'}"
+            )
             for x in corrected
         ]
         code = scenario.timeouts.code
         if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:
             others.append(f"the source of {code.name} has changed")
         if self.raftfast.version != VERSION:
-            others.append(f"raftfast: {self.raftfast.version} in the baseline, {VERSION} now")
+            others.append(KeyChange("raftfast", self.raftfast.version, VERSION, _PLACES))
         return Reference(record, own, others)
 
     def elections(self) -> dict[str, Elections]:
@@ -399,8 +394,8 @@ def identity(scenario: Scenario) -> Identity:
     }
 
 
-def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
-    """Return the differences between a scenario and its record, as two lists of lines.
+def changes(scenario: Scenario, record: Record) -> tuple[list[KeyChange], list[KeyChange]]:
+    """Return the differences between a scenario and its record, as two lists.
 
     The first list contains the user's own changes. The second contains the changes caused by
     corrections to raftfast's presets and named strategies since the record was saved.
@@ -409,11 +404,11 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[str], list[str]]:
     own = differing
     for earlier in scenario.with_earlier_presets() if differing else ():
         own = min(own, _differences(earlier, record), key=len)
-    return own, [line for line in differing if line not in own]
+    return own, [change for change in differing if change not in own]
 
 
-def _differences(scenario: Scenario, record: Record) -> list[str]:
-    """Return one line for each difference. A missing key is treated as having its default."""
+def _differences(scenario: Scenario, record: Record) -> list[KeyChange]:
+    """A missing key is treated as having its default."""
     default = identity(Scenario.from_dict({}))
     sides = record.scenario, identity(scenario)
     keys = {*sides[0], *sides[1]}
@@ -426,8 +421,7 @@ def _differences(scenario: Scenario, record: Record) -> list[str]:
         then["stop.limit_ms"] = now["stop.limit_ms"]
     before = {"seed": record.seed, "trials": record.trials}
     after = {"seed": scenario.seed, "trials": scenario.trials}
-    places = "in the baseline", "now"
-    return sorted(differences(then, now, places)) + differences(before, after, places)
+    return sorted(differences(then, now, _PLACES)) + differences(before, after, _PLACES)
 
 
 def _read(data: str, source: str, whole: bool) -> _BaselineFile:

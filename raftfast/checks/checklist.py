@@ -11,7 +11,7 @@ from importlib import resources
 from pathlib import Path
 from typing import Any
 
-from .._util.error_messages import Origin, show, unknown_key
+from .._util.error_messages import Origin, unknown_key
 from ..comparisons.elections import CHANGES
 from ..errors import InputError
 from ..scenarios.given import Layer
@@ -22,7 +22,7 @@ from ..scenarios.settings import of_preset
 from ..statistics.columns import stop_rule_of
 from ..sweeps.specs.axes import BASE_KEYS
 from ..sweeps.specs.base import Base, BaseSources
-from . import thresholds
+from . import key_lines, thresholds
 from .thresholds import ByMetric, Threshold
 
 _TOP = ("trials", "seed", "thresholds", "scenario", "measured")
@@ -63,21 +63,10 @@ class Checklist:
         seed: int | None = None,
         is_measured: bool = False,
     ) -> Checklist:
-        """Read a checklist from a TOML file. Paths in the file are relative to its folder.
+        """Read a TOML file, whose paths are relative to its folder.
 
-        The number of trials and the seed are looked up in this order: the arguments, the
-        [[scenario]] table, the top level of the checklist, and finally the scenario's file or
-        preset.
-
-        Args:
-            path: The file to read.
-            trials: The number of trials for every scenario.
-            seed: The seed for every scenario.
-            is_measured: Whether there are measured elections to check. If so, the file does not
-                need to contain a scenario.
-
-        Raises:
-            InputError: The file is invalid.
+        The number of trials and the seed come from the arguments, the [[scenario]] table, the top
+        level or the scenario itself, in this order. With `is_measured`, the file needs no scenario.
         """
         tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
@@ -119,17 +108,17 @@ class _ChecklistReader:
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
     def measured(self) -> ByMetric:
-        """Return the thresholds for measured elections."""
         table, at = self.tables.get("measured", {}), Origin("measured", self.source)
         if not isinstance(table, Mapping):
             raise at.mismatch(table, "a table with thresholds")
         for key in table:
             if key != "thresholds":
                 raise at.part(key).error("unknown key; thresholds go into [measured.thresholds]")
-        return thresholds.read_measured(table.get("thresholds", {}), f"{self.source}: measured")
+        return thresholds.read_measured(
+            table.get("thresholds", {}), key_lines.source_of(self.source)
+        )
 
     def entries(self) -> tuple[ChecklistEntry, ...]:
-        """Return all scenarios with their thresholds."""
         tables, at = self.tables.get("scenario", []), Origin("scenario", self.source)
         if not isinstance(tables, list):
             raise at.mismatch(tables, "a list of tables, each starting with [[scenario]]")
@@ -146,7 +135,7 @@ class _ChecklistReader:
         return tuple(entries)
 
     def _entry(self, name: str, table: Mapping[str, Any]) -> ChecklistEntry:
-        at = f"{self.source}: scenario {show(name)}"
+        at = key_lines.source_of(self.source, name)
         own = thresholds.read(table.get("thresholds", {}), at)
         scenario = self._scenario(name, table, at)
         for metric in own:

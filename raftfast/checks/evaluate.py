@@ -29,7 +29,7 @@ from ..comparisons.elections import (
 from ..comparisons.metric_rows import Comparison, compare
 from ..comparisons.metrics import AGAINST, OF_LEASES, is_rate, plain
 from ..comparisons.sides import SideColumn, Trials, TwoSides
-from ..comparisons.verdicts import detectable
+from ..comparisons.verdicts import detectable, rounded
 from ..statistics.columns import TIMES
 from ..statistics.differences import UNKNOWN, Difference, Ends
 from ..statistics.intervals import trials_for
@@ -102,11 +102,7 @@ class CheckResult:
         evidence: The estimate, interval and bounds from which `settled` derives the status.
         trials: The number of trials on which the evidence is based.
         counted: What messages call the trials, either "trials" or "elections".
-
-    Example:
-        >>> verdict = check(measured=[410, 380, 450], thresholds={"election_ms.mean": "<= 100"})
-        >>> [(result.metric, result.status) for result in verdict.breaches]
-        [('election_ms.mean', 'breached')]
+        ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
     """
 
     scenario: str
@@ -121,17 +117,10 @@ class CheckResult:
     evidence: ThresholdEvidence = NO_EVIDENCE
     trials: int = 0
     counted: str = "trials"
+    ratio_ends: Ends = UNKNOWN
 
     def settled(self, factor: float) -> CheckResult:
-        """Decide the status from the evidence. Results from `check` are already settled.
-
-        Args:
-            factor: The factor by which the interval is widened to allow for the other intervals in
-                the check. It comes from `interval_factor`.
-
-        Returns:
-            A copy with the status set, or this result itself if it already has a status.
-        """
+        """Return the result with its status. `factor` comes from `interval_factor`."""
         if self.status:
             return self
         status = status_of(self.evidence, factor)
@@ -142,9 +131,7 @@ class CheckResult:
         if more is None or more > _TRIALS_MAX:
             return replace(self, status=status, words=self._sensitivity(factor))
         also = ", in the baseline too," if self.reference is not None else ""
-        # Round up to two significant digits, because fewer trials might not be enough.
-        step = 10 ** max(0, len(str(more)) - 2)
-        words = f"about {-(-more // step) * step:,} more {self.counted}{also} would settle it"
+        words = f"about {rounded(more):,} more {self.counted}{also} would settle it"
         return replace(self, status=status, words=words, more_trials=more)
 
     def _sensitivity(self, factor: float) -> str:
@@ -175,7 +162,8 @@ class CheckResult:
         """The change and its interval, in per cent if possible, such as "+5.2 % (+4 to +6 %)"."""
         if self.reference is None:
             return ""
-        return change_text(self.metric, self.reference, self.value, self.ends)
+        ends = _relative(self.reference, self.ratio_ends) or self.ends
+        return change_text(self.metric, self.reference, self.value, ends)
 
     @property
     def values(self) -> str:
@@ -202,6 +190,14 @@ class CheckResult:
         standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
         change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
         return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
+
+
+def _relative(reference: float | None, ratio_ends: Ends) -> Ends | None:
+    """Return the interval of a ratio as changes of the reference, or None if it is unknown."""
+    low, high = ratio_ends
+    if not reference or low is None or high is None:
+        return None
+    return reference * (low - 1), reference * (high - 1)
 
 
 def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
@@ -331,20 +327,23 @@ class _Evaluation(ABC):
         return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
 
     def _change(self, threshold: Threshold, metric: str, difference: _Change) -> CheckResult:
-        """Evaluate a relative threshold, given the metric's difference from the baseline."""
         low, high = threshold.bounds(difference.reference)
         if threshold.of == "value":
             # Shift the bounds, because a metric in AGAINST is measured from its neutral value.
             offset = AGAINST[metric]
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = difference.p == 1 and difference.difference == 0
-        evidence = ThresholdEvidence(difference.difference, difference.ci95, low, high, unmoved)
+        ends = threshold.of == "ratio" and _relative(difference.reference, difference.ratio_ci95)
+        evidence = ThresholdEvidence(
+            difference.difference, ends or difference.ci95, low, high, unmoved
+        )
         includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
         allows_no_change = threshold.of != "value" and includes_zero
         reference, value = self._values(metric, difference)
         return self._pending(
             threshold, evidence, metric=metric, status=OK if unmoved and allows_no_change else "",
             reference=reference, value=value, ends=difference.ci95,
+            ratio_ends=difference.ratio_ci95,
             words="" if difference.reference is not None else "the baseline has no value",
         )  # fmt: skip
 
@@ -392,7 +391,7 @@ class Evaluation(_Evaluation):
                 reference, value = self._values(row.metric, row)
                 yield self._pending(
                     None, metric=row.metric, status=CHANGED, reference=reference, value=value,
-                    ends=row.ci95, words=row.words,
+                    ends=row.ci95, ratio_ends=row.ratio_ci95, words=row.words,
                 )  # fmt: skip
 
     def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:

@@ -152,7 +152,6 @@ def commits(path: str) -> list[Commit]:
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
-    """Yield the contents of a file at each of the given commits."""
     folder = os.path.dirname(os.path.realpath(path))
     for start in range(0, len(versions), 100):
         blobs = [commit.blob for commit in versions[start : start + 100]]

@@ -28,7 +28,6 @@ _PART = re.compile(
 
 Matching whole strings and comments ensures that the brackets and newlines inside them are ignored.
 """
-_LINE = re.compile(r"line (\d+), column \d+: ")
 _NUMBERED = re.compile(r"scenario\[(\d+)\]\.?")
 
 
@@ -61,7 +60,7 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
     the result is the line that names the preset or the scenario.
     """
     tables, own = _read(source)
-    number = _number(tables, show(scenario.name))
+    number = _number(tables, source, source_of(source, scenario.name))
     if number is None:
         return Place(source)
     places: list[tuple[str, int | None, list[_Statement]]] = [(source, number, own)]
@@ -77,17 +76,19 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
     return Place(source)
 
 
-def of_error(error: InputError) -> Place | None:
+def of_error(error: InputError, checklist: str) -> Place | None:
     """Locate the input that caused an error. Return None if that input is not in a file."""
-    path, _, name = (error.source or "").partition(f": {_SCENARIO} ")
-    path, measured, _ = path.partition(f": {_MEASURED}")
-    if not os.path.isfile(path):
+    path = error.source if os.path.isfile(error.source or "") else checklist
+    if path is None or not os.path.isfile(path):
         return None
-    if match := _LINE.match(error.problem):
-        return Place(path, int(match[1]))
+    if error.line is not None:
+        return Place(path, error.line)
     tables, statements = _read(path)
-    number = _number(tables, name) if name else None
-    key = f"{_MEASURED}.{error.key}" if measured else error.key or ""
+    number, key = _number(tables, path, error.source), error.key or ""
+    if error.source == source_of(path):
+        key = f"{_MEASURED}.{key}"
+    elif number is None and error.source != path:
+        return None
     if match := _NUMBERED.match(key):
         number, key = int(match[1]), key[match.end() :]
     # Shorten the key step by step, because a.b.uniform[0] may be set on the line for a.b.
@@ -98,11 +99,11 @@ def of_error(error: InputError) -> Place | None:
     return Place(path, _line(statements, number, ("",)))
 
 
-def _number(tables: Mapping[str, Any], shown: str) -> int | None:
-    """Return the index of the scenario whose name `show` formats as the string `shown`."""
+def _number(tables: Mapping[str, Any], path: str, source: str | None) -> int | None:
+    """Return the index of the scenario that errors name as `source`."""
     scenarios = tables.get(_SCENARIO)
     for i, table in enumerate(scenarios if isinstance(scenarios, list) else ()):
-        if isinstance(table, Mapping) and show(table.get("name")) == shown:
+        if isinstance(table, Mapping) and source_of(path, table.get("name", "")) == source:
             return i
     return None
 
@@ -169,3 +170,8 @@ def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[s
         yield key, value
         if isinstance(value, Mapping):
             yield from dotted_items(value, key)
+
+
+def source_of(path: str, scenario: object = None) -> str:
+    """Return how errors name a [[scenario]] table of a check file, or its [measured] table."""
+    return f"{path}: measured" if scenario is None else f"{path}: scenario {show(scenario)}"

@@ -16,6 +16,7 @@ from ..comparisons.elections import Elections, applies_to
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..runs.result import need_samples, run
 from ..statistics.quantiles import Sample
+from ..sweeps.specs.identity import KeyChange
 from . import evaluate
 from .baseline import Baseline, Record, Reference, main_name, save
 from .checklist import Checklist, ChecklistEntry
@@ -47,7 +48,6 @@ class CheckedPart:
 
     @property
     def breaches(self) -> list[CheckResult]:
-        """The results for the breached thresholds."""
         return [result for result in self.results if result.status == BREACHED]
 
 
@@ -68,13 +68,12 @@ class CheckedScenario(CheckedPart):
     entry: ChecklistEntry
     record: Record
     reference: Record | None
-    changes: list[str]
+    changes: list[KeyChange | str]
     broken: str
     meter: Meter
 
     @property
     def same(self) -> bool:
-        """Whether the results equal the results in the baseline."""
         return self.reference is not None and self.record.repeats(self.reference)
 
     @property
@@ -118,7 +117,6 @@ class CheckedElections(CheckedPart):
 
     @property
     def reference(self) -> Sample | None:
-        """The election times in the baseline."""
         return self.before and self.before.sample
 
     @property
@@ -129,7 +127,6 @@ class CheckedElections(CheckedPart):
 
     @property
     def sample(self) -> Sample:
-        """The election times."""
         return self.elections.sample
 
 
@@ -153,12 +150,10 @@ class CheckRun:
 
     @property
     def parts(self) -> list[CheckedScenario | CheckedElections]:
-        """All scenarios, followed by the measured elections."""
         return [*self.checked, *self.measured]
 
     @property
     def results(self) -> list[CheckResult]:
-        """The results for all scenarios and measured elections."""
         return [result for part in self.parts for result in part.results]
 
     @property
@@ -184,7 +179,6 @@ class CheckRun:
 
     @property
     def breaches(self) -> list[CheckResult]:
-        """The results for all breached thresholds."""
         return [result for result in self.results if result.status == BREACHED]
 
     @property
@@ -224,22 +218,7 @@ def check(
 ) -> CheckRun:
     """Run and evaluate every scenario, and evaluate the measured elections of each benchmark.
 
-    Args:
-        checklist: The scenarios and thresholds.
-        baseline: The baseline to compare with, if any.
-        elections: The measured elections by benchmark name.
-        allow_changed: Whether to compare a scenario even if its keys, seed or number of trials
-            differ from the baseline.
-        allow_missing: Whether the check may pass although `elections` lacks a benchmark of the
-            baseline.
-        jobs: The number of workers, as in `raftfast.run`.
-        progress: A callback, as in `raftfast.run`. The trial counts that it receives cover all
-            scenarios.
-
-    Raises:
-        BaselineError: A scenario cannot be compared with the baseline. This is detected before any
-            scenario runs.
-        RunError: The simulation of a scenario failed.
+    A scenario that cannot be compared with the baseline raises BaselineError before any runs.
     """
     references = [
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
@@ -295,7 +274,6 @@ def check(
 def _run(
     entry: ChecklistEntry, reference: Reference, jobs: int | None, progress: Progress
 ) -> CheckedScenario:
-    """Run a scenario and collect the evidence for its thresholds."""
     before = reference.record
     try:
         need_samples(entry.scenario.trials)

@@ -27,7 +27,7 @@ from ..comparisons.elections import (
     is_measured,
 )
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
-from ..comparisons.verdicts import POWER, SURE
+from ..comparisons.verdicts import further_trials
 from ..errors import InputError
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
@@ -57,7 +57,6 @@ _FORMS = (
 
 
 def metrics() -> list[str]:
-    """Return the name of every metric that can have a threshold."""
     columns = [f"{name}.{statistic}" for name in (*TIMES, *COUNTS) for statistic in _STATISTICS]
     rates = [*(f"rate.{name}" for name in RATES), CHANGES]
     return [*columns, *AGAINST, *rates, THROUGHPUT, DIGEST, ALL]
@@ -258,7 +257,6 @@ def _problem(metric: str, match: re.Match[str]) -> str:
 
 
 def unknown(metric: str) -> str:
-    """Return the error text for an unknown metric."""
     if metric.startswith("violations"):
         return "needs no threshold: any violation of safety fails the check"
     column = Metric.of(metric).column
@@ -351,7 +349,4 @@ def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int 
     half = max(high - estimate, estimate - low)
     if inside and estimate in (low, high):
         return max(1, math.ceil(trials * half / nearest) - trials)
-    if nearest < SURE * half / Z:
-        return None
-    narrower = ((1 if inside else factor) + POWER / Z) * half / nearest
-    return max(1, math.ceil(trials * narrower**2) - trials)
+    return further_trials(trials, Z * nearest / half, Z * (1 if inside else factor)) if half else 1

@@ -19,12 +19,16 @@ from ..readers.reading import collecting
 from ..version import VERSION
 from . import options
 
-_COMMANDS = (
-    "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "measure",
-    "check", "history", "init", "trace", "live", "strategies", "presets", "info",
-)  # fmt: skip
-"""The subcommands, in the order in which --help lists them. Most of them have a module of the same
-name, and the rest are in results.py."""
+_GROUPS = {
+    "Sweep parameters": ("run", "sweep", "status", "top", "export", "merge"),
+    "Compare timeout strategies": ("compare", "rank", "strategies"),
+    "Track regressions in CI": ("check", "history", "measure"),
+    "Look inside": ("init", "presets", "trace", "live", "info"),
+    "Tune a real cluster": ("tune",),
+}
+"""The subcommands, as --help lists them. Most have a module of the same name, and the rest are in
+results.py."""
+_COMMANDS = [name for names in _GROUPS.values() for name in names]
 
 _FAILED, _INTERRUPTED, _PIPE_CLOSED = 1, 130, 141
 
@@ -34,6 +38,15 @@ class _Group(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(_COMMANDS)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, _COMMANDS))
+        for heading, names in _GROUPS.items():
+            commands = {name.ljust(width): self.get_command(ctx, name) for name in names}
+            with formatter.section(heading):
+                formatter.write_dl(
+                    [(x, c.get_short_help_str(80)) for x, c in commands.items() if c]
+                )
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
@@ -99,14 +112,7 @@ def raftfast() -> None:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run the command line and return its exit code.
-
-    Invalid input and failed runs are reported in one line on stderr. If the reader of stdout has
-    closed the pipe, nothing is reported and the exit code is 141.
-
-    Args:
-        arguments: The words after `raftfast`. By default, they are taken from sys.argv.
-    """
+    """Run the command line and return its exit code, which is 141 if stdout has been closed."""
     _configure_streams()
     try:
         with _shown_notices(), collecting():

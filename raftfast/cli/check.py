@@ -188,12 +188,9 @@ def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checkli
     """Load the check file, which may be missing if only measured elections are checked."""
     from ..checks.checklist import Checklist
 
-    try:
+    if os.path.lexists(path):
         trials, seed = settings.trials, settings.seed
         return Checklist.load(path, trials=trials, seed=seed, is_measured=is_measured)
-    except InputError as error:
-        if error.problem != "no such file" or error.source != path:
-            raise
     if is_measured and not is_given("checklist"):
         return Checklist(path, ())
     raise InputError("no such file; `raftfast init --check` writes an example", source=path)
@@ -260,7 +257,6 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
 
 
 def _write_summary(shown: CheckReport) -> None:
-    """Append the report to the step summary."""
     from ..output.formats import md
 
     path = os.environ.get(_SUMMARY)

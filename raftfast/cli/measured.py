@@ -114,7 +114,6 @@ def compare_files(paths: Sequence[str], band: float, metrics: Sequence[str]) -> 
 def _reports(
     benchmarks: Sequence[dict[str, Elections]], reference: str, band: float, metrics: Sequence[str]
 ) -> list[FilesReport]:
-    """Compare the files of each benchmark with the reference file."""
     comparisons = compare_benchmarks(benchmarks, [reference] * len(benchmarks), band, metrics)
     return [*map(FilesReport, comparisons)]
 

@@ -91,12 +91,7 @@ class ScenarioSource:
     strategy: str | None = None
 
     def load(self, defaults: Mapping[str, Any] | None = None, *, warns: bool = True) -> Scenario:
-        """Load the scenario. Raises InputError if it is invalid.
-
-        Args:
-            defaults: The tables of the scenario, used if neither a file nor a preset was given.
-            warns: Whether to warn on stderr about keys that have no effect.
-        """
+        """Load the scenario, or use the tables in `defaults` if there is no file and no preset."""
         from .strategy_options import Loader
 
         loader = Loader(self.strategy, divert_prints)

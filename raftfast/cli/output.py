@@ -24,13 +24,9 @@ _POINTS_SHOWN = 5
 def show(
     report: Report, trials: int | None = None, seed: int | None = None, page: Report | None = None
 ) -> None:
-    """Write a report to stdout in the chosen format, and save any requested files.
+    """Write a report to stdout, and then save the requested files, from `page` if it is given.
 
-    If a file cannot be written, the report is still printed before InputError is raised.
-
-    Args:
-        trials, seed: The values to add to the command line that reproduces the result.
-        page: The report to use for the files, if it differs from `report`.
+    `trials` and `seed` are added to the command line that reproduces the result.
     """
     advise_readings()
     page = page or report

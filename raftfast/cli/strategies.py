@@ -188,7 +188,6 @@ def _costs(entry: CatalogEntry) -> str:
 
 
 def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
-    """Return the TOML of each strategy, with its description as comments."""
     lines: list[str] = []
     parts = [
         (f"--strategy {name}: {_plain(x.what)}", _named_details(x), _selection(name))

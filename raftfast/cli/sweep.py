@@ -60,7 +60,6 @@ _FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
 def _shard(text: str) -> tuple[int, int]:
-    """Parse the value of --shard."""
     k, slash, n = text.partition("/")
     if not (slash and k.isdigit() and n.isdigit() and 1 <= int(k) <= int(n)):
         raise click.BadParameter(f"{text!r} must be K/N with K from 1 to N, such as 2/8")

@@ -26,7 +26,6 @@ _WORST = "worst"
 
 
 def _trial(text: str) -> int | str:
-    """Parse the value of --trial, which is a number or "worst"."""
     if text == _WORST:
         return text
     try:

@@ -103,13 +103,9 @@ def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
 
 
 def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> list[Variant]:
-    """Return the scenarios that the command line describes, in order. Raises InputError.
+    """Return the scenarios that the command line describes, in order.
 
-    Args:
-        words: The presets and scenario files.
-        common: The arguments that apply to all scenarios. --file is applied on top of each preset,
-            and each scenario file starts from --preset.
-        axes: The axes defined by -P and -L.
+    --file is applied on top of each preset, and each scenario file starts from --preset.
     """
     if not axes:
         if len(words) < 2:

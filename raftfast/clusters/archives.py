@@ -104,7 +104,6 @@ class _File:
     def _parts(
         self, file: IO[bytes], name: str, written_s: float, depth: int
     ) -> Iterator[InputFile]:
-        """Yield the file itself or, if it is an archive, the files that it contains."""
         # Check the exact type: a file inside a tar archive uses a BufferedReader subclass whose
         # `seekable` method fails.
         buffered = file if type(file) is io.BufferedReader else io.BufferedReader(_Raw(file))

@@ -118,7 +118,6 @@ class Files:
         return replace(data, notes=(*self.notes, *data.notes))
 
     def read(self, path: str) -> None:
-        """Add a file, or all files in a folder or an archive."""
         others = []
         used = 0
         for source in read_sources(path):
@@ -186,7 +185,9 @@ class Files:
             notes = (f"{counted(log.read, 'line')} about stalls or elections", *notes)
             left_out["unreadable line"] = [""] * log.unread
         else:
-            notes += (f"{counted(file.log_lines, 'other line')} left out",) * bool(file.log_lines)
+            notes += (
+                (f"{counted(file.log_lines, 'other line')} left out",) if file.log_lines else ()
+            )
         announce(Reading(path, used, notes=notes, left_out=left_out))
 
     def _add_hashicorp_log(self, log: HashicorpLog, lines: int) -> None:

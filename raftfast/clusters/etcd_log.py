@@ -235,7 +235,6 @@ class EtcdLog:
         return any(pause.known_from == "heartbeats" for pause in self.pauses)
 
     def add(self, block: bytes) -> None:
-        """Read a block of whole lines."""
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE])
         self.has_info = self.has_info or any(mark in block for mark in _INFO)

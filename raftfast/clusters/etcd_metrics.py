@@ -141,7 +141,6 @@ class Page:
 
     @property
     def ids(self) -> set[str]:
-        """The ids of all members that the page mentions."""
         return {*self.round_trips, *([self.member] if self.member else [])}
 
     @property

@@ -77,7 +77,6 @@ class HashicorpLog:
     """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
 
     def add(self, block: bytes) -> None:
-        """Read a block of whole lines."""
         if self.system is None and (named := _SYSTEM.search(block)):
             self.system = named.lastgroup
         if self.system is None:

@@ -53,7 +53,6 @@ class Spans:
         return Spans((first, last) for first, last in parts if first < last)
 
     def covers(self, step: Step) -> bool:
-        """Return whether the midpoint of a step lies in one of the spans."""
         return self.has((step.start_s + step.end_s) / 2)
 
     def has(self, at_s: float) -> bool:

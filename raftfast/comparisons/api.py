@@ -126,6 +126,10 @@ def compare(
     loaded: list[Any] = [
         Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
     ]
+    if stalls is not None and stalls != "own":
+        from ..runs.long_run.stalls import stall_event
+
+        stall_event(stalls)  # Refuse invalid stalls before the trials, not after them.
     simulated = [side for side in loaded if isinstance(side, Scenario | Result)]
     if len(simulated) < len(loaded) or by is not None:
         from .sweep_points import compare_points
@@ -194,14 +198,6 @@ class ComparisonInterrupted(Interrupted):
 
     Attributes:
         compared: The result of the last finished round.
-
-    Example:
-        >>> try:
-        ...     compared = compare("etcd-3.4", "etcd-3.5", trials=100)
-        ... except ComparisonInterrupted as interrupt:
-        ...     compared = interrupt.compared
-        >>> compared.trials
-        100
     """
 
     def __init__(self, compared: Compared) -> None:
@@ -212,12 +208,8 @@ class ComparisonInterrupted(Interrupted):
 def _run_looks(
     runs: _Runs, sizes: Sequence[int], band: float, correction: str, metrics: Sequence[str]
 ) -> Compared:
-    """Compare the sides at each number of trials in `sizes`, and stop once the result is settled.
-
-    Raises:
-        InputError: None of the requested metrics is measured.
-        ComparisonInterrupted: Ctrl-C was pressed after at least one round had finished.
-    """
+    """Compare the sides at each number of trials in `sizes`, and stop once the result is
+    settled."""
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
     first, *others = runs.names

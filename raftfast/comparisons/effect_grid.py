@@ -84,7 +84,6 @@ class Effect:
 
     @property
     def keys(self) -> list[str]:
-        """The keys that cause this effect."""
         return [*self.best]
 
 
@@ -250,7 +249,6 @@ class _Scattered:
         self.levels = levels_of_scattered(self.means, self.noise, self.settings)
 
     def effects(self) -> Iterator[Effect]:
-        """Yield the effect of each key."""
         for key, levels, values in zip(self.axis, self.levels, self.values, strict=True):
             if levels is None:
                 yield unknown_effect([key], "cannot be separated from keys that vary with it")

@@ -65,7 +65,6 @@ class Elections(NamedTuple):
 
     @property
     def are_stalls(self) -> bool:
-        """Whether the rows are stalls."""
         return self.method.stall_ms is not None
 
 

@@ -93,18 +93,9 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
 def compare_measured(
     samples_ms: Sequence[float] | Floats, simulated_ms: Floats, *, limit_ms: float = math.inf
 ) -> MeasuredComparison:
-    """Compare measured times with simulated times, using 95 % intervals.
+    """Compare measured times with simulated times, in which nan marks a censored trial.
 
-    Coarsely rounded measurements differ from any simulation because of the rounding alone, and with
-    enough measurements the test detects that difference.
-
-    Args:
-        samples_ms: The measured times.
-        simulated_ms: The time of each trial, or nan if the trial was censored.
-        limit_ms: The time limit at which trials were censored.
-
-    Raises:
-        ValueError: There are no measured times or no simulated times.
+    With enough measurements, the test detects even the difference that coarse rounding makes.
     """
     from scipy import stats
 

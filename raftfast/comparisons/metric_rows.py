@@ -42,11 +42,6 @@ class Comparison:
         more_trials: The number of additional trials per side that would settle an undecided
             verdict, or None if the trials so far cannot predict that number.
         words: The verdict as a phrase, such as "7.3 % faster".
-
-    Example:
-        >>> compared = compare("etcd-3.4", "etcd-3.5", trials=100, metrics=["election_ms.mean"])
-        >>> compared.pairs[0].rows[0].metric
-        'election_ms.mean'
     """
 
     metric: str
@@ -63,21 +58,12 @@ class Comparison:
     words: str
 
     def to_dict(self) -> dict[str, Any]:
-        """Convert the comparison to plain data.
-
-        Returns:
-            A dict with one entry per attribute, which can be serialised as strict JSON.
-        """
+        """Return the attributes, in a form that can be serialised as strict JSON."""
         ends = {"ci95": list(self.ci95), "ratio_ci95": list(self.ratio_ci95)}
         return {**asdict(self), **ends}
 
     def cells(self) -> dict[str, Any]:
-        """Convert the comparison to one row of a table.
-
-        Returns:
-            A flat dict in which each interval is split into two entries, such as ci95_low and
-            ci95_high.
-        """
+        """Return a row of a table, in which an interval has two cells, such as ci95_low."""
         cells: dict[str, Any] = {}
         for name, value in asdict(self).items():
             if isinstance(value, tuple):
@@ -136,31 +122,13 @@ def find(
 ) -> Differences:
     """Return the differences between two sets of trials, metric by metric.
 
-    The metrics are the mean, p50, p99 and p99.9 of every time, the means of the counts, and the
-    rates. Availability is included if both sides stop after a fixed duration. The metric
-    election_ms.faster is the probability that the other side elects a leader faster, with a tie
-    counted as one half.
+    Sides with equal seeds are paired by default, and extra trials are then ignored. The metric
+    election_ms.faster is the probability that the other side is faster, with a tie as one half.
 
-    Censored trials are never dropped. If either side has a censored trial, the quantiles of a time
-    are Kaplan-Meier estimates. The metric "mean" is then replaced by "restricted_mean", which
-    substitutes the time limit for each missing time, and "hazard_ratio" (the log-rank test) is
-    added. Events are counted only up to the limit, so the means of counts are also reported as
-    restricted means.
-
-    If the sides have different time limits, the smaller limit applies to both. Counts cannot be
-    truncated to that limit afterwards. Therefore, if any trial ran past the smaller limit, the
-    result omits the counts, unavailable_ms, and every rate except rate.censored.
-
-    Args:
-        reference: The trials of the reference.
-        other: The trials of the other side.
-        paired: Whether trial k used the same random numbers on both sides. By default, sides with
-            equal seeds are paired. If paired sides differ in size, the extra trials are ignored.
-        chosen: A function that selects the metrics. The default is all standard metrics.
-        alpha: The probability that an interval misses the true difference.
-
-    Raises:
-        ValueError: A side has no trials.
+    Censored trials are never dropped. If either side has one, quantiles are Kaplan-Meier estimates,
+    each mean becomes a "restricted_mean" up to the time limit, and "hazard_ratio" (the log-rank
+    test) is added. Of two limits, the smaller applies. Counts cannot be truncated afterwards, so if
+    a trial ran past it, the counts, unavailable_ms and all rates but rate.censored are omitted.
     """
     if paired is None:
         paired = reference.seed is not None and reference.seed == other.seed
@@ -173,18 +141,9 @@ def judge(
 ) -> list[list[Comparison]]:
     """Return the verdicts for one or more comparisons, with their p-values corrected together.
 
-    Args:
-        unjudged: The differences of each comparison.
-        band: The largest negligible difference, as a fraction of the reference's value.
-        correction: A key of CORRECTIONS. The correction counts only the metrics in which some trial
-            differs, because no test could find a difference in the other metrics (Tarone,
-            Biometrics 46 (1990) 515-522).
-        looks: The maximum number of times that the growing set of trials is tested. Each test gets
-            an equal share of the 5 % significance level (Bonferroni), so p_corrected is multiplied
-            by `looks`, and `find` must be called with alpha = ALPHA / looks.
-
-    Raises:
-        ValueError: The correction is unknown, or the band is negative.
+    The correction counts only the metrics in which some trial differs, because no test could find a
+    difference in the others (Tarone, Biometrics 46 (1990) 515-522). If a growing set of trials is
+    tested up to `looks` times, `find` must be called with alpha = ALPHA / looks (Bonferroni).
     """
     if correction not in CORRECTIONS or not band >= 0:
         raise ValueError(f"correction {correction!r} with band {band}")

@@ -112,10 +112,8 @@ def _is_asked(metric: str, name: str) -> bool:
 
 
 def split(text: str) -> list[str]:
-    """Return the names in a comma-separated list."""
     return [name.strip() for name in text.split(",") if name.strip()]
 
 
 def no_metrics_error(asked: Iterable[str]) -> InputError:
-    """Return the error for a comparison in which none of the requested metrics is measured."""
     return Origin("metrics").wrong(", ".join(asked), "not measured under these stop rules")

@@ -35,11 +35,6 @@ class Price:
         expectation: The expected failover time and the expected rate of needless elections.
         beaten_by: The name of an unbeaten scenario that is better in one of these two measures and
             not noticeably worse in the other, or None.
-
-    Example:
-        >>> compared = compare("etcd-3.5", "raft-rs", trials=50, stalls=(1, (200, 2000)))
-        >>> [price.name for price in compared.prices]
-        ['etcd-3.5', 'raft-rs']
     """
 
     name: str
@@ -47,12 +42,7 @@ class Price:
     beaten_by: str | None
 
     def to_dict(self) -> dict[str, Any]:
-        """Convert the price to plain data.
-
-        Returns:
-            A flat dict that contains `name`, `beaten_by` and the fields of `expectation`. It can be
-            serialised as strict JSON.
-        """
+        """Return `name`, `beaten_by` and the fields of `expectation`, for strict JSON."""
         return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
 
 

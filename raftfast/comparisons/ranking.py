@@ -114,7 +114,6 @@ class Ranking:
 
     @property
     def rows(self) -> list[PointRow]:
-        """The rows of all chosen points."""
         return [row for group in self.groups for row in group.rows]
 
     @property
@@ -152,22 +151,10 @@ def rank(
     per: Sequence[str] = (),
     frontier: str | None = None,
 ) -> Ranking:
-    """Rank the points of a sweep by a column.
+    """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
-    Args:
-        result: The results of the sweep.
-        by: The column to sort by. The default is unavailable_ms.mean if trials have a fixed
-            duration, and otherwise election_ms.p99.
-        count: The number of points to choose from each group. The default is the whole frontier if
-            `frontier` is set, one if only `per` is set, and ten otherwise.
-        largest: Whether large values are best. By default, they are best only for availability.
-        more: Additional columns to display.
-        where: Conditions that the points must meet, as for `selection.ranked`.
-        per: The keys by which the points are grouped.
-        frontier: A second column. If it is set, only points that no other point beats are chosen.
-
-    Raises:
-        InputError: A column or key is unknown, or a condition is invalid.
+    `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
+    and otherwise ten. `more` are further columns to display.
     """
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))

@@ -105,7 +105,6 @@ def best_bins(
 
 
 def _parts(bins: Bins, places: Places) -> dict[int, Places]:
-    """Return the places in each bin that has enough of them."""
     index = bins.index[places]
     filled = np.flatnonzero(np.bincount(index) >= _POINTS_MIN).tolist()
     return {i: places[index == i] for i in filled}

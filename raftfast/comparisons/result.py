@@ -42,11 +42,6 @@ class Side:
         point: The number of the point, if the side is a point of a sweep.
         times: The election times, if the side consists of measured elections.
         measured: The same elections, with what is known about their measurement.
-
-    Example:
-        >>> side = compare("etcd-3.4", "etcd-3.5", trials=100).sides[0]
-        >>> side.name, side.trials
-        ('etcd-3.4', 100)
     """
 
     name: str
@@ -61,11 +56,7 @@ class Side:
     measured: Any = field(default=None, repr=False, compare=False)
 
     def to_dict(self) -> dict[str, Any]:
-        """Convert the side to plain data.
-
-        Returns:
-            A dict that omits `result` and `times` and can be serialised as strict JSON.
-        """
+        """Return the attributes without `result` and `times`, for strict JSON."""
         names = ("name", "trials", "seed", "censored", "violations", "digest")
         head: dict[str, Any] = {} if self.point is None else {"point": self.point}
         strategy = None if self.result is None else self.result.strategy
@@ -86,11 +77,6 @@ class PairwiseResult:
         rows: One `Comparison` for each metric.
         have_leaders: Whether any trial elected a leader, given first for the reference and then for
             this side.
-
-    Example:
-        >>> pair = compare("etcd-3.4", "etcd-3.5", trials=100).pairs[0]
-        >>> pair.name, pair.paired
-        ('etcd-3.5', True)
     """
 
     name: str
@@ -101,12 +87,7 @@ class PairwiseResult:
     have_leaders: tuple[bool, bool] = (True, True)
 
     def to_dicts(self) -> list[dict[str, Any]]:
-        """Convert the rows to plain data.
-
-        Returns:
-            One dict per metric. Each dict includes the side's name and can be serialised as strict
-            JSON.
-        """
+        """Return a dict for each metric, with the side's name, for strict JSON."""
         group = {"group": dict(self.group)} if self.group else {}
         return [{"name": self.name, **group, **row.to_dict()} for row in self.rows]
 
@@ -160,9 +141,9 @@ class Compared(Displayed):
         pair, *others = self.pairs
         row = (self.shown_rows(pair) or pair.rows)[0]
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
-        finding = f"{row.metric} {row.words.partition(':')[0]}"
+        finding = f"{row.metric} {row.verdict if row.verdict == 'undecided' else row.words}"
         more = f", and {len(others)} more" if others else ""
-        return f"<Compared {self.by or ''}{' ' * bool(self.by)}{names}: {finding}{more}>"
+        return f"<Compared {self.by or ''}{' ' if self.by else ''}{names}: {finding}{more}>"
 
     @property
     def paired(self) -> bool:
@@ -180,16 +161,7 @@ class Compared(Displayed):
         return sum(side.violations for side in self.sides)
 
     def shown_rows(self, pair: PairwiseResult) -> list[Comparison]:
-        """Return the rows of a pair that a report displays.
-
-        Args:
-            pair: An item of `pairs`.
-
-        Returns:
-            All rows if metrics were requested. Otherwise, the rows for the main metrics, omitting
-            uninformative rows such as those that are 0 on both sides, and percentiles that need
-            more trials.
-        """
+        """Return the requested rows of a pair, or else the informative rows of the main metrics."""
         if self.asked:
             return [*pair.rows]
         main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
@@ -227,11 +199,7 @@ class Compared(Displayed):
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the output of `raftfast compare --format json`.
-
-        Returns:
-            A dict that can be serialised as strict JSON.
-        """
+        """Return the output of `raftfast compare --format json`, which is strict JSON."""
         by = {} if self.by is None else {"by": self.by}
         return {
             "raftfast": {"version": VERSION},

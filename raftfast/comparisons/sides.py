@@ -39,7 +39,6 @@ class Trials:
 
     @classmethod
     def of(cls, result: Result) -> Trials:
-        """Return the trials of a run."""
         return cls(result.samples, result.scenario.stop, result.seed)
 
 

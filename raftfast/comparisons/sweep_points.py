@@ -111,27 +111,9 @@ def compare_points(
 ) -> Compared:
     """Compare each point with a reference point that differs from it only in the key `by`.
 
-    Finished points form a group if all their other keys are equal. A group is skipped if it lacks
-    the reference or has no second point.
-
-    Args:
-        result: The results of the sweep.
-        by: The key in which the compared points differ.
-        reference: The value of `by` at the reference point, either as a Python value or as a string
-            in command-line syntax. The default is the first value in the sweep.
-        band: See `api.compare`.
-        correction: See `api.compare`.
-        metrics: See `api.compare`.
-        progress: A function that is called after each group with the number of finished groups and
-            the total number of groups.
-        where: Conditions that the points must meet, as for `SweepResult.ranked`.
-        only_shown: Whether to compare only the displayed metrics if there are more than
-            ALL_METRICS_MAX pairs.
-        jobs: The number of processes to use if there are more than ALL_METRICS_MAX pairs.
-
-    Raises:
-        InputError: The key is not swept, the key never has the reference value, or no two points
-            differ only in that key.
+    `reference` is a value of that key, in Python or as on the command line, and by default its
+    first. A group without the reference or without a second point is skipped. `only_shown` and
+    `jobs` apply only if there are more than ALL_METRICS_MAX pairs.
     """
     check_options(band, correction, None)
     if by not in (keys := result.keys_swept):
@@ -251,7 +233,6 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
 def _compare_block(
     chosen: known.Chosen | None, pairs: Sequence[_Pair]
 ) -> list[tuple[Side, Side, Differences]]:
-    """Return both sides of each pair, and their differences."""
     compared = []
     for _, same in groupby(pairs, key=lambda pair: pair[0].whole.point):
         references, others = zip(*same, strict=True)

@@ -81,10 +81,18 @@ def more_trials(
     probability that the interval misses the true difference. Return None unless the estimate is
     SURE enough for the number to be right within a factor of about three.
     """
+    found = [_to_fit(difference, trials, band, z_of(alpha))]
+    if 0 < difference.p < 1:
+        found.append(further_trials(trials, z_of(difference.p), z_of(p_needed)))
+    return min(filter(None, found), default=None)
+
+
+def further_trials(trials: int, seen: float, needed: float, sure: float = SURE) -> int | None:
+    """Return how many more trials give an 80 % chance that a distance of `seen` standard errors
+    exceeds `needed` ones, or None if `seen` is below `sure`."""
     # An interval narrows with the square root of the number of trials.
-    factors = [_to_differ(difference, p_needed), _to_fit(difference, band, z_of(alpha))]
-    known = [factor for factor in factors if factor is not None]
-    return max(1, math.ceil(trials * min(known) ** 2) - trials) if known else None
+    factor = ((needed + POWER) / seen) ** 2 if seen >= sure else None
+    return None if factor is None else max(1, math.ceil(trials * factor) - trials)
 
 
 def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float | None:
@@ -98,29 +106,21 @@ def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float
 
 
 def rounded(trials: int) -> int:
-    """Round an estimated number of trials to two significant digits."""
-    return int(float(f"{trials:.1e}"))
+    """Round a number of trials up to two significant digits, as fewer might not be enough."""
+    step: int = 10 ** max(0, len(str(trials)) - 2)
+    return -(-trials // step) * step
 
 
-def _to_differ(difference: Difference, p_needed: float) -> float | None:
-    """Return the factor by which the interval must narrow for p to fall below `p_needed`."""
-    if not 0 < difference.p < 1:
-        return None
-    seen = -NormalDist().inv_cdf(difference.p / 2)
-    return (POWER - NormalDist().inv_cdf(p_needed / 2)) / seen if seen >= SURE else None
-
-
-def _to_fit(difference: Difference, band: float, z: float) -> float | None:
-    """Return the factor by which an interval of z standard errors must narrow to fit the band."""
+def _to_fit(difference: Difference, trials: int, band: float, z: float) -> int | None:
+    """Return the further trials with which an interval of z standard errors fits the band."""
     (low, high), middle = difference.ci95, difference.difference
     if low is None or high is None or middle is None or difference.reference is None:
         return None
     reach = band * abs(difference.reference)
-    if abs(middle) >= reach:
+    if not 0 < SURE * (high - low) / 2 / z <= reach or 2 * abs(middle) > reach:
         return None
     overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
-    is_sure = reach >= SURE * (high - low) / 2 / z and 2 * abs(middle) <= reach
-    return (z + POWER) / z * overshoot if is_sure else None
+    return further_trials(trials, z / overshoot, z, sure=0.0)
 
 
 def words(
@@ -128,20 +128,27 @@ def words(
 ) -> str:
     """Return the verdict as a phrase, such as "7.3 % faster"."""
     if verdict_name == "same":
-        beyond = "" if difference.ci95 == (0, 0) else f" beyond {_percent(band)}"
+        beyond = "" if difference.ci95 == (0, 0) else f" beyond {percent(band)}"
         return f"no difference{beyond}"
     if verdict_name == "undecided":
         return _undecided(metric, difference, more)
-    statistic, column = (
-        Metric.of(metric).statistic,
-        "rate" if is_rate(metric) else Metric.of(metric).column,
-    )
+    return direction(metric, difference, verdict_name)
+
+
+def direction(
+    metric: str, difference: Difference, verdict_name: str, points: str = "points"
+) -> str:
+    """Return a verdict of "lower" or "higher" as a phrase. `points` is the unit of rates."""
+    statistic = Metric.of(metric).statistic
+    column = "rate" if is_rate(metric) else Metric.of(metric).column
+    if statistic == "availability":
+        return f"{number(100 * abs(difference.difference or 0.0), 2)} {points} {verdict_name}"
     if statistic in _SPECIAL:
         return _SPECIAL[statistic](difference, verdict_name)
     lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
     if difference.ratio is not None and difference.ratio >= _DOUBLE:
         return f"{number(difference.ratio, 2)} times as {times_as}"
-    return f"{_size(metric, difference)} {higher if verdict_name == 'higher' else lower}"
+    return f"{_size(metric, difference, points)} {higher if verdict_name == 'higher' else lower}"
 
 
 def _faster(difference: Difference, verdict_name: str) -> str:
@@ -161,18 +168,14 @@ def _likelier(difference: Difference, verdict_name: str) -> str:
     return f"at any moment {_apart(ratio)} {way} likely to end"
 
 
-def _available(difference: Difference, verdict_name: str) -> str:
-    return f"{number(100 * abs(difference.difference or 0.0), 2)} points {verdict_name}"
-
-
-_SPECIAL = {"faster": _faster, "hazard_ratio": _likelier, "availability": _available}
+_SPECIAL = {"faster": _faster, "hazard_ratio": _likelier}
 
 
 def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     if more is not None:
         return f"undecided: about {rounded(more):,} more trials would settle it"
     if is_rate(metric) and difference.value == difference.reference == 0:
-        return f"undecided: none on either side, at most {_percent(difference.ci95[1])} apart"
+        return f"undecided: none on either side, at most {percent(difference.ci95[1])} apart"
     statistic = Metric.of(metric).statistic
     if statistic == "max":
         return "undecided: a maximum has no interval"
@@ -184,20 +187,20 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     return "undecided"
 
 
-def _size(metric: str, difference: Difference) -> str:
+def _size(metric: str, difference: Difference, points: str) -> str:
     """Format the size of a difference, as a percentage of the reference if possible."""
     if difference.ratio is not None:
         return _apart(difference.ratio)
     unit = " ms" if Metric.of(metric).is_time else ""
     if difference.difference is not None:
         if is_rate(metric):
-            return f"{number(100 * abs(difference.difference), 2)} points"
+            return f"{number(100 * abs(difference.difference), 2)} {points}"
         return f"{number(abs(difference.difference), 2)}{unit}"
     nearest = min(abs(end) for end in difference.ci95 if end is not None)
     return f"at least {number(nearest, 2)}{unit}"
 
 
-def _percent(share: float | None) -> str:
+def percent(share: float | None) -> str:
     return f"{number(100 * (share or 0.0), 2)} %"
 
 
@@ -205,5 +208,5 @@ def _apart(ratio: float) -> str:
     """Format a ratio's distance from 1 as a percentage, without rounding a decrease to 100 %."""
     less = 1 - ratio
     if not 0.995 <= less < 1:
-        return _percent(abs(less))
+        return percent(abs(less))
     return "over 99.9 %" if less > 0.999 else f"{100 * less:.3g} %"

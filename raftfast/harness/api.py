@@ -178,7 +178,6 @@ def _variants(
 
 
 def _sizes(trials: int | None, until: str | None, most: int | None, variants: int) -> list[int]:
-    """Return the number of failovers after each round."""
     if until is None:
         if most is not None:
             raise InputError("needs --until decided", key="--max-trials")

@@ -28,11 +28,7 @@ class RealCluster:
     """The servers of one system, numbered from 1. All methods must be called by one thread.
 
     The methods raise RunError if the servers do not behave as the system file says, and
-    StoppedError once `processes` has been closed.
-
-    Args:
-        name: The name of the cluster's folder, and the beginning of the names of its logs.
-        logs: The folder in which to keep the servers' logs, if any.
+    StoppedError once `processes` has been closed. `logs` is a folder in which to keep the logs.
     """
 
     def __init__(
@@ -134,7 +130,6 @@ class RealCluster:
         )  # fmt: skip
 
     def kill(self, number: int) -> None:
-        """End a server."""
         self.servers.pop(number).kill()
 
     def close(self) -> None:
@@ -331,7 +326,6 @@ class RealCluster:
         return self._processes.folder / self._name / str(number)
 
     def _value(self, number: int, name: str) -> object:
-        """Return the value of a placeholder for one server."""
         if name in ("peers", "others"):
             listed = (x for x in self.numbers if name == "peers" or x != number)
             peers = (self.system.fill(self.system.peer, partial(self._value, x)) for x in listed)

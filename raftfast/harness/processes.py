@@ -106,7 +106,6 @@ class ProcessGroups:
 
 
 def send(process: Process, number: int) -> None:
-    """Send a signal to a program and its children."""
     with suppress(ProcessLookupError, PermissionError):  # macOS refuses to signal a zombie.
         os.killpg(process.pid, number)
 
@@ -135,7 +134,6 @@ class Ports(dict[tuple[int, str], int]):
         raise RunError(f"no port from {_PORTS[0]} to {_PORTS[-1]} is free; use fewer --clusters")
 
     def clear(self) -> None:
-        """Release all ports."""
         super().clear()
         while self._locks:
             self._locks.pop().close()

@@ -75,7 +75,6 @@ class RealServer:
             threading.Thread(target=self._poll, args=asked, daemon=True).start()
 
     def kill(self) -> None:
-        """End the server and its children."""
         self._ended.set()
         self._processes.end(self.process)
 
@@ -132,7 +131,6 @@ class RealServer:
 
 
 def environment_of(system: System, value_of: Callable[[str], object]) -> dict[str, str]:
-    """Return the environment variables that the system file sets for one server."""
     return {name: system.fill(text, value_of) for name, text in system.environment.items()}
 
 

@@ -36,7 +36,6 @@ _REQUIRED = {
 
 
 def names() -> list[str]:
-    """Return the names of the built-in systems."""
     return sorted(path.stem for path in BUILT_IN.glob("*.toml"))
 
 
@@ -117,7 +116,6 @@ class System:
 
     @property
     def name(self) -> str:
-        """The name of the system in reports."""
         return Path(self.source).stem
 
     @property

@@ -94,18 +94,13 @@ class Output:
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
 
     def benchmark(self, name: str) -> Benchmark:
-        """Return the benchmark with the given name, creating it if necessary."""
         return self.benchmarks.setdefault(name, Benchmark(name))
 
 
 def of_text(file: TextFile) -> Output | None:
     """Read the output of `go test -bench`, or a CSV file from Google Benchmark or criterion.
 
-    Returns:
-        The benchmarks, or None if the file is in another format.
-
-    Raises:
-        InputError: The file is the output of a known tool but contains only summary statistics.
+    The result is None for another format. A file with only summary statistics is refused.
     """
     for i, line in enumerate(file.lines[:_LINES_SEEN]):
         heading = line.replace('"', "")
@@ -290,7 +285,9 @@ def _jmh(output: Output, records: _Records) -> None:
     for record in records:
         mode, metric = record["mode"], record["primaryMetric"]
         words = [f"{key}={value}" for key, value in record.get("params", {}).items()]
-        benchmark = output.benchmark(" ".join([record["benchmark"], *words, *[mode] * has_modes]))
+        benchmark = output.benchmark(
+            " ".join([record["benchmark"], *words, *([mode] if has_modes else [])])
+        )
         batch = record.get("measurementBatchSize", 1)
         above, _, below = metric["scoreUnit"].partition("/")
         scores = _histogram(output.file, metric) if mode == "sample" else chain(*metric["rawData"])

@@ -202,23 +202,14 @@ def truth_of(cell: str) -> bool | None:
 
 
 def has_unit(cell: str) -> bool:
-    """Return whether a cell is a number with a unit of time."""
     return bool(_parts(cell)[1])
 
 
 class TimeReader:
-    """Reads the cells of a table as milliseconds.
+    """Reads the cells of a table as milliseconds, or in `unit` if a cell has none.
 
-    Most cells can be read on their own. A number such as 1,180 is ambiguous, so the other cells
-    must show which character is the decimal separator.
-
-    Args:
-        file: The file that contains the table, for error messages.
-        cells: The cells that will be read.
-        unit: The unit of cells that have no unit of their own. None means milliseconds.
-        is_latency: Whether the cells are latencies. A latency of "1.180" ms is usually read as
-            slightly more than 1 ms, not as 1180 ms.
-        others: Further cells that are not read but may reveal the decimal separator.
+    A number such as 1,180 is ambiguous, so the other `cells`, or the `others` that are not read,
+    must reveal the decimal separator. A latency of "1.180" is usually read as about 1 ms.
     """
 
     def __init__(
@@ -238,7 +229,6 @@ class TimeReader:
 
     @property
     def has_units(self) -> bool:
-        """Whether the file or an option names a unit."""
         return self._unit is not None or self._factors != {None}
 
     @property

@@ -75,20 +75,10 @@ class ElectionTimes(NamedTuple):
 def read_elections(
     path: object, at: Origin, wanted: Wanted, per: str | None = None
 ) -> dict[str, ElectionTimes]:
-    """Read the election times in a file, and report what was read.
+    """Read and report the election times in a file, by benchmark or group, or under the key "".
 
-    Args:
-        path: The name of the file.
-        at: The option or key that named the file, for error messages.
-        wanted: The column and the unit to read.
-        per: The comma-separated headings of the columns to group by, or POOLED for no grouping.
-
-    Returns:
-        The times, keyed by the name of their benchmark or group. An ungrouped table has the key "".
-
-    Raises:
-        InputError: The file cannot be read, the column or the unit is ambiguous, or the rows seem
-            to come from different settings.
+    `per` has the comma-separated headings to group by, or POOLED. Rows that seem to come from
+    different settings are refused.
     """
     contents = contents_of(path, at, Path(), spaces=False)
     if isinstance(contents, Output):
@@ -174,7 +164,6 @@ def default_name(names: Sequence[str]) -> str | None:
 
 
 def _groups(samples: Samples, per: str | None) -> Mapping[str, Sequence[int]]:
-    """Return the indices of the rows in each group."""
     if per is None or per == POOLED:
         return {"": range(len(samples.rows))}
     names = [name.lower() for name in samples.names]

@@ -24,16 +24,9 @@ _FIELDS_MAX = 50
 
 
 def decode(file: TextFile) -> tuple[Any, list[str]] | None:
-    """Parse a JSON file, or return None if the file is not JSON.
+    """Parse JSON with comments, code fences or trailing commas, or return None if it is not JSON.
 
-    Comments, Markdown code fences and trailing commas are allowed.
-
-    Returns:
-        The parsed value, and a list that contains the last line if that line is truncated. If the
-        file has several values, the parsed value is a list of them.
-
-    Raises:
-        InputError: The file begins with a JSON object but is invalid. The error names the line.
+    Several values become a list. The second result holds the last line if that is truncated.
     """
     lines = ("" if line.lstrip().startswith(("#", "`", "//")) else line for line in file.lines)
     text = "\n".join(lines).rstrip()
@@ -77,7 +70,6 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
 
 
 def cell_of(value: Any) -> str:
-    """Convert a value from JSON or from a workbook to the text of a table cell."""
     if isinstance(value, float):
         text = str(int(value)) if value.is_integer() and abs(value) < 1e15 else repr(value)
         # Append a zero so that 1.125 cannot be misread as 1125.
@@ -128,7 +120,6 @@ def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Text
 
 
 def _of_list(file: TextFile, value: list[Any], name: str) -> TextTable | None:
-    """Convert a list of rows or a list of times to a table."""
     if all(map(_is_flat, value)) and len(value) > 1:
         table = _of_rows(file, value, 1)
         table.titles += [name] if name else []

@@ -75,21 +75,9 @@ class Latencies(NamedTuple):
 
 
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
-    """Read a table of latencies between servers or regions, and report what was read.
+    """Read and report a square table of latencies, whose names and diagonal are optional.
 
-    The names of rows and columns are optional. Cells on the diagonal may be empty.
-
-    Args:
-        path: The name of the file.
-        at: The key that named the file, for error messages.
-        folder: The folder to which `path` is relative.
-        round_trip: Whether the entries are round-trip times. Round-trip times are halved, and a
-            missing entry is taken from the opposite direction.
-
-    Raises:
-        InputError: The table is not square, a latency is missing or invalid, the rows and columns
-            have different names, or the heading contradicts `round_trip`. The error names the file
-            and either the line or the row and column.
+    Round-trip times are halved, and a missing one is taken from the opposite direction.
     """
     tables = tables_in(path, at, folder, spaces=True)
     matrices = readable(tables, lambda table: _read(table, round_trip))
@@ -153,7 +141,7 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
     within_ms = tuple(share * (given_ms[i][i] or 0.0) or _WITHIN_MS for i in range(width))
 
-    notes = [*times.notes, *table.notes, *["round trips are halved"] * round_trip]
+    notes = [*times.notes, *table.notes, *(["round trips are halved"] if round_trip else [])]
     if mirrored := sum(given_ms[i][j] is None for i, j in permutations(range(width), 2)):
         notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
     used = {"place": width, "value": sum(ms is not None for row in given_ms for ms in row)}
@@ -279,7 +267,6 @@ def _latency_column(
 
 
 def _move_names(rows: Sequence[Row]) -> None:
-    """Move the column that contains the row names to the front."""
     heading, *others = rows
     if not others or any(len(row.cells) != len(heading.cells) for row in others):
         return

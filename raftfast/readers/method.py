@@ -80,7 +80,6 @@ def comments_of(system: str, method: Method, variants: Sequence[str] = ()) -> li
 
 
 def is_reference(variant: str, comments: str) -> bool:
-    """Return whether the comments name this variant as the reference."""
     return bool(re.search(rf"reference: {re.escape(_plain(variant))}[ ,;]*\n", comments))
 
 

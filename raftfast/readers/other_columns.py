@@ -295,7 +295,6 @@ def check_no_clock(
 
 
 def _values(cells: Sequence[str]) -> list[float]:
-    """Return the numbers in the cells, or an empty list unless all cells are numbers."""
     if not all(map(is_number, cells)):
         return []
     numbers = [number[0] for number in numbers_in(cells) if number and abs(number[0]) < 1e100]

@@ -124,7 +124,6 @@ class PingedHost(NamedTuple):
 
 
 def is_ping_line(line: str) -> bool:
-    """Return whether a line looks like ping output."""
     runs = [_Run()]
     if _opens_or_closes(runs, line) or _FPING_ROW.match(line.rstrip()):
         return True
@@ -143,20 +142,11 @@ def is_ping(start: str) -> bool:
 
 
 def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost], Reading]:
-    """Read saved ping output, and return the pings to each host and a report of what was read.
+    """Return the pings to `host`, or to each host, and a report of what was read.
 
-    A latency is half a round trip. `time<1ms` counts as a round trip of 0.5 ms. Duplicate replies
-    (DUP!) are ignored. Several runs to the same host are added together.
-
-    The number of requests comes from ping's summary. If ping was killed before it printed a
-    summary, the number is computed from the sequence numbers that it printed.
-
-    Args:
-        file: The saved output.
-        host: The host whose pings should be returned, or None for all hosts.
-
-    Raises:
-        InputError: The file has no reply, contradicts its own summary, or has no pings to `host`.
+    A latency is half a round trip, and `time<1ms` is a round trip of 0.5 ms. Duplicates are
+    ignored, and several runs to one host are added. The number of requests comes from ping's
+    summary or, if ping was killed before that, from the sequence numbers.
     """
     file.check_lines()
     addresses: dict[str, str] = {}

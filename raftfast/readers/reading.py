@@ -47,7 +47,6 @@ class Reading(NamedTuple):
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:
-        """Return the report as a dict for a JSON document."""
         left_out = [
             {"what": noun, "count": len(labels), "examples": _examples(labels)}
             for noun, labels in self.left_out.items()
@@ -59,7 +58,7 @@ class Reading(NamedTuple):
 def _examples(labels: Iterable[str]) -> list[str]:
     different = [*dict.fromkeys(filter(None, labels))]
     shown = [x if len(x) <= _EXAMPLE_WIDTH else f"{x[:_EXAMPLE_WIDTH]}..." for x in different]
-    return shown[:_EXAMPLES] + ["..."] * (len(shown) > _EXAMPLES)
+    return shown[:_EXAMPLES] + (["..."] if len(shown) > _EXAMPLES else [])
 
 
 _collected: ContextVar[dict[str, Reading] | None] = ContextVar("readings", default=None)

@@ -73,10 +73,6 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
 
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
-
-    Raises:
-        InputError: A value is invalid, or the column, the unit or the separators are ambiguous. The
-            error names the file and the line.
     """
     table, column = _choose(tables, wanted)
     rows = sample_rows(table, column)
@@ -118,7 +114,6 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
 
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
-    """Return the table and the column that contain the samples."""
     file, names = tables[0].file, [table.name for table in tables]
     if len(tables) > 1 and wanted.column is not None:
         sought = wanted.column.lower()

@@ -25,10 +25,7 @@ _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
     """Return the rows that contain samples, and report the other rows as left out.
 
-    Raises:
-        InputError: A row has more cells than there are headings, so its value may be shifted or
-            split. Also raised if the last number has no label and equals the sum or the mean of the
-            other numbers.
+    A row with more cells than headings is refused, and so is an unlabelled final sum or mean.
     """
     rows = table.rows
     if column.heading is not None:

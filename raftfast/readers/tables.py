@@ -42,7 +42,6 @@ class Row:
 
     @property
     def filled(self) -> int:
-        """The number of non-empty cells."""
         return sum(map(bool, self.cells))
 
     @property
@@ -88,11 +87,9 @@ class TextTable:
 
     @property
     def width(self) -> int:
-        """The number of columns that most rows have."""
         return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
 
     def take_titles(self, count: int) -> None:
-        """Move the first `count` rows from the table to its titles."""
         texts = [row.text for row in self.rows[:count]]
         self.titles += texts
         self.left_out["title"] += texts
@@ -158,25 +155,16 @@ def _count_titles(rows: Sequence[Row]) -> int:
 
 
 def counts_up(cells: Sequence[str]) -> bool:
-    """Return whether the cells are consecutive integers."""
     if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
         return False
     return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
 
 
 def split_table(file: TextFile, *, spaces: bool) -> TextTable:
-    """Parse the table in a text file.
+    """Parse the table in a text file, and report comments, titles and footnotes as left out.
 
-    The cells may be separated by semicolons, tabs, commas, vertical bars or white space. The text
-    may also be a bracketed list, as printed by a program. Comments (#), titles and footnotes are
-    reported as left out.
-
-    Args:
-        file: The file, with its lines loaded.
-        spaces: Whether a space always separates cells, so that "1 240" is never one number.
-
-    Raises:
-        InputError: The file contains no table or exceeds the size limits.
+    Cells may be separated by semicolons, tabs, commas, bars or white space, or form a bracketed
+    list. With `spaces`, "1 240" is never one number.
     """
     if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
         raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
@@ -201,7 +189,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
         table.titles += (line.strip(" ,;\t") for _, line in settings)
         table.left_out["title"] += table.titles
         del lines[: len(settings)]
-    marks = _SEPARATORS + " " * spaces
+    marks = _SEPARATORS + (" " if spaces else "")
     file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
     cells = _split([line for _, line in lines], separators, spaces)
     table.rows = [Row(lines[i][0], [*map(plain, row)]) for i, row in cells]

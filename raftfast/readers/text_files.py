@@ -34,7 +34,6 @@ class TextFile:
     counts: str = "line"
 
     def fail(self, problem: str, line: int | None = None) -> InputError:
-        """Return an error that names the file and, if given, the line number (counted from 1)."""
         at = "" if line is None else f" {self.counts} {line}"
         return self.origin.error(f"{self.name}{at}: {problem}")
 

@@ -23,7 +23,6 @@ _UNPACKED_MIB_MAX = 4 * MIB_MAX
 
 
 def is_workbook(file: TextFile) -> bool:
-    """Return whether a file begins with the signature of a workbook format."""
     return first_bytes(file.name).startswith((_ZIP, _OLD_EXCEL))
 
 

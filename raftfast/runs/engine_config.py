@@ -82,7 +82,6 @@ def engine_config(scenario: Simulated) -> EngineConfig:
 def server_inputs(
     scenario: Simulated,
 ) -> tuple[Timeouts, Protocol, Cluster, Start, Clients, tuple[float, ...]]:
-    """Return the arguments for `server_fields`."""
     x = scenario
     return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients, round_trips_ms(x)
 
@@ -331,7 +330,7 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
     timers = policy(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate)
     if timeouts.restart_on is not None or timeouts.redraw_on is not None:
         asks = protocol.redraw_on_precandidate is not None
-        adjusted = mask(["candidate-step-down", *["pre-campaign"] * asks])
+        adjusted = mask(["candidate-step-down", *(["pre-campaign"] if asks else [])])
         timers = with_events(timers, timeouts.restart_on, timeouts.redraw_on, adjusted)
     return replace(
         timers,
@@ -427,7 +426,6 @@ def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
 def _writes(
     node: Node, rate: float, heartbeat_ms: float, has_ticks: bool, table: DistributionTable
 ) -> WritesConfig:
-    """Return the configuration for client writes. `rate` is the number of writes per ms."""
     interval = slow_interval = slow_write = constants.NONE
     if rate > 0:
         interval = table.add(Distribution("exponential", (1.0 / rate,)))

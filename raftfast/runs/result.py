@@ -169,14 +169,6 @@ class RunInterrupted(Interrupted):
 
     Attributes:
         result: The result of the finished trials.
-
-    Example:
-        >>> try:
-        ...     result = run("paper", trials=100)
-        ... except RunInterrupted as interrupted:
-        ...     result = interrupted.result
-        >>> result.trials
-        100
     """
 
     def __init__(self, result: Result) -> None:
@@ -329,11 +321,7 @@ class Result(Displayed):
         raise InputError(f"{problem}; use `estimate`, or run fewer trials", key="samples")
 
     def configure(self, scenario: Scenario) -> EngineConfig:
-        """Return the simulator's configuration for another scenario, with this run's strategy.
-
-        Args:
-            scenario: The other scenario.
-        """
+        """Return the simulator's configuration for another scenario, with this run's strategy."""
         return replace(engine_config(scenario), strategy=self._config.strategy)
 
     def extended(

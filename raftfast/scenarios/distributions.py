@@ -72,28 +72,13 @@ class Distribution(Struct, frozen=True, rename={"kind": "law"}):
 
     @property
     def is_nothing(self) -> bool:
-        """Whether the distribution is the constant 0."""
         return self.kind == "constant" and self.parameters[0] == 0.0 and self.plus_ms == 0.0
 
 
 def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distribution:
-    """Return the distribution that a TOML value describes.
+    """Return the distribution that a TOML value describes, as in docs/reference/scenarios.md.
 
-    Args:
-        spec: A number (for a constant) or a table. The table has exactly one of the keys
-            constant, uniform, normal, exponential, lognormal, pareto, mixture, samples and ping.
-            Alternatively it has two percentiles of a lognormal, such as p50 and p99.9. Any table
-            can also have `plus`. `below` is allowed only with `normal`, `column` and `unit` only
-            with `samples`, and `host` only with `ping`.
-        at: The origin of `spec`, for error messages. Nested parts extend its key, as in
-            "...mixture[1].normal".
-        folder: The base folder for relative paths in `samples` and `ping`. "~" is expanded.
-        depth: The number of mixtures that enclose `spec`.
-
-    Raises:
-        InputError: A value has the wrong type, or a number is negative, not finite or over 1e9. It
-            is also raised if a range has low > high, percentiles decrease, weights do not sum to 1,
-            or a file cannot be read.
+    File names are relative to `folder`, and `depth` is the number of enclosing mixtures.
     """
     if isinstance(spec, Mapping):
         return _table(spec, at, folder, depth)
@@ -332,7 +317,6 @@ def _with_whole_percentiles(spec: Mapping[object, object]) -> Mapping[object, ob
 
 
 def _percentiles(spec: Mapping[object, object]) -> list[str]:
-    """Return the keys of a table that are percentiles."""
     return [name for name in spec if isinstance(name, str) and _PERCENTILE.fullmatch(name)]
 
 

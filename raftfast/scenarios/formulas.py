@@ -210,7 +210,7 @@ class _Translator:
         first, *others = map(self.register_of, arguments)
         if name == "abs":
             return self.emit(constants.OPERATION_MAXIMUM, first, self.minus(first))
-        operation = getattr(constants, f"OPERATION_{name.upper()}{'IMUM' * takes_many}")
+        operation = getattr(constants, f"OPERATION_{name.upper()}{'IMUM' if takes_many else ''}")
         if takes_many:
             return reduce(lambda x, y: self.emit(operation, x, y), others, first)
         return self.emit(operation, first, first)

@@ -25,12 +25,6 @@ class Layer:
             from a results file, this is a `PurePath` and not a `Path`, and no file is read from it.
         values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
             a system's settings.
-
-    Example:
-        >>> from pathlib import Path
-        >>> layer = Layer("example", Path(), {"cluster.nodes": 3})
-        >>> Scenario.from_layers([layer]).cluster.nodes
-        3
     """
 
     source: str | None

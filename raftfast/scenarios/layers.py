@@ -391,23 +391,27 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
     except RecursionError:
         raise InputError("is nested too deeply", source=source) from None
     except ValueError as error:
-        raise InputError(_syntax(text, str(error)), source=source) from None
+        problem, line = _syntax(text, str(error))
+        raise InputError(problem, source=source, line=line) from None
     if not tables:
         raise InputError(f"is empty; must be a TOML file with {what}", source=source)
     return tables
 
 
-def _syntax(text: str, message: str) -> str:
-    """Reword a tomllib error message so that it starts with the line and column."""
+def _syntax(text: str, message: str) -> tuple[str, int | None]:
+    """Reword a tomllib error message so that it starts with its position, and return the line."""
     match = _POSITION.search(message)
     if not match:
-        return f"is not valid TOML: {message}"
+        return f"is not valid TOML: {message}", None
     lines = text.splitlines() or [""]
     line, column = int(match[1] or len(lines)), int(match[2] or len(lines[-1]) + 1)
     where = f"line {line}, column {column}"
     wrong = lines[line - 1][column - 1 : column]
     if wrong and wrong in _CURLY:
-        return f"{where}: has a curly quote ({wrong}); write \" or '"
+        return f"{where}: has a curly quote ({wrong}); write \" or '", line
     if wrong == "\u00a0":
-        return f"{where}: has a no-break space, probably copied from a web page; write a space"
-    return f"{where}: is not valid TOML: {message[: match.start()]}"
+        return (
+            f"{where}: has a no-break space, probably copied from a web page; write a space",
+            line,
+        )
+    return f"{where}: is not valid TOML: {message[: match.start()]}", line

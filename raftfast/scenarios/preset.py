@@ -63,7 +63,6 @@ class About(NamedTuple):
 
     @property
     def summary(self) -> str:
-        """The first paragraph of the description."""
         return self.description.partition("\n\n")[0]
 
 
@@ -83,7 +82,6 @@ def packaged_toml(name: str) -> dict[str, Any]:
 
 @cache
 def names() -> list[str]:
-    """Return the names of all presets, sorted."""
     files = (entry.name for entry in (_folder() / "presets").iterdir())
     return sorted(file.removesuffix(_SUFFIX) for file in files if file.endswith(_SUFFIX))
 
@@ -96,7 +94,6 @@ def text(name: str) -> str:
 
 
 def is_preset(source: str | None) -> bool:
-    """Return whether the source of a layer is a preset."""
     return source is not None and source.startswith(SOURCE_PREFIX)
 
 

@@ -73,7 +73,6 @@ def apply(merged: Given) -> Given:
 
 
 def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
-    """Return a `Timeouts` that has the ranges in `values`, and defaults for everything else."""
     keys = [key for key in RANGES if key in values]
     ranges = {
         key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys

@@ -76,17 +76,10 @@ def resolve(
     like: Resolved | None = None,
     codes: Mapping[str, Code] | None = None,
 ) -> Resolved:
-    """Merge layers on top of the defaults, and validate the result.
+    """Merge layers, lowest first, on top of the defaults, and validate the result.
 
-    Args:
-        layers: The layers, lowest first.
-        parsed_files: The contents of files that need not be read again.
-        like: A similar scenario. Values shared with it are not parsed or checked again.
-        codes: The loaded strategies, keyed by reference. The default is `like.codes`.
-
-    Raises:
-        InputError: A value or a combination of values is invalid. The error names the layer and the
-            key.
+    Values that are shared with the similar scenario `like` are not parsed or checked again, and its
+    loaded strategies are the default for `codes`.
     """
     merged = with_derived_keys(merge_layers(layers))
     try:
@@ -150,7 +143,6 @@ def _changes(merged: Given, before: Given) -> set[str]:
 
 
 def names_file(key: str, value: object) -> bool:
-    """Return whether a key's value names a file that has to be read."""
     if isinstance(value, dict):
         return any(
             isinstance(part, str) if name in FILES else names_file("", part)
@@ -200,7 +192,6 @@ def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latenci
 
 
 def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tuple[Any, ...]:
-    """Parse a list of tables."""
     at = Origin(key, layer.source)
     if not isinstance(entries, list):
         raise at.mismatch(entries, "a list of tables")

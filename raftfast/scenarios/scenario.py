@@ -70,9 +70,6 @@ class Scenario(Simulated):
             preset: The name of a preset to use instead of the file's own preset. It supplies the
                 keys that the file does not set.
 
-        Returns:
-            The validated scenario.
-
         Raises:
             InputError: The file cannot be read, or the scenario is invalid.
         """
@@ -107,9 +104,6 @@ class Scenario(Simulated):
             folder: The base folder for relative file names in `tables`.
             overrides: "KEY=VALUE" strings, as for -p, which override values in `tables`.
 
-        Returns:
-            The validated scenario.
-
         Raises:
             InputError: The scenario is invalid.
         """
@@ -124,20 +118,9 @@ class Scenario(Simulated):
         like: Scenario | None = None,
         codes: Mapping[str, Code] | None = None,
     ) -> Scenario:
-        """Create a scenario by merging layers on top of the defaults.
+        """Create a scenario by merging layers, lowest first, on top of the defaults.
 
-        Args:
-            layers: The layers, lowest first. Later layers override earlier layers.
-            parsed_files: The contents of files that need not be read again.
-            like: A similar scenario whose files and parsed values are reused. The more it has in
-                common with the new scenario, the faster the call is.
-            codes: The loaded strategies, keyed by reference. By default they are taken from `like`.
-
-        Returns:
-            The validated scenario.
-
-        Raises:
-            InputError: The scenario is invalid.
+        The files, parsed values and loaded strategies of the similar scenario `like` are reused.
         """
         before = None if like is None else like._resolved
         resolved = rules.resolve(layers, parsed_files, before, codes)
@@ -152,9 +135,6 @@ class Scenario(Simulated):
         Args:
             name: The name of the preset, such as "etcd-3.5".
             overrides: "KEY=VALUE" strings, as for -p, which override the preset's values.
-
-        Returns:
-            The validated scenario.
 
         Raises:
             InputError: The name is unknown, or an override is invalid.
@@ -231,18 +211,7 @@ class Scenario(Simulated):
     def layered(
         self, keys: Mapping[str, Any], *, source: str | None, folder: str | os.PathLike[str]
     ) -> Scenario:
-        """Return a copy of the scenario with values that were read from a file.
-
-        The files that this scenario already uses are not read again.
-
-        Args:
-            keys: The new values, as for `replace`.
-            source: The name of the file in error messages.
-            folder: The base folder for relative file names in `keys`.
-
-        Raises:
-            InputError: The new scenario is invalid.
-        """
+        """Return a copy with `keys` from the file `source` in `folder`, as for `replace`."""
         with settings.of_preset(_preset_of(self._resolved.given.layers)):
             layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
         return self._over((layer,))
@@ -269,11 +238,7 @@ class Scenario(Simulated):
             raise InputError(error.problem, key="strategy") from None
 
     def with_code(self, codes: Mapping[str, Code]) -> Scenario:
-        """Return the scenario with its strategy's code attached, if that code is in `codes`.
-
-        Args:
-            codes: The loaded strategies, keyed by reference.
-        """
+        """Return the scenario with its strategy's code attached, if `codes` has its reference."""
         layers = self._resolved.given.layers[1:]
         return self.from_layers(layers, like=self, codes=codes) if codes else self
 
@@ -326,11 +291,7 @@ class Scenario(Simulated):
                 yield self.from_layers(layers, like=self)
 
     def check_effects(self) -> None:
-        """Check that every key that was set has an effect.
-
-        Raises:
-            InputError: A key was set but has no effect.
-        """
+        """Raise InputError if a key was set but has no effect."""
         for error in self.without_effect():
             raise error
 
@@ -368,11 +329,8 @@ class Scenario(Simulated):
         return {key for key in self._resolved.given.values if key in self._resolved.given}
 
     def is_given(self, key: str) -> bool:
-        """Return whether a file or an option sets a key or part of it. Presets do not count.
-
-        Args:
-            key: A dotted key, or the name of a table.
-        """
+        """Return whether a file or an option sets a key, a part of it, or a table. Presets do
+        not."""
         layers = self._resolved.given.layers[1:]
         own = (name for x in layers if not is_preset(x.source) for name in x.values)
         return any(name == key or name.startswith(f"{key}.") for name in own)

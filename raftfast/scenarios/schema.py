@@ -278,7 +278,7 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     check_quorum: With `true`, a leader steps down if no quorum has responded to it within
         `check_quorum_ms`. With `"periodic"` (etcd), the leader checks this only once per
         `check_quorum_ms`.
-    check_quorum_ms: How long a leader remains in office without responses from a quorum. 0 means
+    check_quorum_ms: How long a leader keeps its leadership without a quorum's responses. 0 means
         `check_quorum_factor` times the leader's lowest election timeout.
     check_quorum_factor: The factor that applies if `check_quorum_ms` is 0.
     recheck_ms: If set, a leader that has not heard from a quorum first sends heartbeats, and checks
@@ -587,7 +587,6 @@ PARAMETERS = "timeouts.parameters"
 
 
 def keys_of(table: type[Struct]) -> dict[str, Key]:
-    """Return the keys of a table, in order."""
     return {
         field.encode_name: key_of(field.type, field.required)
         for field in msgspec.structs.fields(table)

@@ -81,10 +81,6 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
             value times the factor.
         documented_max: A maximum that the system's documentation states but its code does not
             enforce. `raftfast tune` respects it, and a larger value is simulated with a note.
-
-    Example:
-        >>> Scenario.preset("etcd-3.5").declared_settings["election-timeout"].whole
-        'heartbeat-interval'
     """
 
     sets: dict[str, float | tuple[float, float]]
@@ -140,7 +136,6 @@ def heartbeat_setting(declared: Mapping[str, Setting]) -> str | None:
 
 
 def is_setting(key: str) -> bool:
-    """Return whether a dotted key names a setting."""
     return key.startswith(_DOT)
 
 

@@ -25,10 +25,6 @@ class Simulated:
         scenario: The [scenario] table, with the start of a trial and its faults.
         stop: The [stop] table, with the rule that ends a trial.
         clients: The [clients] table, with the lease that clients hold.
-
-    Example:
-        >>> isinstance(Scenario.preset("paper"), Simulated)
-        True
     """
 
     seed: int

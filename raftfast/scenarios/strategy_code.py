@@ -42,13 +42,6 @@ class Code:
             loaded from a file. Otherwise it is None.
         imports: The name, path and source code of each module beside the file that it imports.
         earlier_version: The hash that release 0.3.0 computed, which ignored imported modules.
-
-    Example:
-        >>> class Constant:
-        ...     def timeout_ms(self, draw):
-        ...         return 200
-        >>> Scenario.preset("paper").with_strategy(Constant).timeouts.code.is_python
-        True
     """
 
     name: str
@@ -75,15 +68,10 @@ class Code:
 
     @property
     def is_python(self) -> bool:
-        """Whether the strategy is a Python class or an instance of a Python class."""
         return callbacks.is_python(self.implementation)
 
     def takes(self, parameter: str) -> bool:
-        """Return whether the strategy is a class whose constructor accepts a parameter.
-
-        Args:
-            parameter: The name of the parameter.
-        """
+        """Return whether the strategy is a class whose constructor accepts a parameter."""
         if not isinstance(self.implementation, type):
             return False
         try:
@@ -175,7 +163,6 @@ def _stable_repr(value: Any) -> str:
 
 @lru_cache(maxsize=16)
 def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Code:
-    """Run the source code of a file, and return the strategy that it defines as `name`."""
     sources = [source, *(f"{module}\n{text}" for module, _, text in imports)]
     version, earlier = (_hash("\n".join(x).replace("\r\n", "\n")) for x in (sources, [source]))
     prints.follow_parent()

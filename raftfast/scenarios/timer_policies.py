@@ -99,7 +99,6 @@ def with_events(
 
 
 def mask(events: Iterable[str]) -> int:
-    """Return the bit mask for some of the TIMER_EVENTS."""
     names = ("timer-reset" if name == "leader-step-down" else name for name in events)
     return sum({getattr(constants, f"ON_{name.upper().replace('-', '_')}") for name in names})
 

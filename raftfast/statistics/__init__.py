@@ -1,1 +1,13 @@
-"""Quantiles, means and rates of samples, with their confidence intervals and differences."""
+"""Quantiles, means and rates of samples, with their confidence intervals and differences.
+
+Each kind of sample has one purpose:
+
+- `columns.Columns` stores the measurements of a run, trial by trial.
+- `summary.Ordered` is one sorted sample. Its summary is exact.
+- `censored.Tallies` are many sorted samples at once, for the only Kaplan-Meier estimator.
+- `histograms.Histograms` is what sweeps and baselines store: a `BinnedSeries` for each column.
+- `quantiles.Sample` keeps the order of the trials, because a difference needs their pairs.
+
+In `comparisons/`, `Trials` (simulated) and `Elections` (measured) are the sides of a comparison,
+and `SideColumn` is one measurement of a side. `metric.Metric` says what a metric's name means.
+"""

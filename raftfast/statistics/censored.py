@@ -1,12 +1,12 @@
-"""Computes the statistics of many samples at once, when every sample has censored trials.
+"""The Kaplan-Meier estimator, for many samples with censored trials at once.
 
-The results are bit-for-bit identical to those of `summary.summarise_censored`. That function is too
-slow for many small samples: one call takes as long as simulating five thousand elections.
+One call takes as long as simulating five thousand elections, so a sweep passes all its samples
+together. As usual, a trial that is censored at a value is still at risk at that value.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -14,8 +14,11 @@ from numpy.typing import NDArray
 
 from .._util.array_types import Floats, Ints
 from .intervals import INTERVALS, PERCENTILES, Z
-from .summary import SURVIVAL_SLACK
 from .uncensored import interval_ranks
+
+SURVIVAL_SLACK = 1e-10
+"""The tolerance for rounding errors in a survival curve. It is far smaller than one step of the
+curve, even with ten million trials."""
 
 
 class Tallies(NamedTuple):
@@ -42,12 +45,13 @@ class _Samples:
         self.first, self.end = starts[:-1], starts[1:]
         self.before = running_sum(self.counts)
         self.sizes = np.diff(self.before[starts])
-        self._padded = np.append(self.values, np.nan)
         self.minima, self.maxima = self.at(self.first), self.at(self.end - 1)
 
     def at(self, entries: Ints) -> Floats:
         """Return each sample's value at the given entry, or nan if the entry is out of range."""
-        return self._padded[np.where((entries >= self.first) & (entries < self.end), entries, -1)]
+        is_inside, values = (entries >= self.first) & (entries < self.end), np.empty(entries.size)
+        values[is_inside], values[~is_inside] = self.values[entries[is_inside]], np.nan
+        return values
 
     def first_where(self, holds: NDArray[np.bool_]) -> Floats:
         """Return each sample's smallest value that meets a condition, or nan if there is none."""
@@ -64,40 +68,62 @@ class _Samples:
 
     def count_from(self, samples: Ints, marks: Floats) -> Ints:
         """Return how many values of samples[i] are at or above marks[i]."""
+        if self.first.size == 1:  # A single sample can be large, and this needs less memory.
+            return int(self.before[-1]) - self.before[self.values.searchsorted(marks)]
         # numpy orders complex numbers by their real part first, and then by their imaginary part.
         entries = (self.samples + 1j * self.values).searchsorted(samples + 1j * marks)
         return self.before[self.end[samples]] - self.before[entries]
 
 
-class _Curves:
-    """The Kaplan-Meier curves of many samples, each computed as in `summary.Survival`."""
+def _accumulate(seen: _Samples, operation: np.ufunc, amounts: Floats) -> Floats:
+    """Replace the amounts with their running sums or products within each sample."""
+    if seen.first.size == 1:
+        return np.asarray(operation.accumulate(amounts, out=amounts))
+    for _, entries in _by_length(seen):
+        amounts[entries] = operation.accumulate(amounts[entries], axis=1)
+    return amounts
 
-    def __init__(self, seen: _Samples, risk: Ints, horizons: Floats) -> None:
-        self.stays = risk - seen.counts
-        self.survival = self.stays / risk
-        self.variance = seen.counts / np.multiply(self.stays, risk, dtype=np.float64)
-        horizon = horizons[seen.samples]
-        limited = np.minimum(seen.values, horizon)
-        is_last = np.diff(seen.samples, append=-1) != 0
-        widths = np.where(is_last, horizon, np.roll(limited, -1)) - limited
-        self.areas = np.fmin(seen.minima, horizons)
-        # Put curves of equal length into one matrix. numpy sums each row in the same order as a
-        # single curve, so the results are identical.
-        lengths = seen.end - seen.first
-        for length in {*lengths.tolist()} - {0}:
-            same = np.flatnonzero(lengths == length)
-            entries = seen.first[same, np.newaxis] + np.arange(length)
-            survival = self.survival[entries] = self.survival[entries].cumprod(axis=1)
-            self.variance[entries] = self.variance[entries].cumsum(axis=1)
-            self.areas[same] += (survival * widths[entries]).sum(axis=1)
 
-    def bounds(self) -> tuple[Floats, Floats]:
-        """Return the lower and upper 95 % bounds of the curves (see `Survival.intervals`)."""
-        logs = np.log(self.survival)
-        spread = np.exp(np.sqrt(self.variance) * (-Z / logs))
-        has_ended = self.stays == 0
-        lower, upper = np.exp(logs * spread), np.exp(logs / spread)
-        return np.where(has_ended, 0.0, lower), np.where(has_ended, 1.0, upper)
+def _by_length(seen: _Samples) -> Iterator[tuple[Ints, Ints]]:
+    """Yield the samples of each length, and their entries as the rows of a matrix.
+
+    numpy sums each row in the same order as a single sample, so results do not depend on batches.
+    """
+    lengths = seen.end - seen.first
+    for length in {*lengths.tolist()} - {0}:
+        same = np.flatnonzero(lengths == length)
+        yield same, seen.first[same, np.newaxis] + np.arange(length)
+
+
+def _areas(seen: _Samples, survival: Floats, horizons: Floats) -> Floats:
+    """Return the area under each curve up to its horizon, holding its last level constant."""
+    parts = np.minimum(seen.values, horizons[seen.samples])
+    last = seen.end[seen.end > seen.first] - 1
+    to_horizon = horizons[seen.samples[last]] - parts[last]
+    parts[:-1] = parts[1:] - parts[:-1]
+    parts[last] = to_horizon
+    parts *= survival
+    areas = np.fmin(seen.minima, horizons)
+    for same, entries in _by_length(seen):
+        areas[same] += parts[entries].sum(axis=1)
+    return areas
+
+
+def _crossings(seen: _Samples, survival: Floats, variance: Floats) -> list[Floats]:
+    """Return the ends of the quantiles' intervals, by Brookmeyer and Crowley's method.
+
+    The ends are where the pointwise 95 % bounds of a curve cross the quantile's level. The bounds
+    use Greenwood's variance on the log(-log) scale. Where a curve reaches 0, the variance is
+    unknown, and the bounds are 0 and 1. Both arguments are overwritten.
+    """
+    has_ended, logs = survival == 0, np.log(survival, out=survival)
+    spread = np.sqrt(variance, out=variance)
+    spread *= -Z / logs
+    np.exp(spread, out=spread)
+    bounds = logs * spread, np.divide(logs, spread, out=logs)
+    for bound, at_end in zip(bounds, (0.0, 1.0), strict=True):
+        np.exp(bound, out=bound)[has_ended] = at_end
+    return [seen.first_where(x <= 1 - PERCENTILES[name]) for name in INTERVALS for x in bounds]
 
 
 @np.errstate(invalid="ignore", divide="ignore")
@@ -108,36 +134,28 @@ def statistics(
     limits: Floats,
     percentiles: Mapping[str, float],
 ) -> tuple[Floats, Floats]:
-    """Return a row of statistics for each sample, and the restricted mean of each sample.
+    """Return a row of `uncensored.names` for each sample, and each one's restricted mean.
 
-    The column names are given by `uncensored.names(percentiles)`. Unknown statistics are nan.
-
-    Args:
-        observed: The distinct values of the trials that ended.
-        censored: The lower bounds of the censored trials that have a value.
-        at_limit: For each sample, the number of further trials that were censored at its limit.
-        limits: The limit of each sample, or nan if the sample has no limit.
-        percentiles: The quantiles to compute, by name.
+    `censored` has lower bounds, and `at_limit` counts the further trials that were censored at
+    their sample's limit. A missing limit and an unknown statistic are nan.
     """
     seen, cut = _Samples(observed, limits.size), _Samples(censored, limits.size)
     risk = seen.before[seen.end[seen.samples]] - seen.before[:-1]
     risk += cut.count_from(seen.samples, seen.values)
     risk += at_limit[seen.samples] * (limits[seen.samples] >= seen.values)
     horizons = np.where(np.isnan(limits), np.fmax(seen.maxima, cut.maxima), limits)
-    curves = _Curves(seen, risk, horizons)
-    quantiles = [
-        seen.first_where(curves.survival <= 1 - share + SURVIVAL_SLACK)
-        for share in percentiles.values()
-    ]
+    # Multiply as doubles, because the products overflow 64 bits at about 3e9 trials.
+    survival = (risk - seen.counts).astype(np.float64)
+    variance = _accumulate(seen, np.add, seen.counts / (survival * risk))
+    survival = _accumulate(seen, np.multiply, np.divide(survival, risk, out=survival))
+    del risk
+    areas = _areas(seen, survival, horizons)
+    quantiles = [seen.first_where(survival <= 1 - x + SURVIVAL_SLACK) for x in percentiles.values()]
     trials = seen.sizes + cut.sizes + at_limit
     # The ranks of the observed values are known if all censored trials lie beyond them.
     overlaps = np.fmin(cut.minima, np.where(at_limit, limits, np.nan)) < seen.maxima
-    bounds = curves.bounds()
-    crossings = (bound <= 1 - PERCENTILES[name] for name in INTERVALS for bound in bounds)
-    ends = [
-        np.where(overlaps, seen.first_where(crosses), seen.ranked(ranks))
-        for crosses, ranks in zip(crossings, interval_ranks(np.maximum(trials, 1)).T, strict=True)
-    ]
+    both = _crossings(seen, survival, variance), interval_ranks(np.maximum(trials, 1)).T
+    ends = [np.where(overlaps, x, seen.ranked(ranks)) for x, ranks in zip(*both, strict=True)]
     unknown = np.full((2, limits.size), np.nan)  # the mean and sd, or the interval of the mean
     columns = [seen.sizes, *unknown, seen.minima, *quantiles, seen.maxima, *unknown, *ends]
-    return np.column_stack(columns), np.where(trials > 0, curves.areas, np.nan)
+    return np.column_stack(columns), np.where(trials > 0, areas, np.nan)

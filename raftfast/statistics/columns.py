@@ -134,11 +134,6 @@ class Columns(_Arrays):
     The values are stored compactly, because touching new memory can take as long as the simulation.
     Each chunk of trials uses the smallest integer type that fits. A constant column is stored as
     one number, and equal columns are stored once.
-
-    Example:
-        >>> columns = run(Scenario.from_dict({}), trials=100).samples
-        >>> columns["election_ms"].shape
-        (100,)
     """
 
     def __init__(self) -> None:
@@ -156,12 +151,7 @@ class Columns(_Arrays):
         return Columns, (), {"_chunks": self._chunks}
 
     def add(self, first: int, block: NDArray[np.int64]) -> None:
-        """Add a chunk of trials.
-
-        Args:
-            first: The number of the first trial in the chunk.
-            block: The engine's values. `block[c, i]` is column c of trial `first + i`.
-        """
+        """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`."""
         lows, highs = block.min(axis=1).tolist(), block.max(axis=1).tolist()
         packed: list[int | NDArray[np.integer]] = []
         seen: dict[tuple[int, int], int] = {}  # Maps each range to the last column that had it.
@@ -179,21 +169,13 @@ class Columns(_Arrays):
         self._chunks[first] = (block.shape[1], packed)
 
     def copy(self) -> Columns:
-        """Return a copy to which trials can be added without changing the original.
-
-        Returns:
-            A new mapping that shares the stored chunks with this mapping.
-        """
+        """Return a copy that shares the stored chunks, and to which trials can be added."""
         copied = Columns()
         copied._chunks.update(self._chunks)
         return copied
 
     def without_gaps(self) -> Columns:
-        """Return the trials up to the first missing trial.
-
-        Returns:
-            A new mapping with consecutive trials, starting at trial 0.
-        """
+        """Return the trials up to the first missing trial."""
         whole = Columns()
         first = 0
         while first in self._chunks:
@@ -224,25 +206,15 @@ class Columns(_Arrays):
 
     @property
     def trials(self) -> int:
-        """The number of trials."""
         return sum(count for count, _ in self._chunks.values())
 
     def digest(self) -> str:
-        """Return a hash of the measurements of all trials.
-
-        Returns:
-            A hexadecimal SHA-256 hash, which does not depend on how the trials were chunked.
-        """
+        """Return a hexadecimal SHA-256 hash, which does not depend on how trials were chunked."""
         blocks = (block_digest(weighted_sums(block)) for block in self.blocks())
         return digest_of(self.trials, blocks)
 
     def blocks(self) -> Iterator[NDArray[np.int64]]:
-        """Yield all trials in order, with the values that the engine wrote.
-
-        Yields:
-            Arrays with one row per measurement and one column per trial. Each array holds `BLOCK`
-                trials, except that the last may hold fewer.
-        """
+        """Yield all trials in order, as `cut` returns them, `BLOCK` trials at a time."""
         trials = self.trials
         for start in range(0, trials, BLOCK):
             yield self.cut(start, min(start + BLOCK, trials))
@@ -250,16 +222,7 @@ class Columns(_Arrays):
     def cut(
         self, start: int, end: int, buffer: NDArray[np.int64] | None = None
     ) -> NDArray[np.int64]:
-        """Return a range of trials, with the values that the engine wrote.
-
-        Args:
-            start: The number of the first trial.
-            end: The number of the last trial, plus one.
-            buffer: A flat array in which to store the result. By default, new memory is allocated.
-
-        Returns:
-            An array with one row for each measurement and one column for each trial.
-        """
+        """Return the engine's values for a range of trials, with a row for each measurement."""
         import numpy as np
 
         size = len(COLUMNS) * (end - start)
@@ -271,16 +234,7 @@ class Columns(_Arrays):
         return out
 
     def integers(self, name: str, start: int, end: int) -> NDArray[np.int64]:
-        """Return one measurement for a range of trials, with the values that the engine wrote.
-
-        Args:
-            name: The name of the column.
-            start: The number of the first trial.
-            end: The number of the last trial, plus one.
-
-        Returns:
-            One integer for each trial. Times are in nanoseconds, and a missing value is -1.
-        """
+        """Return the engine's values of one measurement: times in ns, and -1 if it is missing."""
         import numpy as np
 
         out, column = np.empty(end - start, dtype=np.int64), COLUMNS.index(name)
@@ -306,14 +260,7 @@ class Columns(_Arrays):
             yield slice(low - start, high - start), slice(low - first, high - first), packed
 
     def first_equal(self, name: str) -> str:
-        """Return the first column that shares its stored values with the given column.
-
-        Args:
-            name: The name of a column.
-
-        Returns:
-            The name of an earlier column with the same values, or `name` if no column shares them.
-        """
+        """Return the first column that shares its stored values with the given column."""
         column = COLUMNS.index(name)
         for other in range(column):
             pairs = ((packed[other], packed[column]) for _, packed in self._chunks.values())
@@ -322,14 +269,7 @@ class Columns(_Arrays):
         return name
 
     def total(self, name: str) -> int:
-        """Return the sum of a column over all trials.
-
-        Args:
-            name: The name of a column that holds counts.
-
-        Returns:
-            The exact sum.
-        """
+        """Return the exact sum of a column of counts."""
         return sum(
             values * count if isinstance(values, int) else int(values.sum(dtype="int64"))
             for count, values in self._walk(COLUMNS.index(name))

@@ -68,7 +68,6 @@ class Levels:
         return low, high, difference, (max(0.0, float(ends[0])), float(ends[1]))
 
     def _errors(self, i: int) -> Floats:
-        """Return the standard error of the difference between each level and level i."""
         variances = self.noise**2 + self.noise[i] ** 2
         if self.detours is not None:
             variances = variances * self.detours[i]
@@ -81,17 +80,9 @@ class Levels:
 def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     """Return the mean of a grid at each position of one axis, averaged over the other axes.
 
-    Two values are compared only if they differ in this axis alone, so gaps in the grid do not
-    confound the settings.
-
-    Args:
-        values: An array with one axis for each setting, and nan where the grid has a gap.
-        errors: The standard error of each value.
-        axis: The axis of the setting.
-
-    Returns:
-        The levels. None if gaps prevent some positions from being compared even indirectly, or if
-            the grid has gaps and the axis has more than VALUES_MAX positions.
+    Two values are compared only if they differ in this axis alone, so gaps (nan) do not confound
+    the settings. With gaps, the result is None if they separate some positions entirely, or if the
+    axis has more than VALUES_MAX positions.
     """
     rows, noise = (np.moveaxis(x, axis, 0).reshape(x.shape[axis], -1) for x in (values, errors))
     there = np.isfinite(rows)
@@ -157,20 +148,11 @@ def knots_of(numbers: Floats, settings: int) -> Floats:
 def levels_of_scattered(
     values: Floats, errors: Floats, settings: Sequence[tuple[Floats, Floats]]
 ) -> list[Levels | None]:
-    """Return the mean at each setting's knots, for points where several settings vary at once.
+    """Return the mean at each setting's knots, for random points where several settings vary.
 
-    Such points arise in a random sample. The model assumes that the effects of the settings add up,
-    and that each effect is linear between its knots. Variation that the model does not explain
-    widens the intervals.
-
-    Args:
-        values: The metric at each point.
-        errors: The standard error of each value.
-        settings: One pair per setting, holding its values at the points and its knots.
-
-    Returns:
-        The levels of each setting, or None for a setting that is determined by the others. All
-            entries are None if there are too few points.
+    Each setting is a pair of its values and its knots. The effects are assumed to add up, and to be
+    linear between knots. What that does not explain widens the intervals. An entry is None if the
+    other settings determine it, or if there are too few points.
     """
     bases, design = _design(settings)
     if values.size < 2 * design.shape[1]:

@@ -202,7 +202,6 @@ def _shares_apart(
 
 
 def _correlation(kept: list[Floats], cut: list[NDArray[np.bool_]], *, paired: bool) -> float:
-    """Return the correlation between the difference in means and the difference in censoring."""
     columns = [(x, gone.astype(np.float64)) for x, gone in zip(kept, cut, strict=True)]
     if paired:
         columns = [(columns[1][0] - columns[0][0], columns[1][1] - columns[0][1])]

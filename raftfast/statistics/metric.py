@@ -43,7 +43,6 @@ class Metric:
     @staticmethod
     @lru_cache(maxsize=4096)
     def of(name: str) -> Metric:
-        """Return the metric with this name."""
         column, _, statistic = name.partition(".")
         end, quantile, over_ms, winner = "", None, None, None
         if match := _END.fullmatch(statistic):
@@ -77,5 +76,4 @@ class Metric:
 
     @property
     def is_better_if_larger(self) -> bool:
-        """Whether large values are good."""
         return self.name == "rate.availability"

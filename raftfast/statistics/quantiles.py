@@ -19,9 +19,9 @@ from functools import lru_cache
 import numpy as np
 
 from .._util.array_types import Floats
+from .censored import SURVIVAL_SLACK
 from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
 from .intervals import quantile_ranks
-from .summary import SURVIVAL_SLACK
 
 _POINTS, _STEP = 4181, 2584
 """Two consecutive Fibonacci numbers, which define a lattice that fills the unit square evenly."""
@@ -67,7 +67,6 @@ class Sample:
 
     @property
     def size(self) -> int:
-        """The number of trials."""
         return self.by_trial.size
 
     @property
@@ -78,8 +77,8 @@ class Sample:
     def quantile(self, share: float) -> float | None:
         """Estimate a quantile as `summarise` does, or return None if it is beyond the limit.
 
-        Without censored trials, this is numpy's default quantile. Otherwise it is the Kaplan-Meier
-        estimate: the smallest value with at least `share` of the trials at or below it.
+        Without censored trials, this is numpy's default quantile. Censored trials are beyond all
+        others here, so the Kaplan-Meier estimate is a plain order statistic.
         """
         if (seen := self.seen) == self.size:
             # This is `uncensored.quantiles` for one number, for which numpy would be much slower.

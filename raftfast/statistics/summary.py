@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -11,10 +11,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .._util.array_types import Floats, Ints
-from . import uncensored
+from . import censored, uncensored
 from .columns import COLUMNS
-from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks
-from .uncensored import IntervalEnds, interval
+from .intervals import PERCENTILES, Z
 
 FLAGS = ("censored", "split_first_term")
 """Columns that are reported as rates and not as metrics."""
@@ -34,10 +33,6 @@ which the column exceeds the threshold."""
 LEVELS_MAX = 1 << 16
 """A sample of integers with a smaller range than this is counted, which is faster than sorting."""
 
-SURVIVAL_SLACK = 1e-10
-"""The tolerance for rounding errors in a survival curve. It is far smaller than one step of the
-curve, even with ten million trials."""
-
 
 @dataclass(frozen=True, slots=True)
 class Ordered:
@@ -52,7 +47,6 @@ class Ordered:
 
     @property
     def size(self) -> int:
-        """The size of the sample."""
         return self.values.size if self.cumulative is None else int(self.cumulative[-1])
 
     def pick(self, ranks: Ints | int) -> Floats:
@@ -61,14 +55,13 @@ class Ordered:
         return self.values[entries]
 
     def at(self, rank: int) -> float:
-        """Return the value with this rank."""
         return float(self.pick(rank))
 
     def value_counts(self) -> tuple[Floats, Ints]:
         """Return the distinct values, ascending, and how often each occurs."""
         values, cumulative = self.values, self.cumulative
         if cumulative is None:
-            is_last = np.append(values[1:] != values[:-1], [True] * (values.size > 0))
+            is_last = np.append(values[1:] != values[:-1], [True] if values.size > 0 else [])
             cumulative = np.flatnonzero(is_last)
             values = values if cumulative.size == values.size else values[cumulative]
             cumulative += 1
@@ -134,85 +127,6 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
     return Ordered((seen + low).astype(np.float64), np.cumsum(counts[seen]))
 
 
-def _rank_interval(seen: Ordered, share: float, size: int) -> IntervalEnds:
-    """Return the interval of a quantile from order statistics.
-
-    There are `size` trials in all. Any trial that is not in `seen` must exceed every value in
-    `seen`.
-    """
-    ranks = quantile_ranks(size, share)
-    return interval(*(seen.at(k) if k is not None and k <= seen.size else None for k in ranks))
-
-
-@dataclass(frozen=True, slots=True)
-class Survival:
-    """A Kaplan-Meier curve.
-
-    As usual, a trial that is censored at a value is still at risk at that value.
-
-    Attributes:
-        values: The distinct observed values, in ascending order.
-        left: The number of trials that ended at each value.
-        risk: The number of trials that were at risk at each value.
-        survival: The estimated probability of exceeding each value.
-    """
-
-    values: Floats
-    left: Ints
-    risk: Ints
-    survival: Floats
-
-    @classmethod
-    def of(cls, seen: Ordered, cut: Ordered) -> Survival:
-        """Build the curve from the observed values `seen` and the censored values `cut`."""
-        values, left = seen.value_counts()
-        risk = seen.size - (left.cumsum() - left)
-        risk += cut.size - cut.below(values)
-        share = np.divide(risk - left, risk, dtype=np.float64)
-        return cls(values, left, risk, np.cumprod(share, out=share))
-
-    def quantiles(self, shares: Iterable[float]) -> list[float | None]:
-        """Return, for each share, the smallest value at which the curve is at most 1 - share.
-
-        An entry is None if the curve never falls that low.
-        """
-        marks = [-(1 - share + SURVIVAL_SLACK) for share in shares]
-        ranks = (-self.survival).searchsorted(marks).tolist()
-        return [float(self.values[i]) if i < self.values.size else None for i in ranks]
-
-    def area(self, horizon: float) -> float:
-        """Return the area under the curve from 0 to `horizon`, holding its last level constant."""
-        ends = np.full(self.values.size + 1, horizon, dtype=np.float64)
-        np.minimum(self.values, horizon, out=ends[:-1])
-        return float(ends[0]) + float((self.survival * (ends[1:] - ends[:-1])).sum())
-
-    def intervals(self) -> dict[str, IntervalEnds]:
-        """Return the confidence intervals of the quantiles, by Brookmeyer and Crowley's method.
-
-        The ends of an interval are where the 95 % bounds of the curve cross the quantile's level.
-        The bounds are pointwise, and use Greenwood's variance on the log(-log) scale. If the curve
-        reaches 0 at the last value, the variance at that value is unknown. The lower bound is then
-        0, and the upper bound stays above the level of every quantile.
-        """
-        stays = self.risk - self.left
-        known = stays.size - int(stays[-1] == 0)
-        # Multiply as doubles, because the products overflow 64 bits at about 3e9 trials.
-        spread = self.left[:known] / np.multiply(stays[:known], self.risk[:known], dtype=np.float64)
-        np.sqrt(np.cumsum(spread, out=spread), out=spread)
-        logs = np.log(self.survival[:known])
-        spread *= -Z / logs
-        np.exp(spread, out=spread)
-        ends: dict[str, list[float | None]] = {name: [] for name in INTERVALS}
-        for bound, reach in ((np.multiply, stays.size), (np.divide, known)):
-            band = bound(logs, spread)
-            np.exp(band, out=band)
-            for name, limits in ends.items():
-                under = band <= 1 - PERCENTILES[name]
-                index = int(under.argmax()) if under.any() else known
-                limits.append(float(self.values[index]) if index < reach else None)
-        return {name: interval(*limits) for name, limits in ends.items()}
-
-
 def summarise_complete(
     seen: Ordered, event: float = math.nan, known: tuple[float, float | None] | None = None
 ) -> dict[str, Any]:
@@ -235,23 +149,27 @@ def summarise_censored(seen: Ordered, cut: Ordered, limit: float | None) -> dict
 
     `seen` holds the observed values, and `cut` the lower bounds of the censored trials.
     """
-    curve, count, at_risk = Survival.of(seen, cut), seen.size, cut.size
-    tops = [sample.values[-1] for sample in (seen, cut) if sample.size]
-    area = curve.area(float(max(tops)) if limit is None else limit) if tops else None
-    if count and at_risk and cut.at(1) < seen.at(count):
-        intervals = curve.intervals()
-    else:
-        intervals = {n: _rank_interval(seen, PERCENTILES[n], count + at_risk) for n in INTERVALS}
-    return {
-        "count": count,
-        "mean": None,
-        "sd": None,
-        "restricted_mean": area,
-        "min": seen.at(1) if count else None,
-        **dict(zip(PERCENTILES, curve.quantiles(PERCENTILES.values()), strict=True)),
-        "max": seen.at(count) if count else None,
-        "ci95": {"mean": None, **intervals},
-    }
+    row, area = _kaplan_meier(seen, cut, limit, PERCENTILES)
+    entry = uncensored.entry(row)
+    head = {name: entry.pop(name) for name in ("count", "mean", "sd")}
+    return {**head, "restricted_mean": None if math.isnan(area) else area, **entry}
+
+
+def censored_quantile(seen: Ordered, cut: Ordered, share: float) -> float | None:
+    """Return a quantile as `summarise_censored` would, or None if the curve stays above it."""
+    shares = {"wanted": share}
+    value = _kaplan_meier(seen, cut, None, shares)[0][uncensored.names(shares).index("wanted")]
+    return None if math.isnan(value) else value
+
+
+def _kaplan_meier(
+    seen: Ordered, cut: Ordered, limit: float | None, percentiles: Mapping[str, float]
+) -> tuple[list[float], float]:
+    pairs = (sample.value_counts() for sample in (seen, cut))
+    observed, bounds = (censored.Tallies(np.zeros(x.size, np.int8), x, n) for x, n in pairs)
+    limits = np.array([limit], dtype=np.float64)
+    rows, areas = censored.statistics(observed, bounds, np.zeros(1, np.int64), limits, percentiles)
+    return rows[0].tolist(), float(areas[0])
 
 
 def summarise(
@@ -263,29 +181,15 @@ def summarise(
 ) -> dict[str, Any]:
     """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.
 
-    The keys are count (the number of values), mean, sd (ddof=1), min, p10 to p99.9, max and ci95.
-    ci95 holds the intervals of the mean and of the quantiles in INTERVALS, as computed by
-    `uncensored.statistics`. An unknown value or interval is None, and so is an unknown end of an
-    interval, as in [12.5, None]. Quantiles use numpy's default method.
+    The keys are count, mean, sd (ddof=1), min, p10 to p99.9, max and ci95. Whatever is unknown is
+    None, also one end of an interval. Quantiles use numpy's default method. `event` is the column's
+    `event_size`.
 
-    If some trials were censored, count, min and max refer to the trials that ended. The value of a
-    censored trial is a lower bound, and `limit` is used if the trial has no value. A censored trial
-    is ignored if it has no such bound, or if none of the trials that ended has a value.
-
-    With censored trials, quantiles are Kaplan-Meier estimates: the smallest value at which the
-    curve is at most 1 - p, or None. Their intervals come from the log(-log) bounds of the curve,
-    unless all censored trials are beyond the largest observed value. The mean, its interval and sd
-    are None. An additional key, "restricted_mean", holds the area under the curve up to `limit`, or
-    up to the largest value if there is no limit.
-
-    Args:
-        values: One finite value for each trial, or nan if the trial has no value.
-        ended: False for each censored trial. None if all trials ended.
-        limit: The value at which trials without a value were censored.
-        event: The `event_size` of the column.
-
-    Raises:
-        ValueError: A value is infinite, or `ended` and `values` have different shapes.
+    If not all trials have `ended`, count, min and max refer to those that have. The value of a
+    censored trial is a lower bound, and `limit` replaces its nan. It is ignored if it has no bound,
+    or if no trial that ended has a value. Quantiles are then Kaplan-Meier estimates, the mean and
+    sd are None, and "restricted_mean" is the area under the curve up to `limit` or the largest
+    value.
     """
     values = np.asarray(values, dtype=np.float64)
     if ended is not None and ended.shape != values.shape:

@@ -26,7 +26,6 @@ ENDS = [f"{name}.{end}" for name in WITH_INTERVAL for end in ("low", "high")]
 
 
 def names(percentiles: Mapping[str, float] = PERCENTILES) -> list[str]:
-    """Return the names of the columns that `statistics` produces."""
     return ["count", "mean", "sd", "min", *percentiles, "max", *ENDS]
 
 
@@ -66,15 +65,7 @@ def statistics(
 
     Quantiles match numpy's default method bit for bit, and the ends of their intervals are order
     statistics. The interval of a mean comes from `_event_interval`, or from Student's t if the
-    event size is nan.
-
-    Args:
-        sizes: The number of values in each sample, at least 1.
-        means: The mean of each sample.
-        sds: The standard deviation of each sample, or nan if it has a single value.
-        pick: The function that looks up the samples' values by rank.
-        events: The `columns.event_size` of each sample.
-        percentiles: The quantiles to compute, by name.
+    sample's `columns.event_size` is nan.
     """
     distinct, which = np.unique(sizes, return_inverse=True)
     ranks = np.column_stack([np.ones_like(sizes), sizes, interval_ranks(sizes)])

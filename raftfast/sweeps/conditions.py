@@ -35,12 +35,6 @@ class Condition:
         column: The full name of the column.
         sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
         operand: The number to compare with, or a set of values if `sign` is "=", "==" or "!=".
-
-    Example:
-        >>> with sweep({"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}) as points:
-        ...     (condition,) = points.conditions("election_ms.p99<1.5s")
-        >>> condition.holds([900, 2000, None])
-        [True, False, False]
     """
 
     text: str
@@ -49,17 +43,7 @@ class Condition:
     operand: Any
 
     def holds(self, values: Sequence[Any]) -> list[bool]:
-        """Return whether each value meets the condition.
-
-        Args:
-            values: Values of the column.
-
-        Returns:
-            One flag for each value. A value of None never meets a condition.
-
-        Raises:
-            InputError: The comparison is numeric, but a value is not a number.
-        """
+        """Return whether each value meets the condition. None never does."""
         if self.sign not in _ORDERS:
             wanted = self.sign != "!="
             return [x is not None and (comparable(x) in self.operand) == wanted for x in values]
@@ -77,15 +61,9 @@ class Condition:
 def parse_conditions(
     where: str | Sequence[str], column: Callable[[str], str], keys: Collection[str]
 ) -> list[Condition]:
-    """Parse conditions. Each string may contain several conditions joined by "and".
+    """Parse conditions, which may have units and be joined by "and".
 
-    Args:
-        where: One or more strings with conditions. Numbers may have units.
-        column: A function that returns the full name of a column, or raises InputError.
-        keys: The columns that are scenario keys. Their values are written as for the -L option.
-
-    Raises:
-        InputError: A condition is invalid.
+    `column` returns the full name of a column. The values of `keys` are written as for -L.
     """
     texts = [where] if isinstance(where, str) else where
     return [_parse(part, column, keys) for text in texts for part in _split(text)]
@@ -120,7 +98,6 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
 
 
 def _number(column: str, written: str, text: str) -> float:
-    """Parse the number in a condition, and convert it to the unit of the column."""
     is_rate = Metric.of(column).is_share
     if _is_time(column) and not is_rate:
         units, expected = TIMES_MS, "a time, such as 800, 800ms or 1.5s"

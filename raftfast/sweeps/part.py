@@ -35,12 +35,6 @@ class Part(NamedTuple):
         blocks: The concatenated digests of the blocks that contain the trials.
         elapsed_s: The time that the simulation took.
         events: The number of events that were simulated.
-
-    Example:
-        >>> with sweep({"trials": 100, "sweep": {"cluster.nodes": [3, 5]}}) as points:
-        ...     part = points.whole(1)
-        >>> part.point, part.first, part.trials
-        (1, 0, 100)
     """
 
     point: int
@@ -52,14 +46,7 @@ class Part(NamedTuple):
     events: int
 
     def histograms(self) -> Histograms:
-        """Decode the histograms of the trials.
-
-        Returns:
-            The histograms of all measurements.
-
-        Raises:
-            InputError: The histograms are damaged, or do not match the number of trials.
-        """
+        """Decode the histograms. Raises InputError if they are damaged or miscount the trials."""
         try:
             record = Histograms.from_bytes(self.record)
         except ValueError as error:

@@ -31,7 +31,6 @@ _RATE_WEIGHT = 0.3
 
 
 def join(parts: Sequence[Part]) -> tuple[Part, Histograms]:
-    """Join consecutive parts of a point into one."""
     first = parts[0]
     record = first.histograms()
     if len(parts) == 1:

@@ -107,9 +107,6 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     def scenario(self, point: int) -> Scenario:
         """Return the scenario of a point.
 
-        Args:
-            point: The number of the point, from 0.
-
         Returns:
             The scenario, with the point's seed and the sweep's number of trials.
 
@@ -178,17 +175,9 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return (dict(zip(columns, map(_own, row), strict=True)) for row in rows)
 
     def blocks(self, where: str | Sequence[str] = ()) -> Iterator[RowBlock]:
-        """Return an iterator over the complete rows of the finished points, in blocks.
+        """Iterate over the complete rows that meet the conditions, a few hundred at a time.
 
-        Args:
-            where: Conditions that a point must meet, as for `ranked`.
-
-        Returns:
-            Blocks of up to a few hundred rows.
-
-        Raises:
-            InputError: A condition is invalid, or a row does not match its checksum. Rows that do
-                not meet the conditions are checked, too.
+        Any row that does not match its checksum raises InputError.
         """
         conditions = self.conditions(where)
         if not conditions:
@@ -205,15 +194,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return RowBlock(heads, cells, block.statistics[meets])
 
     def rows_of(self, points: Sequence[int], derived: Sequence[str] = ()) -> list[dict[str, Any]]:
-        """Return the rows of the given points.
-
-        Args:
-            points: The numbers of the points. Unfinished points are skipped.
-            derived: Further columns that are not stored, such as a part of a timeout range.
-
-        Returns:
-            One dict for each finished point, in the order of `points`.
-        """
+        """Return the rows of those points that are finished, with any `derived` columns added."""
         names = list(dict.fromkeys([*self.columns, *derived]))
         points = [int(point) for point in points]
         rows = (row for block in self.table.blocks(points) for row in self._dicts(block, names))
@@ -275,6 +256,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         Raises:
             InputError: The column is unknown, or a condition is invalid.
         """
+        if count < 0:
+            raise InputError(f"value {count}: must be 0 or more", key="count")
         return self.rows_of(self.ranked(metric, largest=largest, where=where)[:count])
 
     def ranked(
@@ -311,14 +294,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return ranked
 
     def interval_of(self, column: str) -> list[str]:
-        """Return the names of the columns that hold the confidence interval of a statistic.
-
-        Args:
-            column: The name of the statistic, such as "election_ms.p99".
-
-        Returns:
-            The columns for the lower and upper ends, or [] if the statistic has no interval.
-        """
+        """Return the names of the columns with the ends of a statistic's interval, if it has
+        one."""
         ends = [f"{column}.low", f"{column}.high"]
         is_stored = ends[0] in self.columns[self.table.head_size :]
         return (
@@ -328,24 +305,11 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         )
 
     def unchanging(self) -> AbstractContextManager[None]:
-        """Return a context manager in which all reads see the same snapshot of the file.
-
-        Returns:
-            A context manager. Points that a running sweep adds are not visible until it exits.
-        """
+        """Return a context in which reads do not see the points that a running sweep adds."""
         return self._store.reading()
 
     def without_election(self, column: str) -> set[int]:
-        """Return the points at which a column is 0 only because no election took place.
-
-        This happens to the statistics of election_ms if the trials start with a leader.
-
-        Args:
-            column: The name of the column.
-
-        Returns:
-            The numbers of the points.
-        """
+        """Return the points at which a column is 0 only because they began with a leader."""
         with self.unchanging():
             return {*self["point"][self._lacks_election(column)].astype(np.int64).tolist()}
 
@@ -355,32 +319,11 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return np.zeros(self["point"].size, dtype=bool)
 
     def conditions(self, where: str | Sequence[str]) -> list[Condition]:
-        """Parse conditions on the columns.
-
-        Args:
-            where: One or more strings with conditions, as for `ranked`.
-
-        Returns:
-            One `Condition` for each comparison.
-
-        Raises:
-            InputError: A condition is invalid.
-        """
+        """Parse conditions as for `ranked`. Raises InputError if one is invalid."""
         return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED}) if where else []
 
     def column(self, name: str) -> str:
-        """Return the full name of a column.
-
-        Args:
-            name: The name of a column, or of a measurement such as "messages".
-
-        Returns:
-            The name itself if it is a column. For a measurement, the column that holds its mean,
-                such as "messages.mean".
-
-        Raises:
-            InputError: The name is unknown. The message suggests a similar name if there is one.
-        """
+        """Return the full name of a column, such as "messages.mean" for "messages"."""
         if self._has(name):
             return name
         if name in METRICS:
@@ -391,17 +334,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
 
     def whole(self, point: int) -> Part:
-        """Return the stored results of a finished point.
-
-        Args:
-            point: The number of the point, from 0.
-
-        Returns:
-            A `Part` that covers all trials of the point.
-
-        Raises:
-            InputError: The point does not exist or is not finished.
-        """
+        """Return all trials of a point. Raises InputError unless the point is finished."""
         stored = self._store.whole(self._checked(point))
         if stored is None:
             raise InputError(f"point {point} is not finished", source=self._store.path)
@@ -409,9 +342,6 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def summary(self, point: int) -> dict[str, Any]:
         """Return the metrics and rates of a finished point.
-
-        Args:
-            point: The number of the point, from 0.
 
         Returns:
             A dict with the keys "metrics" and "rates", as in `Result.summary`.
@@ -425,9 +355,6 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def samples(self, point: int) -> Columns:
         """Return a finished point's measurements for every trial.
-
-        Args:
-            point: The number of the point, from 0.
 
         Returns:
             A mapping from the name of each measurement to its values.

@@ -66,13 +66,6 @@ class SweepProgress:
         trials_running: How many of the remaining trials have been run but not yet returned.
         stalled: How many points have been simulated with stalls, and how many need to be. It is
             None until all trials are done.
-
-    Example:
-        >>> reports = []
-        >>> tables = {"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}
-        >>> sweep(tables, progress=reports.append).close()
-        >>> reports[-1].done, reports[-1].trials
-        (2, 20)
     """
 
     points: int

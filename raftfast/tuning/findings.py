@@ -134,7 +134,7 @@ def _is_slow(syncs: Histogram | None) -> bool:
 def _slow_disks(members: Sequence[Member], pooled: Histogram | None) -> Iterator[Finding]:
     measured = [member for member in members if member.fsyncs is not None]
     slow = [member for member in measured if _is_slow(member.fsyncs)]
-    disks = [member.fsyncs for member in slow] if measured else [pooled] * _is_slow(pooled)
+    disks = [member.fsyncs for member in slow] if measured else [pooled] if _is_slow(pooled) else []
     times = [(disk.quantile_ms(0.99), disk.quantile_ms(0.5)) for disk in disks if disk is not None]
     if not times:
         return

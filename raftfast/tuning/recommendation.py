@@ -150,7 +150,9 @@ class Recommendation(Displayed):
         """Return one line with the recommended settings and their expected results."""
         best = self.best.expectation
         settings = ", ".join(f"{name} {self.best.settings[name]}" for name in self.varied)
-        needless = f", {best.needless_per_month:.2g} needless elections a month" * self.has_rates
+        needless = (
+            f", {best.needless_per_month:.2g} needless elections a month" if self.has_rates else ""
+        )
         failover = f"failover {best.failover_ms:.0f} ms"
         return f"<Recommendation for {self.preset!r}: {settings}, {failover}{needless}>"
 
@@ -245,11 +247,7 @@ class Recommendation(Displayed):
         return shown if self.current in shown else [self.current, *shown]
 
     def rows(self) -> list[dict[str, Any]]:
-        """Return the options as rows, for example to build a data frame.
-
-        Returns:
-            One dict per option, with its settings, its expected results and a "recommended" flag.
-        """
+        """Return a dict for each option, with its settings, its results and "recommended"."""
         rows, fields = [], [*vars(self.best.expectation)]
         for option in self.options:
             row = {**option.settings, **self.expected(option), "recommended": option == self.best}
@@ -260,15 +258,8 @@ class Recommendation(Displayed):
         return rows
 
     def expected(self, option: Option) -> dict[str, float | None]:
-        """Return the expected results of an option as a dict.
-
-        Args:
-            option: One of the `options`.
-
-        Returns:
-            The fields of the option's `Expectation`, keyed by name. The monthly rates are None if
-            `has_rates` is false.
-        """
+        """Return the fields of an option's `Expectation`, with None for rates unless
+        `has_rates`."""
         values = vars(option.expectation).items()
         if self.cluster.is_too_small:
             return dict.fromkeys(vars(option.expectation))

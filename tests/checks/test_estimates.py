@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import signal
 import threading
 
@@ -10,12 +11,14 @@ import numpy as np
 import pytest
 
 from raftfast import Result, Scenario, run
-from raftfast.checks.evaluate import MetricEstimate, estimate
-from raftfast.checks.throughput import Meter
+from raftfast.checks.evaluate import MetricEstimate, estimate, throughput_result
+from raftfast.checks.throughput import Meter, Throughput
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.intervals import PERCENTILES
+
+from ..support.command import in_own_process, raftfast as command
 
 SCENARIOS = {
     "complete": {},
@@ -110,6 +113,7 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
     assert Meter(Scenario.preset("paper"), 10**12).measure().trials < 10**7
 
 
+@in_own_process
 def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
     stop = {"on": "duration", "duration_ms": 1e9}
     minutes = Scenario.from_dict(
@@ -127,3 +131,20 @@ def test_columns_on_request_are_not_read_without_one() -> None:
     samples = {name: values for name, values in result.samples.items() if name not in unread}
     side = Trials(samples, result.scenario.stop)
     assert "messages.mean" in dict(TwoSides(side, side, paired=True).metrics())
+
+
+def test_the_noise_of_either_throughput_widens_the_interval_of_the_change():
+    exact, noisy = Throughput(100.0, 100.0, 100.0, 1), Throughput(100.0, 80.0, 160.0, 1)
+    assert throughput_result("a", None, noisy, exact).ends == pytest.approx((-20, 60))
+    assert throughput_result("a", None, exact, noisy).ends == pytest.approx((-37.5, 25))
+
+
+def test_check_and_compare_print_the_same_interval(tmp_path):
+    for seed in (1, 2):
+        times_ms = run("etcd-3.5", 300, seed=seed).samples["election_ms"] * seed**0.1
+        np.savetxt(tmp_path / f"{seed}.txt", times_ms)
+    compared = command("compare", "1.txt", "2.txt", cwd=tmp_path).stdout
+    command("check", "--measured", "1.txt", "--save", "b.json", cwd=tmp_path)
+    checked = command("check", "--measured", "2.txt", "--against", "b.json", cwd=tmp_path).stdout
+    intervals = re.findall(r"% \((\S+ to \S+ %)\)", checked)
+    assert len(intervals) == 2 and all(interval in compared for interval in intervals)

@@ -65,10 +65,11 @@ def test_help_is_fast() -> None:
 
 def test_help_lists_every_command() -> None:
     out = raftfast("--help").stdout
-    listed = out.partition("Commands:\n")[2].partition("\n\n")[0].splitlines()
+    groups = out.partition("exit.\n\nSweep parameters:\n")[2].partition("\n\n  Examples")[0]
+    listed = [line for line in groups.splitlines() if line.startswith(" ")]
     assert [line.split()[0] for line in listed] == [
-        "tune", "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "measure",
-        "check", "history", "init", "trace", "live", "strategies", "presets", "info",
+        "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "strategies",
+        "check", "history", "measure", "init", "presets", "trace", "live", "info", "tune",
     ]  # fmt: skip
     assert all(len(line.split()) > 2 for line in listed)
 

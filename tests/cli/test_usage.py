@@ -19,7 +19,7 @@ BAD_USAGE = {
     "command": (["rnu"], "raftfast: rnu: unknown command; did you mean run?"),
     "no command": (
         ["frobnicate"],
-        "raftfast: frobnicate: unknown command; must be one of tune, run,",
+        "raftfast: frobnicate: unknown command; must be one of run, sweep,",
     ),
     "file": (["lan.toml"], "to simulate a file: raftfast run lan.toml;"),
     "option": (["run", "--sed", "3"], "raftfast run: --sed: unknown option; did you mean --seed?"),

@@ -16,6 +16,7 @@ from raftfast.comparisons.api import looks
 from raftfast.comparisons.metric_rows import Trials, compare as rows_of
 from raftfast.statistics.corrections import holm
 
+from ..support.command import in_own_process
 from ..support.time_limits import PATIENCE_S
 
 PAPER = Scenario.from_dict({"name": "paper"})
@@ -273,6 +274,7 @@ def test_results_and_errors_of_another_thread_are_returned():
         interruptible(lambda: 1 // 0)
 
 
+@in_own_process
 def test_an_interrupt_does_not_wait_for_another_thread():
     stopped = threading.Event()
 

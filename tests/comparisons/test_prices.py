@@ -103,7 +103,7 @@ def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
         "--stall-ms", "200..2000", "-n", "100", "--plot", str(picture),
     )  # fmt: skip
     assert done.returncode == 0
-    assert "the best are etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
+    assert "fastest failover first: etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
     (beaten,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
     assert beaten.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000

@@ -246,7 +246,7 @@ def test_tune_says_nothing_of_leases_unless_asked():
 def test_run_says_what_outages_cost_a_client():
     command = ["run", "--preset", "etcd-3.5", "-p", "election-timeout=7500", "-n", "2000"]
     found = run_command(*command, "--clients", "kubernetes")
-    assert "Kubernetes loses a lease in " in found.stdout
+    assert "Kubernetes loses its lease in " in found.stdout
     assert "lease" not in run_command(*command).stdout
 
 

@@ -108,13 +108,13 @@ def test_the_best_scenario_of_each_metric():
 def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
     rows = [
         row(),
-        row("election_ms.p99", words="3 times as long", verdict="higher"),
+        row("election_ms.p99", value=300.0, words="any wording", verdict="higher"),
         row("messages.mean", words="no difference beyond 1 %", verdict="same"),
         row("rate.split_first_term", words="undecided: ...", verdict="undecided"),
         row("rate.availability", words="no difference beyond 1 %", verdict="same"),
         row("campaigns.mean", words="10 % fewer"),
     ]
-    assert metrics.verdicts(rows) == [
+    assert metrics.verdicts(rows, 0.01) == [
         "elections are 10 % faster on average and 3 times as long at p99",
         "any difference in messages is below 1 %",
         "the result is undecided for split votes",
@@ -132,7 +132,7 @@ def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
     ],
 )
 def test_a_metric_that_drops_to_zero_is_not_given_in_per_cent(metric, clause):
-    assert metrics.verdicts([row(metric, value=0.0)]) == [clause]
+    assert metrics.verdicts([row(metric, value=0.0)], 0.01) == [clause]
 
 
 def on_terminal(*items):
@@ -145,7 +145,7 @@ def test_details_fit_a_terminal():
         row("first_term_candidates.restricted_mean", 1234567.0, 2345678.0, (1.1e6, 1.2e6)),
         row("election_ms.hazard_ratio", words="at any moment 2.5 times as likely to end"),
     ]
-    lines = on_terminal(metrics.details(wide, 80))
+    lines = on_terminal(metrics.details(wide, 80, 0.01))
     assert max(map(len, lines)) <= 80
     assert lines[-1] == "To see ratio, add --format md."
     assert " ".join(" ".join(x[-20:].split()) for x in lines[2:-1]).endswith("likely to end")

@@ -96,16 +96,17 @@ def test_type_checkers_see_the_same_names():
     assert all(hasattr(raftfast, name) for name in raftfast.__all__)
 
 
-def test_every_type_of_the_public_functions_can_be_imported():
-    sources = (path.read_text() for path in Path(raftfast.__file__).parent.rglob("*.py"))
-    classes = {name for text in sources for name in re.findall(r"^class (\w+)", text, re.M)}
-    functions = [x for x in map(raftfast.__getattr__, raftfast._MODULES) if inspect.isfunction(x)]
-    for name in ("Scenario", "Spec", "Result", "SweepResult", "Compared", "Verdict", "Raft"):
-        members = (x for key, x in vars(getattr(raftfast, name)).items() if key[0] != "_")
-        functions += [getattr(x, "fget", getattr(x, "__func__", x)) for x in members]
-    texts = (str(getattr(function, "__annotations__", "")) for function in functions)
-    used = {word for text in texts for word in re.findall(r"\w+", text)}
-    assert used & classes <= {*raftfast.__all__}
+def test_only_the_supported_api_has_examples():
+    with_example = {x for x in raftfast._MODULES if "Example:" in getattr(raftfast, x).__doc__}
+    assert with_example == {*raftfast.SUPPORTED}
+
+
+def test_the_supported_functions_return_supported_types():
+    for function in filter(inspect.isfunction, map(raftfast.__getattr__, raftfast.SUPPORTED)):
+        assert re.match(r"\w+", function.__annotations__["return"])[0] in (
+            *raftfast.SUPPORTED,
+            "list",
+        )
 
 
 @pytest.mark.parametrize(
@@ -119,6 +120,11 @@ def test_every_type_of_the_public_functions_can_be_imported():
         (lambda: raftfast.compare(SMALL, "paper", correction="bonf"), "correction"),
         (lambda: raftfast.sweep(SWEEP, jobs=-1), "jobs"),
         (lambda: raftfast.tune(demo=True, since_days=0), "since_days"),
+        (lambda: raftfast.compare(SMALL, "paper", trials=10**12, stalls=5), "stalls"),
+        (lambda: raftfast.compare(SMALL, "paper", stalls=(1, (9, 2))), "stall_ms.uniform"),
+        (lambda: raftfast.rank(SMALL, ["slots"], stalls=5), "stalls"),
+        (lambda: raftfast.sweep(SWEEP, jobs=1, stalls=5), "stalls"),
+        (lambda: raftfast.sweep(SWEEP, jobs=1).top("election_ms.p99", -1), "count"),
     ],
 )
 def test_arguments_are_checked_as_options_are(call, key):

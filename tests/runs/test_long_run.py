@@ -139,3 +139,10 @@ def test_the_intervals_cover_the_truth_although_a_trial_remembers():
         for name in covered:
             covered[name] += found[f"{name}_ci95_low"] <= truth[name] <= found[f"{name}_ci95_high"]
     assert all(178 <= count <= 199 for count in covered.values()), covered
+
+
+def test_stalls_too_short_to_simulate_still_count_as_time_without_a_leader():
+    scenario = with_stalls(Scenario.preset("etcd-3.5"), (10, (200, 400)))
+    expected = LongTrials(scenario, of_scenario(scenario), 0).expectation(240)
+    assert expected.needless_per_month == 0
+    assert expected.outage_ms_per_month == pytest.approx(10 * 30.4375 * 300, rel=0.05)

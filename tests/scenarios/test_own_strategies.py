@@ -172,7 +172,7 @@ def test_a_baseline_with_an_earlier_formula_counts_as_corrected():
             then = baseline.Record.of(raftfast.run(now, 5), None)
             then.scenario["timeouts.formula"] = formula
             own, corrected = baseline.changes(now.replace(trials=5), then)
-            assert not own and corrected[0].startswith("timeouts.formula")
+            assert not own and corrected[0].key == "timeouts.formula"
 
 
 @pytest.fixture

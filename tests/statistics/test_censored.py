@@ -10,12 +10,11 @@ import pytest
 import scipy.stats
 from hypothesis import given, settings, strategies as st
 
+from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks
 from raftfast.statistics.summary import (
-    INTERVALS,
-    PERCENTILES,
-    Survival,
-    quantile_ranks,
+    Ordered,
     summarise,
+    summarise_censored,
 )
 
 from ..support.examples import examples
@@ -208,7 +207,7 @@ def test_memory_stays_at_a_few_columns(whole_numbers, cut, columns):
 @pytest.mark.parametrize("times", [1, 2**33])
 def test_intervals_hold_for_more_trials_than_fit_their_product_into_64_bits(times):
     left = np.array([100, 300, 400], dtype=np.int64) * times
-    risk = np.array([1000, 900, 600], dtype=np.int64) * times
-    curve = Survival(np.array([1.0, 2.0, 3.0]), left, risk, np.cumprod((risk - left) / risk))
+    seen = Ordered(np.array([1.0, 2.0, 3.0]), left.cumsum())
+    cut = Ordered(np.array([2.5, 4.0]), np.array([1, 200]) * times)
     # At 2 the curve is down to .6, at 3 to .2: however many trials, the median is 3.
-    assert curve.intervals()["p50"] == [3.0, 3.0]
+    assert summarise_censored(seen, cut, None)["ci95"]["p50"] == [3.0, 3.0]

@@ -9,8 +9,9 @@ from hypothesis import example, given, settings, strategies as st
 from hypothesis.extra import numpy as hnp
 
 from raftfast.statistics.differences import UNKNOWN
+from raftfast.statistics.intervals import PERCENTILES, quantile_ranks
 from raftfast.statistics.quantiles import Sample, quantile_difference
-from raftfast.statistics.summary import PERCENTILES, quantile_ranks, summarise
+from raftfast.statistics.summary import summarise
 
 from ..support.examples import examples
 from ..support.known_pairs import agree

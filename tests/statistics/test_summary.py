@@ -12,16 +12,8 @@ import scipy.stats
 from hypothesis import assume, example, given, settings, strategies as st
 
 from raftfast.statistics.columns import COLUMNS, TIMES
-from raftfast.statistics.intervals import t_quantile
-from raftfast.statistics.summary import (
-    INTERVALS,
-    PERCENTILES,
-    histogram,
-    order,
-    quantile_ranks,
-    rate,
-    summarise,
-)
+from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
+from raftfast.statistics.summary import histogram, order, rate, summarise
 
 from ..support.examples import examples
 from ..support.plain_summary import plain_summary

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import io
 import os
 import re
@@ -30,6 +31,19 @@ def environment(changes: Mapping[str, str] = _NOTHING) -> dict[str, str]:
     env = {key: value for key, value in os.environ.items() if key not in _UNSET}
     path = os.pathsep.join(filter(None, [str(ROOT), env.get("PYTHONPATH")]))
     return {**env, "PYTHONPATH": path, "PYTHONUTF8": "1", **changes}
+
+
+def in_own_process(test):
+    """Run a test that sends itself a signal in a new interpreter, where no other test can get
+    it."""
+
+    def run_alone():
+        code = f"from {test.__module__} import {test.__name__} as test; test.__wrapped__()"
+        restore = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
+        command = [sys.executable, "-c", f"{restore}; {code}"]
+        subprocess.run(command, cwd=ROOT, env=environment(), check=True, timeout=300)
+
+    return functools.wraps(test)(run_alone)
 
 
 def without_advice(stderr: str) -> str:

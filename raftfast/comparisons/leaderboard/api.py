@@ -12,7 +12,7 @@ from ..._util.error_messages import Origin
 from ..._util.wording import joined
 from ...errors import Interrupted
 from ...runs.long_run.expectation import FAILOVERS
-from ...runs.long_run.stalls import Lengths, with_stalls
+from ...runs.long_run.stalls import Lengths, as_pair, with_stalls
 from ...runs.long_run.trials import EXACT, check_crashes
 from ...runs.repeatable import warn_if_unrepeatable
 from ...runs.strategy_config import check_loaded
@@ -133,14 +133,6 @@ class RankingInterrupted(Interrupted):
 
     Attributes:
         leaderboard: The ranking of the strategies that were finished.
-
-    Example:
-        >>> try:
-        ...     board = rank("paper", ["slots"], fixed_parameters=True, trials=400)
-        ... except RankingInterrupted as interrupt:
-        ...     board = interrupt.leaderboard
-        >>> board.unfinished
-        ()
     """
 
     def __init__(self, leaderboard: Leaderboard) -> None:
@@ -192,6 +184,6 @@ def _stalling(
 ) -> Scenario:
     if stalls == "own":
         return with_stalls(scenario, "own")
-    per_day, lengths = stalls or (1.0, None)
+    per_day, lengths = (1.0, None) if stalls is None else as_pair(stalls)
     assumed = {"lognormal": [_MEDIAN * scenario.timeouts.election_ms[0], SIGMA]}
     return with_stalls(scenario, (per_day, assumed if lengths is None else lengths))

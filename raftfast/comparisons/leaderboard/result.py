@@ -44,11 +44,6 @@ class Standing:
         searched: The value of each key that was searched.
         on_bounds: The searched keys whose best value is an end of their range.
         fits: The factor (`scale`) and the figures (`expectation`) in each environment, by name.
-
-    Example:
-        >>> board = rank("paper", ["uniform", "slots"], fixed_parameters=True, trials=400)
-        >>> board.standings[0].strategy, board.standings[0].parameters
-        ('slots', {'share': 0.25})
     """
 
     strategy: str
@@ -61,21 +56,12 @@ class Standing:
     fits: Mapping[str, Fitted]
 
     def figure(self, name: str, environment: str | None = None) -> float:
-        """Return a figure in one environment, or its geometric mean over all environments.
-
-        Args:
-            name: An attribute of `Expectation`, such as "failover_tail_ms".
-            environment: The name of an environment, or None for all.
-        """
+        """Return an attribute of `Expectation` in one environment, or its geometric mean over
+        all."""
         return geometric_mean(getattr(x.expectation, name) for x in self._fits(environment))
 
     def error(self, name: str, environment: str | None = None) -> float:
-        """Return the standard error of `figure`, as a share of it.
-
-        Args:
-            name: "failover_ms", "failover_tail_ms" or "failover_p99_ms".
-            environment: The name of an environment, or None for all.
-        """
+        """Return the standard error of a `figure` about failovers, as a share of it."""
         fits = self._fits(environment)
         widths = (
             (high - low) / (getattr(x.expectation, name) or 1.0)
@@ -192,11 +178,7 @@ class Leaderboard(Displayed):
         return long.replace(**{SCALE: fit.saved_scale}, trials=100)
 
     def rows(self) -> list[dict[str, Any]]:
-        """Return the figures as rows, for example to build a data frame.
-
-        Returns:
-            One dict for each strategy and environment, in the order of the ranking.
-        """
+        """Return a dict for each strategy and environment, in the order of the ranking."""
         return [
             {
                 "strategy": one.strategy,
@@ -215,11 +197,7 @@ class Leaderboard(Displayed):
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the output of `raftfast rank --format json`.
-
-        Returns:
-            A dict that can be serialised as strict JSON.
-        """
+        """Return the output of `raftfast rank --format json`, which is strict JSON."""
         overall = [
             {
                 "strategy": one.strategy,

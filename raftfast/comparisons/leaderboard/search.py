@@ -157,7 +157,7 @@ class Contest:
                         yield i, stop.value
                         continue
                     results[i] = [None] * len(attempts)
-                    ready += [i] * (not attempts)
+                    ready += [i] if not attempts else []
                     for k, attempt in enumerate(attempts):
                         heapq.heappush(waiting, (i, k, attempt))
                 if progress:
@@ -169,7 +169,7 @@ class Contest:
                     i, k = running.pop(future)
                     results[i][k] = future.result()
                     done, left[i] = done + 1, left[i] - 1
-                    ready += [i] * (None not in results[i])
+                    ready += [i] if None not in results[i] else []
 
 
 def _grid(bounds: Bounds) -> list[tuple[float, ...]]:

@@ -25,7 +25,6 @@ _ALSO = {"text": "table"}
 
 
 def write(report: Report, form: str) -> None:
-    """Write a result to stdout in one of the formats listed in FORMATS."""
     text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
     prints.restore()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
@@ -40,7 +39,6 @@ def _is_for_github() -> bool:
 
 
 def say(items: Sequence[Item]) -> None:
-    """Write a message to stdout."""
     from ..reports.document import Listing
 
     write(Listing(lambda _: items), FORMATS[0])

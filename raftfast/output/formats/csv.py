@@ -11,6 +11,5 @@ if TYPE_CHECKING:
 
 
 def text(report: Report) -> str:
-    """Return the rows of a report as CSV."""
     header, rows = report.csv()
     return csv_text([header, *rows])

@@ -9,7 +9,6 @@ from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong,
 
 
 def text(report: Report) -> str:
-    """Return a report as Markdown."""
     headline, about, items = report.document().as_page()
     first, *lines = _lines(headline)
     lines = [f"{first} {markdown_text(about)}".strip(), *lines]

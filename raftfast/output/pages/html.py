@@ -10,19 +10,16 @@ from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong,
 
 
 def fragment(report: Report) -> str:
-    """Return a report as an HTML fragment for a notebook."""
     headline, about, items = report.document().as_page()
     first = f"{inline(headline)} {escape(about)}".strip()
     return "\n".join([f"<p>{first}</p>", *map(block, items), ""])
 
 
 def escape(text: str) -> str:
-    """Escape text so that it is not interpreted as HTML."""
     return html.escape(in_line(text))
 
 
 def inline(text: str) -> str:
-    """Return the HTML for the text of a paragraph, a heading or a cell."""
     first, space, rest = text.strip().partition(" (")
     if isinstance(text, CodeText):
         return f"<code>{escape(first)}</code>{space}{escape(rest)}"

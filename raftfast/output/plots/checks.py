@@ -29,7 +29,7 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
     trends = [trend for trend in history.trends if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
-    facts += "; bands are 95 % intervals" + ", and dashed lines are steps" * has_lines
+    facts += "; bands are 95 % intervals" + (", and dashed lines are steps" if has_lines else "")
     if len(trends) < len(history.trends):
         facts += f"; {len(trends)} of {len(history.trends)} metrics, preferring those with steps"
     figure = new_figure(title, facts, 1.6 + 1.45 * len(trends), made="Compared")
@@ -88,7 +88,6 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
 
 @style()
 def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figure:
-    """Draw the percentage change in each benchmark, with its interval."""
     known = [(name, row) for name, row in rows if row.ratio is not None]
     shown = sorted(known, key=lambda pair: pair[1].p_corrected)[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"

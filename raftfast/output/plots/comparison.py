@@ -32,11 +32,7 @@ def draw_differences(
 ) -> None:
     """Draw each row's difference from the reference, from top to bottom.
 
-    Args:
-        names: The name of each row.
-        styles: The index of each row's line style.
-        dots: The individual differences behind the averages, each with its row index.
-        margin: The free space on both sides, as a fraction of the range.
+    `dots` are the individual differences behind the averages, each with its row index.
     """
     factor = 100.0 if is_rate(metric) else 1.0
     scaled = [

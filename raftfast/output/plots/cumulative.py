@@ -77,7 +77,7 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
     kinds = {result.scenario.scenario.kind for result in results}
     what = _TIMES[kinds.pop() if len(kinds) == 1 else "cold-start"]
     counted = "trials" if results else "elections"
-    scale = ", logarithmic" * (axes.get_xscale() == "log")
+    scale = ", logarithmic" if axes.get_xscale() == "log" else ""
     axes.set_xlabel(f"time {what} (ms{scale})")
     axes.set_ylabel(f"share of {counted} (%)")
 

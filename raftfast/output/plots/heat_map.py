@@ -110,7 +110,6 @@ class Layout:
 
     @property
     def chosen(self) -> dict[str, str]:
-        """The keys that the user has chosen, by option."""
         named = {"--x": self.x, "--y": self.y, "--facet": self.facet}
         return {option: key for option, key in named.items() if key is not None}
 
@@ -228,7 +227,6 @@ class _Cells:
 
     @property
     def explanation(self) -> str:
-        """Return the caption that explains the numbers in the cells."""
         text = "; with 95 % intervals" if self.has_intervals else ""
         if self.has_text and self.unsure.sum() > 1:
             text += f"; {_UNSURE} may be as good as the best"
@@ -256,10 +254,9 @@ class _Cells:
                     self._write(axes, x + 0.5, y + 0.5, place, _ON_DARK if dark else _ON_LIGHT)
 
     def _write(self, axes: Axes, x: float, y: float, place: Any, colour: str) -> None:
-        """Write a value and its interval."""
         how: dict[str, Any] = {"ha": "center", "va": "center", "color": colour, "in_layout": False}
         value, *ends = self.column.texts(place, 3, 2)
-        unsure = _UNSURE * bool(self.unsure[place] and place != self.best)
+        unsure = _UNSURE if self.unsure[place] and place != self.best else ""
         axes.text(x, y, f"{unsure}{value}", fontsize=9, **how)
         if self.has_intervals and ends[0] != ends[1]:
             below: dict[str, Any] = {"xytext": (0, -10), "textcoords": "offset points"}

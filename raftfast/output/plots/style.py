@@ -95,13 +95,10 @@ def style() -> Iterator[None]:
 def new_figure(
     title: str, facts: str = "", height_in: float = 4.5, held: str = "", *, made: str = "Simulated"
 ) -> Figure:
-    """Return a figure with a title and a caption, but without axes.
+    """Return a figure without axes, with the main finding as its title and `facts` as its caption.
 
-    Args:
-        title: The main finding. If it is too long, its last sentences are dropped.
-        facts: A description of what was simulated, for the caption.
-        held: A sentence to append to the title. It is never dropped.
-        made: The first word of the caption.
+    A long title loses its last sentences, but `held` is always appended. The caption begins with
+    the word `made`.
     """
     from matplotlib.figure import Figure
 

@@ -41,17 +41,10 @@ def draw_sweep(
     where: Sequence[str] = (),
     layout: Layout | None = None,
 ) -> Figure:
-    """Draw a column of the results, with its intervals, over the swept keys.
+    """Draw a numeric column of the results, with its intervals, over the swept keys.
 
     One numeric key gives a line plot, and any other single key gives one row for each value. Two or
-    more keys give heat maps, and random points are put into bins. Raises InputError if
-    the column is not numeric.
-
-    Args:
-        title, facts: The texts for `new_figure`.
-        largest: Whether large values are best.
-        where: Conditions that select the points to draw.
-        layout: The assignment of keys to axes and panels.
+    more keys give heat maps, and random points are put into bins.
     """
     layout = layout or Layout()
     column = PlottedColumn.of(result, by, largest, where)
@@ -121,7 +114,6 @@ def _without_filtered(
 def _draw_rows(
     labels: Sequence[str], name: str, column: PlottedColumn, title: str, facts: str
 ) -> Figure:
-    """Draw a row for each point."""
     order = np.argsort(-column.value if column.largest else column.value)
     if column.is_done.any():
         order = order[column.point[order] != FILTERED]
@@ -181,7 +173,6 @@ def _scatter(axes: Axes, x: Floats, y: Floats, colours: NDArray[np.str_], **how:
 
 
 def _draw_line(axes: Axes, dimension: Dimension, column: PlottedColumn) -> None:
-    """Draw the column as a line over one numeric key."""
     x = dimension.set_x_axis(axes)
     _draw_values(axes, x, column, upright=True)
     order = np.argsort(x)

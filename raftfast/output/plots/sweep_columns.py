@@ -49,18 +49,15 @@ class PlottedColumn(GridColumn):
         return cls(value, low, high, column.point, column.ranked, name, largest, result.spec)
 
     def at(self, places: Any) -> PlottedColumn:
-        """Return the values of the column at these indices."""
         names = ("value", "low", "high", "point")
         return replace(self, **{name: getattr(self, name)[places] for name in names})
 
     @property
     def label(self) -> str:
-        """The axis label, with the unit."""
         return metric_name(self.name)
 
     @property
     def is_done(self) -> NDArray[np.bool_]:
-        """A mask of the points that have a result."""
         return np.asarray(self.point >= 0)
 
     @property
@@ -95,12 +92,10 @@ class PlottedColumn(GridColumn):
 
     @property
     def has_intervals(self) -> bool:
-        """Whether any value has an interval."""
         return not np.array_equal(self.low, self.high, equal_nan=True)
 
     @property
     def is_logarithmic(self) -> bool:
-        """Whether the values need a logarithmic axis."""
         return is_logarithmic(self.value[np.isfinite(self.value)])
 
     @property
@@ -171,7 +166,6 @@ class Dimension:
 
     @classmethod
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
-        """Build a dimension from keys and their values."""
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))
@@ -182,7 +176,6 @@ class Dimension:
 
     @property
     def label(self) -> str:
-        """The axis label, with the unit."""
         return with_unit(self.name)
 
     def set_x_axis(self, axes: Axes) -> NDArray[np.float64]:

@@ -90,7 +90,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
     captions = _lay_out([caption for caption in shown.captions if axis.shows(caption.at_ms)], axis)
     lines = max((len(text) for _, _, text in captions), default=0)
     height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
-    part = "; only the longest election is shown" * (shown.from_ms > 0)
+    part = "; only the longest election is shown" if shown.from_ms > 0 else ""
     labelled = {line for _, _, text in captions for line in text}
     if hidden := sum(x.heading not in labelled for x in shown.captions if x.heading):
         part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
@@ -141,7 +141,6 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
 
 
 def time_axis(shown: Timeline) -> TimeAxis:
-    """Return the time axis for a timeline."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
     messages = messages or arrived[: 3 * shown.servers]
@@ -258,7 +257,9 @@ def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float
     laid_out = []
     for caption, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
         characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
-        lines = [caption.heading] * bool(caption.heading) + textwrap.wrap(caption.text, characters)
+        lines = ([caption.heading] if caption.heading else []) + textwrap.wrap(
+            caption.text, characters
+        )
         laid_out.append((x, left, lines))
     return laid_out
 
@@ -302,14 +303,7 @@ class TimeAxis:
         ends: tuple[float, float],
         wait_ms: float,
     ) -> None:
-        """Build the axis. All times are in ms.
-
-        Args:
-            instants: The times of all events.
-            marks: The times of the important events.
-            ends: The first and the last time to show.
-            wait_ms: The shortest gap that separates two scenes.
-        """
+        """`marks` are the important ones of the `instants`, and a gap of `wait_ms` ends a scene."""
         marks = {*marks, *ends}
         times = np.array(sorted({*instants, *marks}))
         times = times[(times >= ends[0]) & (times <= ends[1])]

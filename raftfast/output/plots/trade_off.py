@@ -38,7 +38,7 @@ def draw_frontier(
         facts += f"; far slower, and not drawn: {joined([label(x.name) for x in far])}"
         ordered = [price for price in ordered if price not in far]
     x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
-    figure = new_figure(title, facts + _LEAST_NOTE * (_LEAST in x))
+    figure = new_figure(title, facts + (_LEAST_NOTE if _LEAST in x else ""))
     axes = figure.subplots()
     plain_log_axis(axes)
     y = [price.expectation.failover_ms / 1000 for price in ordered]
@@ -81,7 +81,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
     lowest = min([*x, *(advice.counted_per_month or ())])
-    figure = new_figure(title, facts + _LEAST_NOTE * (lowest <= _LEAST))
+    figure = new_figure(title, facts + (_LEAST_NOTE if lowest <= _LEAST else ""))
     axes = figure.subplots()
     plain_log_axis(axes)
     axes.plot(x[:known], y[:known], color=COLOURS[0])
@@ -99,7 +99,9 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     for option, needless, gain in zip(options, x, y, strict=True):
         is_best = option.settings == advice.best.settings
         is_present = option.settings == advice.current.settings
-        marks = ["assumed" if advice.present is None else "now"] * is_present + ["best"] * is_best
+        marks = (["assumed" if advice.present is None else "now"] if is_present else []) + (
+            ["best"] if is_best else []
+        )
         label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""
         colour = COLOURS[1] if is_best else COLOURS[0]

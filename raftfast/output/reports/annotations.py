@@ -17,7 +17,9 @@ from ...comparisons.metrics import is_rate
 from ...errors import InputError, RaftfastError
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.layers import merge_layers
+from ...scenarios.schema import STRATEGY
 from ...scenarios.settings import in_force
+from ...sweeps.specs.identity import KeyChange
 from .metrics import listed, value
 from .rates import DAYS, often
 
@@ -30,7 +32,6 @@ if TYPE_CHECKING:
 ANNOTATIONS_MAX = 10
 """The maximum number of annotations that GitHub shows for each step and level."""
 
-_BEFORE = " in the baseline, "
 _SHOWN = 3
 
 
@@ -80,7 +81,7 @@ def of_error(error: RaftfastError, checklist: str) -> str:
     if isinstance(error, StaleError):
         place = key_lines.of_key(checklist, error.scenario, error.key)
     elif isinstance(error, InputError):
-        place = key_lines.of_error(error)
+        place = key_lines.of_error(error, checklist)
     return _command(True, place, "raftfast check", str(error))
 
 
@@ -148,7 +149,7 @@ def _cause(checked: CheckedScenario, report: CheckRun) -> _Cause:
 
 
 def described(
-    scenario: Scenario, before: Record, changes: Iterable[str]
+    scenario: Scenario, before: Record, changes: Iterable[KeyChange | str]
 ) -> Iterator[tuple[str, str]]:
     """Yield each changed key with a description such as "election-timeout 1000 -> 500".
 
@@ -162,12 +163,16 @@ def described(
     changed = [name for name in now if now[name] != then.get(name)]
     for name in changed:
         yield f"{SETTINGS}.{name}", f"{name} {then[name]:.10g} -> {now[name]:.10g}"
-    for line in changes:
-        key, _, both = line.partition(": ")
-        if not changed or key not in behind:
-            first, _, other = both.replace(" now (", " (").removesuffix(" now").partition(_BEFORE)
+    for change in changes:
+        if isinstance(change, str):
+            yield STRATEGY, change
+        elif not changed or change.key not in behind:
             # Long values are truncated, so two different values may look the same.
-            yield key, f"{key} changed" if first == other else f"{key} {first} -> {other}"
+            how = (
+                "changed" if change.before == change.after else f"{change.before} -> {change.after}"
+            )
+            note = f" ({change.note})" if change.note else ""
+            yield change.key, f"{change.key} {how}{note}"
 
 
 def _message(cause: str, effects: Sequence[tuple[str, str]]) -> str:
@@ -206,5 +211,4 @@ def _data(text: str) -> str:
 
 
 def _property(text: str) -> str:
-    """Escape text for a property of a workflow command."""
     return _data(text).replace(":", "%3A").replace(",", "%2C")

@@ -220,7 +220,7 @@ def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
 def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     """Return the heading for a set of measured elections, including how many there are."""
     sample, reference = measured.sample, measured.reference
-    text = f"{MEASURED}{f' of {measured.benchmark}' * bool(measured.benchmark)}: {sample.size:,}"
+    text = f"{MEASURED}{f' of {measured.benchmark}' if measured.benchmark else ''}: {sample.size:,}"
     text += " means of several iterations" if measured.elections.are_means else ""
     if sample.seen < sample.size:
         text += f", of which {sample.size - sample.seen:,} found no leader"

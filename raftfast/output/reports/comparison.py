@@ -47,10 +47,7 @@ Section = Sequence[Item]
 class ComparisonReport(Report):
     """The report of `raftfast compare` for scenarios and sweeps.
 
-    Args:
-        source: The path and the name of the sweep.
-        varied: The keys in which the scenarios differ.
-        labels: Shorter names for the scenarios, to use in tables.
+    `source` has the path and the name of a sweep, and `labels` are shorter names for tables.
     """
 
     def __init__(
@@ -124,7 +121,6 @@ class ComparisonReport(Report):
         return {f"Scenario {x}": y.scenario.to_toml() for x, y in self.results.items()}
 
     def _label(self, name: str) -> str:
-        """Return the short name of a scenario or value."""
         by = self.compared.by
         return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
 
@@ -132,8 +128,7 @@ class ComparisonReport(Report):
         return f"{self._label(pair.name)} compared with {self._label(self.compared.reference)}"
 
     def _finding(self, pair: PairwiseResult) -> str:
-        """Return sentences with the verdicts on a pair of scenarios."""
-        first, *others = metrics.verdicts(self.compared.shown_rows(pair))
+        first, *others = metrics.verdicts(self.compared.shown_rows(pair), self.compared.band)
         name, reference = map(self._label, (pair.name, self.compared.reference))
         rest = "".join(f" {clause[0].upper()}{clause[1:]}." for clause in others)
         return f"With {name} instead of {reference}, {first}.{rest}"
@@ -179,7 +174,7 @@ class ComparisonReport(Report):
         return [
             [
                 *([] if is_named else [Aside(self._against(pair))]),
-                metrics.details(rows(pair), width),
+                metrics.details(rows(pair), width, self.compared.band),
             ]
             for pair in pairs
             if pair in (few if width else every[:_GROUPS_MAX])
@@ -215,7 +210,10 @@ class ComparisonReport(Report):
             findings = map(self._finding, means[:_GROUPS_MAX])
             texts = [f"{finding} This is the average over all groups." for finding in findings]
             if len(means) <= _DETAILED_MAX:
-                tables = (metrics.details(compared.shown_rows(mean), width) for mean in means)
+                tables = (
+                    metrics.details(compared.shown_rows(mean), width, self.compared.band)
+                    for mean in means
+                )
                 sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]
             else:
                 sections.append(texts)
@@ -405,7 +403,7 @@ def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:
         failover = "the fastest failover" if is_fastest else "about the fastest failover"
         fewer = "fewer" if has_fewest else "noticeably fewer"
         return f"{names[0]} has {failover}, and no other has {fewer} needless elections."
-    return f"From fastest failover to fewest needless elections, the best are {joined(names)}."
+    return f"These offer the best trade-offs, fastest failover first: {joined(names)}."
 
 
 def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item]:
@@ -419,7 +417,14 @@ def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item
             cells += [often(what.needless_per_month), without_leader(what.outage_ms_per_month)]
         rows.append([label(price.name), *cells, "beaten" if price.beaten_by else ""])
     has_room = max(len(row[0]) for row in rows) <= _NAME_BESIDE_PRICES
-    header = ["", "failover", "99 % within", "needless" + " elections" * has_room, "no leader", ""]
+    header = [
+        "",
+        "failover",
+        "99 % within",
+        "needless" + (" elections" if has_room else ""),
+        "no leader",
+        "",
+    ]
     note = (
         '"Beaten" means that an unbeaten scenario is better in failover or in needless elections, '
         "and at most 3 % slower with at most 10 % more needless elections."
@@ -429,7 +434,7 @@ def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item
         f"If {_price_conditions(compared)}:",
         Table(header, rows, (0, -1)),
         Aside(_precision([price.expectation for price in prices])),
-        *[Aside(note)] * any(price.beaten_by for price in prices),
+        *([Aside(note)] if any(price.beaten_by for price in prices) else []),
         *(
             f"With {label(price.name)}, {100 * share:.3g} % of crashes leave no leader for 100 "
             "election timeouts. These failovers are counted as lasting that long."

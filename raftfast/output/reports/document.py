@@ -127,7 +127,6 @@ class Report:
         raise NotImplementedError
 
     def csv(self) -> tuple[Sequence[str], Iterable[Sequence[Any]]]:
-        """Return the header and the rows of the CSV format."""
         raise NotImplementedError
 
     def figure(self) -> Figure:

@@ -85,7 +85,6 @@ class Fit:
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the fields as JSON data."""
         name, result, best = self.fits[0]
         return {
             "measured_file": self.path, "scenario": name, "trials": result.trials,

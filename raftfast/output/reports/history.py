@@ -104,10 +104,10 @@ class HistoryReport(Report):
         has_subjects = any(versions[i].subject for i in shown)
         rows = [
             [versions[i].name, *(_step(by_version[i].get(x)) for x in metrics)]
-            + [versions[i].subject] * has_subjects
+            + ([versions[i].subject] if has_subjects else [])
             for i in shown
         ]
-        header = ["step at", *map(CodeText, metrics), *["subject"] * has_subjects]
+        header = ["step at", *map(CodeText, metrics), *(["subject"] if has_subjects else [])]
         items: list[Item] = [
             Table(header, rows, (0, -1)[: 1 + has_subjects], is_prose=has_subjects)
         ]

@@ -165,11 +165,10 @@ def _longer(ratio: float) -> str:
 
 
 def _ratio(ratio: float) -> str:
-    """Return a ratio in words, such as "+24 %" or "2.8 times"."""
     if ratio >= _DOUBLE:
         return f"{number(ratio, 2)} times"
     percent = round(100 * (ratio - 1), 2)
-    return f"{'+' * (percent > 0)}{number(percent, 2)} %"
+    return f"{'+' if percent > 0 else ''}{number(percent, 2)} %"
 
 
 def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
@@ -188,7 +187,7 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
                 *(_values(x) if effect.difference else "" for x in (relative.best, relative.worst)),
             ]
         name = shorten(_names(effect.best), key_max)
-        rows.append([f"{_UNSURE * _may_be_chance(effect)}{name}", *cells])
+        rows.append([f"{_UNSURE if _may_be_chance(effect) else ''}{name}", *cells])
     return rows if any(row[3] for row in rows[1:]) else [row[:3] + row[4:] for row in rows]
 
 
@@ -213,7 +212,7 @@ def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
     unit_of_all = "in ms" if Metric.of(ranking.by).is_time else ""
     rows = [
         [
-            f"{_UNSURE * (effect.ci95[0] == 0)}{shorten(_names(effect.best), key_max)}",
+            f"{_UNSURE if effect.ci95[0] == 0 else ''}{shorten(_names(effect.best), key_max)}",
             "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
             "" if effect.ci95 == (None, None) else between(interval, places, unit),
             *([_values(effect.best), _values(effect.worst)] if effect.difference else ["", ""]),
@@ -243,7 +242,6 @@ def _value(value: Any) -> str:
 
 
 def _number(by: str, value: float | None) -> str:
-    """Return a difference with its unit."""
     assert value is not None
     if is_rate(by):
         return f"{number(100 * value)} percentage points"

@@ -60,7 +60,7 @@ class LeaderboardReport(Report):
         from ..plots.leaderboard import draw_leaderboard
 
         curves = simulate_curves(self.board) if self.curves is None else self.curves
-        facts = "; ".join(self._about()) + "; geometric means" * (not self.is_single)
+        facts = "; ".join(self._about()) + ("; geometric means" if not self.is_single else "")
         what = _FIGURES[self.board.by][1]
         return draw_leaderboard(self.board, curves, self._findings()[0], facts, what)
 
@@ -131,7 +131,7 @@ class LeaderboardReport(Report):
         by = self.board.by
         figures = [by, *(name for name in _FIGURES if name != by)]
         headings = [_FIGURES[name][0] for name in figures]
-        factor = ["factor"] * self.is_single
+        factor = ["factor"] if self.is_single else []
         rows = []
         for one in self.board.standings:
             cells = [number(one.figure(name)) for name in figures]
@@ -143,7 +143,7 @@ class LeaderboardReport(Report):
                 [f"{one.place or '-':>2} {self._name(one)}", *cells, *scales, _setting(one)]
             )
         has_settings = any(row[-1] for row in rows)
-        header = ["", headings[0], "+/-", *headings[1:], *factor, "setting" * has_settings]
+        header = ["", headings[0], "+/-", *headings[1:], *factor, "setting" if has_settings else ""]
         return Table(header, rows, (0, -1), is_prose=has_settings)
 
     def _key(self) -> list[Item]:
@@ -179,7 +179,8 @@ class LeaderboardReport(Report):
             [
                 self._name(one),
                 *(
-                    "*" * (not board.differ(one, best[x], x)) + number(one.figure(board.by, x))
+                    ("*" if not board.differ(one, best[x], x) else "")
+                    + number(one.figure(board.by, x))
                     for x in names
                 ),
             ]
@@ -222,6 +223,6 @@ def _lengths(for_ms: Any) -> object:
 
 def _setting(one: Standing) -> str:
     return ", ".join(
-        f"{key.rpartition('.')[2]}={value:g}{'*' * (key in one.on_bounds)}"
+        f"{key.rpartition('.')[2]}={value:g}{'*' if key in one.on_bounds else ''}"
         for key, value in one.searched.items()
     )

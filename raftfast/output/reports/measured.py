@@ -51,7 +51,6 @@ class Measured:
         return next((x for x in self.rows if Metric.of(x.metric).statistic == statistic), None)
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the fields as JSON data."""
         counts = {"elections": self.sample.size, "without_leader": self.without_leader}
         rows = {"metrics": [row.to_dict() for row in self.rows]} if self.rows else {}
         return {"file": self.path, **counts, **rows}
@@ -183,7 +182,7 @@ class FilesReport(Report):
             words = f"{other.path} and {first} are estimated to be equally fast"
         elif median.verdict == "same":
             words = f"{other.path} is as fast as {first}: {size}"
-        undecided = "The result is undecided: " * (median.verdict == "undecided")
+        undecided = "The result is undecided: " if median.verdict == "undecided" else ""
         tail = ""
         if p99 in self._shown(other) and p99 and p99.ratio is not None:
             tail = f" At p99, it is {'equally fast' if p99.ratio == 1 else _slower(p99.ratio)}."
@@ -291,7 +290,6 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
 
 
 def change_cells(row: Comparison) -> list[str]:
-    """Return the cells of a row: both values, the change, and the interval of the change."""
     if Metric.of(row.metric).is_share:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)

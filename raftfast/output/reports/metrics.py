@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterable, Sequence
 
 from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
+from ...comparisons.verdicts import direction, percent
+from ...statistics.differences import Difference
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
 
@@ -83,13 +84,12 @@ def p_value(row: Comparison) -> str:
 
 
 def ratio(row: Comparison) -> str:
-    """Format the ratio of the value to the reference value."""
     if row.ratio is None:
         return "-"
     return f"{row.ratio:.3f}" if row.ratio < 2 else f"{row.ratio:.3g}"
 
 
-def details(rows: Iterable[Comparison], width: int | None) -> Table:
+def details(rows: Iterable[Comparison], width: int | None, band: float) -> Table:
     """Return a table with the difference, interval, ratio, p-value and verdict of each metric.
 
     In an HTML report, the table also includes the two values being compared. On a terminal, they
@@ -101,9 +101,10 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
         unit = " (%)" if is_page and is_rate(row.metric) else ""
         both = [value(row.metric, side) for side in (row.reference, row.value)] if is_page else []
         words = row.words
-        if not is_page:
-            # The notes have the details of an undecided verdict.
-            words = words.partition(":")[0].replace("no difference beyond", "same within")
+        if row.verdict == "undecided" and not is_page:
+            words = row.verdict  # The notes have the details.
+        elif row.verdict == "same" and row.ci95 != (0, 0) and not is_page:
+            words = f"same within {percent(band)}"
         is_decided = row.verdict not in ("same", "undecided")
         about = [difference(row), ratio(row), p_value(row), Strong(words) if is_decided else words]
         cells.append([CodeText(f"{row.metric}{unit}"), *both, *about])
@@ -114,7 +115,7 @@ def details(rows: Iterable[Comparison], width: int | None) -> Table:
     return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True, spare=(2, 3))
 
 
-def verdicts(rows: Sequence[Comparison]) -> list[str]:
+def verdicts(rows: Sequence[Comparison], band: float) -> list[str]:
     """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
     main = {row.metric: row for row in rows if _clause(row.metric)}
     phrases: dict[str, list[str]] = {}
@@ -130,12 +131,13 @@ def verdicts(rows: Sequence[Comparison]) -> list[str]:
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
     # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
     if same := [x for x, row in main.items() if row.verdict == "same" and x != "rate.availability"]:
-        words = max((main[metric].words for metric in same), key=len)
-        names, band = _in_prose(listed(same, "or")), words.partition(" beyond ")[2]
-        small = f"any difference in {names} is below {band}"
-        clauses.append(small if band else f"there is no difference in {names}")
+        names = listed(same, "or", in_prose=True)
+        if all(main[metric].ci95 == (0, 0) for metric in same):
+            clauses.append(f"there is no difference in {names}")
+        else:
+            clauses.append(f"any difference in {names} is below {percent(band)}")
     if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:
-        clauses.append(f"the result is undecided for {_in_prose(listed(open_))}")
+        clauses.append(f"the result is undecided for {listed(open_, in_prose=True)}")
     # Metrics that are shown only on request have no clause, so they are named directly.
     return clauses or [f"the verdict on {row.metric} is {_words(row)!r}" for row in rows]
 
@@ -149,16 +151,14 @@ def _clause(metric: str) -> tuple[str, ...]:
     return _CLAUSES.get(metric, ())
 
 
-def _in_prose(names: str) -> str:
-    """Turn a label such as "election time (mean)" into "the mean election time"."""
-    return re.sub(r"(\w+ time) \(([\w. ]+)\)", r"the \2 \1", names)
-
-
 def _words(row: Comparison) -> str:
-    return row.words.replace(" points", " percentage points")
+    if row.verdict in ("lower", "higher"):
+        change = Difference(row.reference, row.value, row.difference, row.ci95, row.p, row.ratio)
+        return direction(row.metric, change, row.verdict, "percentage points")
+    return row.words
 
 
-def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
+def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool = False) -> str:
     """List metrics by their plain names, as in "election time (mean, p99) and messages"."""
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
@@ -174,11 +174,14 @@ def listed(metrics: Iterable[str], conjunction: str = "and") -> str:
         else:
             words = statistic.replace("_", " ")
             statistics.setdefault(_NAMES.get(column, column), []).append(words)
-    names = [
-        name if not any(chosen) or (chosen == ["mean"] and not name.endswith("time"))
-        else f"{name} ({', '.join(chosen)})"
-        for name, chosen in statistics.items()
-    ]  # fmt: skip
+    names = []
+    for name, chosen in statistics.items():
+        if not any(chosen) or (chosen == ["mean"] and not name.endswith("time")):
+            names.append(name)
+        elif in_prose and name.endswith(" time") and len(chosen) == 1:
+            names.append(f"the {chosen[0]} {name}")
+        else:
+            names.append(f"{name} ({', '.join(chosen)})")
     return joined(names, conjunction)
 
 
@@ -246,14 +249,13 @@ class SideTable:
             return ""
         parts = [f"{name} has {_superlatives(metrics)}." for name, metrics in self.best.items()]
         if self.unclear:
-            parts.append(f"There is no clear winner for {_in_prose(listed(self.unclear))}.")
+            parts.append(f"There is no clear winner for {listed(self.unclear, in_prose=True)}.")
         return " ".join(parts)
 
     def items(self, width: int | None) -> list[Item]:
-        """Return the table and the key to its marks."""
         heads: Iterable[str] = self.metrics
         if width is not None:
-            heads = (name.replace("rate.", "") + ".%" * is_rate(name) for name in heads)
+            heads = (name.replace("rate.", "") + (".%" if is_rate(name) else "") for name in heads)
         rows = [*zip(self.names, *self.columns, strict=True)]
         header = ["", *map(CodeText, heads)]
         spare = [i for i, x in enumerate(self.metrics, 1) if x.startswith("unavailable_ms.p")]

@@ -65,7 +65,7 @@ def headline(ranking: Ranking) -> str:
         what = f"share of {what}"
     unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
-    others = "; others may be as good" * any(_unsure_rows(ranking))
+    others = "; others may be as good" if any(_unsure_rows(ranking)) else ""
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
 
 
@@ -172,10 +172,9 @@ def _has_rivals(ranking: Ranking) -> bool:
 
 
 def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
-    """Return the name and the cells of every column."""
     rows = ranking.rows
     marks = zip(_unsure_rows(ranking), rows, strict=True)
-    points = [f"{_UNSURE * is_unsure}{row['point']}" for is_unsure, row in marks]
+    points = [f"{_UNSURE if is_unsure else ''}{row['point']}" for is_unsure, row in marks]
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
     columns += [(CodeText(key), [text(x.values[key]) for x in groups]) for key in ranking.per]

@@ -40,7 +40,6 @@ def _rate(per_month: float, noun: str, unit: str, rare: str) -> str:
 
 
 def without_leader(ms_per_month: float) -> str:
-    """Format the time without a leader, as in "32 s/month" or "2 % of time"."""
     share = ms_per_month / (DAYS["month"] * DAY_MS)
     return f"{time(ms_per_month)}/month" if share < _SHARE_SHOWN else f"{100 * share:.0f} % of time"
 

@@ -246,7 +246,7 @@ class RunReport(Report):
         if name == "none":
             return []
         lease, lost = LEASES[name], result.histograms().total("lost_leases")
-        text = f"No outage was long enough to cost a client of {lease.system} its lease."
+        text = f"No {lease.system} client lost its lease."
         if lost:
             counts, gaps = (result.histograms().both(x) for x in ("lost_leases", "leaseless_ms"))
             losing = sum(int(x.counts[x.bins > 1].sum()) for x in counts)
@@ -255,12 +255,14 @@ class RunReport(Report):
             # A rate would be meaningless for an event that happens once a trial, like an upgrade.
             each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
             often = f"in {percent(rate(losing, result.trials))[0]} of {each}"
+            if losing == result.trials:
+                often = f"in every {'crash' if each == 'crashes' else 'trial'}"
             worst = f" In the worst trial, the gap was {time_text(max(x[-1] for x, _ in away))}."
             lasting_ms = scenario.stop.lasting_ms
             if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
                 often, worst = f"every {duration(lasting_ms / 1000 * result.trials / lost)}", ""
             text = (
-                f"{lease.system} loses a lease {often}, and then nobody holds it for "
+                f"{lease.system} loses its lease {often}, and then nobody holds it for "
                 f"{time_text(away_ms / lost)} on average.{worst}"
             )
         events = scenario.scenario.event if self.is_steady else ()
@@ -371,7 +373,6 @@ def _rivals(scenario: Scenario) -> list[int]:
 
 
 def _cells(name: str, estimate: Estimate) -> list[str]:
-    """Format a metric and its interval."""
     metric = Metric.of(name)
     factor, unit = (100, " %") if metric.is_share else (1, " ms" if metric.is_time else "")
     value, *ends = (None if x is None else factor * x for x in estimate)

@@ -36,7 +36,6 @@ class SweepReport(RankingReport):
 
     @classmethod
     def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
-        """Return the report of a sweep. `layout` is None if there is no plot."""
         count = _BEST if layout is None else _ON_PAGE
         return cls(result, rank(result, count=count), layout, path=path)
 

@@ -125,8 +125,12 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     is_openshift = advice.cluster.place == "openshift"
     varied = advice.varied[-1:] if is_openshift else advice.varied
     needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"
-    header = [*varied, "failover", "99 % within", *[needless] * advice.has_rates]
-    header += [*["no leader"] * shows_outage, *["lost leases"] * shows_leases, ""]
+    header = [*varied, "failover", "99 % within", *([needless] if advice.has_rates else [])]
+    header += [
+        *(["no leader"] if shows_outage else []),
+        *(["lost leases"] if shows_leases else []),
+        "",
+    ]
     marks = {
         "assumed" if advice.present is None else "now": advice.current.settings,
         "best": advice.best.settings if advice.has_rates or advice.is_new else None,
@@ -137,9 +141,9 @@ def _table(advice: Recommendation, width: int | None) -> Table:
         expected = option.expectation
         cells = [inline(option.settings[name]) for name in varied]
         cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
-        cells += [often(expected.needless_per_month)] * advice.has_rates
-        cells += [without_leader(expected.outage_ms_per_month)] * shows_outage
-        cells += [yearly(expected.lost_leases_per_month or 0.0)] * shows_leases
+        cells += [often(expected.needless_per_month)] if advice.has_rates else []
+        cells += [without_leader(expected.outage_ms_per_month)] if shows_outage else []
+        cells += [yearly(expected.lost_leases_per_month or 0.0)] if shows_leases else []
         same = (mark for mark, settings in marks.items() if settings == option.settings)
         rows.append([*cells, ", ".join(same)])
 

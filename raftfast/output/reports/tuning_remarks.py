@@ -113,7 +113,7 @@ def _lost_leases(advice: Recommendation) -> str:
     lease = advice.cluster.scenario.clients.in_force
     holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
     if not max(lost):
-        return f"With these timeouts, no outage cost a client of {holder} its lease."
+        return f"With these timeouts, no {holder} client lost its lease."
     texts = [f"The table counts the leases that {holder} loses."]
     if best.lost_leases_per_month > accepted:
         texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")

@@ -72,7 +72,6 @@ def describe(scenario: Scenario) -> list[str]:
 
 
 def parameter(value: float | tuple[float, ...]) -> str:
-    """Return the value of a strategy's parameter as text."""
     return f"[{', '.join(map(parameter, value))}]" if isinstance(value, tuple) else f"{value:g}"
 
 

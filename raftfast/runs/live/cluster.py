@@ -102,38 +102,16 @@ def live(
     *,
     engine: str | None = None,
 ) -> dict[str, Any]:
-    """Run the scenario's servers on the real clock, and log one line for each event.
+    """Run the scenario's servers on the real clock, and `write` one line for each event.
 
-    Each running server is a `raftfast.runs.live.machine.Raft` with the scenario's timeouts, timer,
-    pre-vote, quorum and log. Messages pass through an in-process queue, which delays, drops and
-    duplicates them as the scenario's network would. If `scenario.kind` is "leader-crash", the
-    crashed leader restarts in the same way as a killed leader.
+    Each server is a `Raft`, and an in-process queue treats messages as the scenario's network
+    would. A killed leader restarts with its term and vote once there is another leader, or after
+    the longest election timeout. Ctrl-C ends the run normally. A scenario with ticks, clock drift,
+    processing or write times, or a rule that `Raft` lacks, raises InputError.
 
-    With `timeouts.polled_by = "loop"`, a single loop checks all timers once per pass, as in the
-    program modelled by the gist-2015 preset.
-
-    Args:
-        scenario: The scenario to run. Its `trials`, `seed` and [stop] have no effect.
-        duration_s: The number of seconds to run, or None to run until Ctrl-C. Ctrl-C always ends
-            the run normally, without raising KeyboardInterrupt.
-        kill_leader_every_s: The number of seconds after which each new leader crashes. The server
-            restarts as a follower with its term and vote as soon as there is another leader, or at
-            the latest after the longest election timeout.
-        write: The function that receives each line.
-        seed: The seed for timeouts, latencies and losses, from 0 to 2**64 - 1. Runs with the same
-            seed can still differ because of the real clock.
-        engine: "compiled" or "python". None selects the compiled engine if it is available.
-
-    Returns:
-        A dict of totals. "elections" counts the elections that were won, and "leaders" lists the
-        [term, server] pair for each of them. "kills" counts the killed leaders, excluding the
-        initial crash of "leader-crash". "heartbeats_followed" counts the append requests that
-        followers accepted. "violations" counts extra leaders in the same term, which can occur if
-        the quorum is less than a majority. "duration_s" is the elapsed time.
-
-    Raises:
-        InputError: An argument is invalid, or the scenario uses ticks, clock drift, processing or
-            write times, or a rule that `Raft` does not implement. The error names the key.
+    The result has "duration_s", "elections", "leaders" as [term, server] pairs, "kills" without the
+    crash of "leader-crash", "heartbeats_followed", and "violations", which are extra leaders in a
+    term.
     """
     _check_supported(scenario)
     for key, value in (("duration_s", duration_s), ("kill_leader_every_s", kill_leader_every_s)):
@@ -185,7 +163,6 @@ class Links:
         return float(self.rng.draw(random_key(purpose, link), ordinal) * constants.UNIT_SCALE)
 
     def latency_ns(self, sender: int, to: int, purpose: int, ordinal: int) -> int:
-        """Return the one-way latency of a message."""
         p = self.config
         latency = p.latency if p.link_latencies is None else p.link_latencies[sender * p.nodes + to]
         key = random_key(purpose, make_packet(0, sender, to, 0))
@@ -241,7 +218,6 @@ class _Server:
     requests: dict[int, Message] = field(default_factory=dict)
 
     def leads(self, term: int) -> bool:
-        """Return whether the server is the leader of this term."""
         return self.raft is not None and (self.raft.role, self.raft.term) == (Role.LEADER, term)
 
 
@@ -274,7 +250,6 @@ class _Cluster:
     # The clock.
 
     def run(self, duration_ns: int) -> dict[str, Any]:
-        """Run the cluster for `duration_ns`, or until KeyboardInterrupt."""
         began = time.monotonic_ns()
         until = min(began + duration_ns, constants.NEVER)
         with suppress(KeyboardInterrupt):
@@ -443,7 +418,6 @@ class _Cluster:
         self.apply_ready(server, raft, before, raft.on_timeout(now), now)
 
     def deliver(self, message: Message, now: int) -> None:
-        """Deliver a message, or drop it if the receiver is down."""
         server = self.servers.get(message.to)
         if server is None or server.raft is None:
             return

@@ -69,10 +69,6 @@ class Role(IntEnum):
         PRE_CANDIDATE: The server is waiting for pre-votes.
         CANDIDATE: The server is waiting for votes.
         LEADER: The server has won the election for its current term.
-
-    Example:
-        >>> Raft(server=0, nodes=3).role is Role.FOLLOWER
-        True
     """
 
     FOLLOWER = constants.ROLE_FOLLOWER
@@ -89,12 +85,6 @@ class Ready(NamedTuple):
         must_persist: Whether the caller must write the server's `term` and `voted_for` to stable
             storage before it sends any message (Raft paper, figure 2).
         became: The new role, or None if the role did not change.
-
-    Example:
-        >>> node = Raft(server=0, nodes=3)
-        >>> ready = node.on_timeout(node.deadline_ns)
-        >>> len(ready.messages), ready.must_persist, ready.became.name
-        (2, True, 'CANDIDATE')
     """
 
     messages: tuple[Message, ...] = ()
@@ -281,6 +271,8 @@ class Raft:
     def receive(self, message: Message, now_ns: int) -> Ready:
         """Handle an incoming message of any type.
 
+        The method `on_...` for each type has the same arguments, result and errors.
+
         Args:
             message: One of the six message types. A message from an old term is valid.
             now_ns: The current time. If an earlier call passed a later time, that time is used.
@@ -328,17 +320,6 @@ class Raft:
         another candidate in that term, and the candidate's log is at least as up to date as its own
         (sections 5.2 and 5.4.1). Granting a vote restarts the timer (figure 2, rules for
         followers).
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, VoteRequest, now_ns)
 
@@ -348,17 +329,6 @@ class Raft:
         Only votes for the current term count, and only one per server. A new leader sends
         heartbeats at once. If the response has a higher term, the server becomes a follower
         (section 5.1).
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, VoteResponse, now_ns)
 
@@ -369,17 +339,6 @@ class Raft:
         5.2). Following a leader restarts the timer. A leader of an older term receives this
         server's term in the response (section 5.1). A leader never follows another leader of the
         same term.
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, AppendRequest, now_ns)
 
@@ -387,17 +346,6 @@ class Raft:
         """Step down if the response has a higher term (Raft paper, section 5.1).
 
         The field `success` has no effect on elections.
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, AppendResponse, now_ns)
 
@@ -408,17 +356,6 @@ class Raft:
         is at least as up to date as its own, and it has not heard from a leader within the minimum
         election timeout (Ongaro's dissertation, sections 9.6 and 4.2.3). A leader always refuses.
         The method works even if `pre_vote` is off.
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, PreVoteRequest, now_ns)
 
@@ -427,17 +364,6 @@ class Raft:
 
         Only pre-votes for the proposed term count, and only one per server. If a refusal has a
         higher term, the server becomes a follower.
-
-        Args:
-            message: The incoming message.
-            now_ns: The current time, as for `receive`.
-
-        Returns:
-            The work that the caller must do.
-
-        Raises:
-            TypeError: The message has another type.
-            ValueError: The message is invalid, as for `receive`.
         """
         return self._handle(message, PreVoteResponse, now_ns)
 

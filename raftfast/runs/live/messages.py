@@ -22,11 +22,6 @@ class Message:
         sender: The id of the sending server.
         to: The id of the receiving server.
         term: The sender's current term, unless the subclass specifies otherwise.
-
-    Example:
-        >>> node = Raft(server=0, nodes=3)
-        >>> [message.to for message in node.on_timeout(node.deadline_ns).messages]
-        [1, 2]
     """
 
     sender: int
@@ -40,11 +35,6 @@ class VoteRequest(Message):
 
     Attributes:
         log: The length of the candidate's log.
-
-    Example:
-        >>> request = VoteRequest(sender=0, to=1, term=1, log=0)
-        >>> Raft(server=1, nodes=3).receive(request, 0).messages
-        (VoteResponse(sender=1, to=0, term=1, granted=True),)
     """
 
     log: int
@@ -56,12 +46,6 @@ class VoteResponse(Message):
 
     Attributes:
         granted: Whether the sender votes for server `to` in `term`.
-
-    Example:
-        >>> node = Raft(server=0, nodes=3)
-        >>> requests = node.on_timeout(node.deadline_ns).messages
-        >>> node.receive(VoteResponse(sender=1, to=0, term=1, granted=True), 0).became.name
-        'LEADER'
     """
 
     granted: bool
@@ -69,14 +53,7 @@ class VoteResponse(Message):
 
 @dataclass(frozen=True, slots=True)
 class AppendRequest(Message):
-    """A heartbeat from the leader of `term`.
-
-    Example:
-        >>> node = Raft(server=1, nodes=3)
-        >>> ready = node.receive(AppendRequest(sender=0, to=1, term=1), 0)
-        >>> node.leader
-        0
-    """
+    """A heartbeat from the leader of `term`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,10 +62,6 @@ class AppendResponse(Message):
 
     Attributes:
         success: Whether the sender follows server `to` in `term`.
-
-    Example:
-        >>> Raft(server=1, nodes=3).receive(AppendRequest(sender=0, to=1, term=1), 0).messages
-        (AppendResponse(sender=1, to=0, term=1, success=True),)
     """
 
     success: bool
@@ -102,11 +75,6 @@ class PreVoteRequest(Message):
 
     Attributes:
         log: The length of the sender's log.
-
-    Example:
-        >>> node = Raft(server=0, nodes=3, pre_vote=True)
-        >>> node.on_timeout(node.deadline_ns).messages[0]
-        PreVoteRequest(sender=0, to=1, term=1, log=0)
     """
 
     log: int
@@ -118,11 +86,6 @@ class PreVoteResponse(Message):
 
     Attributes:
         granted: The term in which the sender would vote for server `to`, or 0 if it refuses.
-
-    Example:
-        >>> request = PreVoteRequest(sender=0, to=1, term=1, log=0)
-        >>> Raft(server=1, nodes=3).receive(request, 10**9).messages[0].granted
-        1
     """
 
     granted: int
@@ -187,7 +150,6 @@ def whole(name: str, value: object, low: int, high: int) -> int:
 
 
 def flag(name: str, value: object) -> bool:
-    """Return `value` if it is a bool, or raise a ValueError that cites `name`."""
     if not isinstance(value, bool):
         raise ValueError(f"{name}: must be True or False, not {value!r}")
     return value

@@ -35,11 +35,6 @@ class Expectation:
         leaderless: The share of crashes after which no leader is elected within 100 election
             timeouts. Each of these crashes counts as a failover of 100 election timeouts.
         failover_tail_ms: The mean of the slowest tenth of the failover times.
-
-    Example:
-        >>> advice = tune(preset="etcd-3.5", stalls_per_day=1, stall_ms=(200, 2000))
-        >>> advice.best.expectation.needless_per_month <= 1
-        True
     """
 
     failover_ms: float
@@ -60,11 +55,7 @@ class Expectation:
     needless_per_month_ci95_high: float = 0.0
 
     def interval(self, figure: str) -> tuple[float, float]:
-        """Return the 95 % confidence interval of a figure.
-
-        Args:
-            figure: "failover_ms", "failover_tail_ms", "failover_p99_ms" or "needless_per_month".
-        """
+        """Return the 95 % confidence interval of one of FAILOVERS, or of "needless_per_month"."""
         return getattr(self, f"{figure}_ci95_low"), getattr(self, f"{figure}_ci95_high")
 
 

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from numbers import Real
 from pathlib import Path
 from typing import Any, Literal
 
@@ -51,7 +52,6 @@ class StallRate:
     per_day: Callable[[float], float]
 
     def lengths_at(self, rates_per_day: Floats) -> Floats:
-        """Return, for each rate, the length in ms that stalls exceed at that rate."""
         lengths_ms, rates = self._table
         return np.interp(-rates_per_day, -rates, lengths_ms)
 
@@ -101,12 +101,10 @@ class StallRate:
 
 @lru_cache(maxsize=16)  # Many scenarios share their stalls, and with them the table of lengths.
 def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
-    """Return the `StallRate` for a known number of stalls per day and a length distribution."""
     return StallRate(do, lambda ms: per_day * share_above(length, max(ms, _SOME_MS)))
 
 
 def is_stall(event: Event) -> bool:
-    """Return whether a scenario event is a repeated stall of the leader."""
     is_repeated = event.every_ms is not None and event.for_ms is not None
     return is_repeated and event.do in _STALLS and event.who == "leader"
 
@@ -127,9 +125,16 @@ def of_scenario(scenario: Scenario) -> list[StallRate]:
     return rates
 
 
+def as_pair(stalls: object) -> tuple[float, Any]:
+    """Return the rate and the lengths in the argument `stalls`, or raise InputError."""
+    if not (isinstance(stalls, tuple | list) and len(stalls) == 2 and isinstance(stalls[0], Real)):
+        raise Origin("stalls").wrong(stalls, 'must be "own", or a pair such as (1, (200, 2000))')
+    return float(stalls[0]), stalls[1]
+
+
 def stall_event(stalls: Stalls) -> dict[str, Any]:
     """Return the scenario event in which the leader pauses. Raises InputError for bad values."""
-    per_day, lengths = stalls
+    per_day, lengths = as_pair(stalls)
     if not 0 < per_day < math.inf:
         raise Origin("stalls").wrong(per_day, "must be a finite number of stalls a day, above 0")
     if isinstance(lengths, int | float):

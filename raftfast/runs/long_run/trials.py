@@ -101,7 +101,6 @@ class LongTrials:
 
     @property
     def months(self) -> float:
-        """The length of a trial."""
         return self._months(self._crashes)
 
     def expectation(self, size: int = EXACT) -> Expectation:

@@ -107,7 +107,6 @@ class TraceEvent:
     longer_log: bool | None = None
 
     def line(self) -> str:
-        """Return the event as one line with its time, its server and its description."""
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
 
     def place(self) -> str:
@@ -116,7 +115,6 @@ class TraceEvent:
 
     @property
     def is_link_fault(self) -> bool:
-        """Whether the event is the start or the end of a link fault."""
         return self.term is None
 
     def words(self) -> str:

@@ -72,7 +72,6 @@ class Term:
         return "; ".join([*self._election(), *self._failed_pre_campaigns()])
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the term as a dict for JSON."""
         winner = self.winner
         return {
             "term": self.number,
@@ -297,7 +296,7 @@ def _first_campaign(terms: Iterable[Term]) -> Campaign:
 def _in_vain(campaign: Campaign) -> str:
     """Return a description of why a campaign or pre-campaign failed."""
     reasons = [text for text in missing_votes([campaign]) if not text.endswith(" down")]
-    return f"S{campaign.server} campaigned in vain{': ' * bool(reasons)}{', '.join(reasons)}"
+    return f"S{campaign.server} campaigned in vain{': ' if reasons else ''}{', '.join(reasons)}"
 
 
 def _terms(numbers: Sequence[str]) -> str:

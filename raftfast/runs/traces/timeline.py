@@ -308,7 +308,6 @@ class ServerState:
 
 
 def server_states(transcript: Transcript) -> Iterator[tuple[TraceEvent, list[ServerState]]]:
-    """Yield each event with the states of all servers after it."""
     cluster = transcript.scenario.cluster
     # If the trial starts with a leader, assume by default that it was elected in term 1.
     term = int(any(event.broadcast_ms is not None for event in transcript.events[:1]))

@@ -37,17 +37,9 @@ second table applies to trials of a fixed duration, and the first to all other t
 
 
 class BatchSummary:
-    """The statistics of all points in a block.
+    """The statistics of all points in a block, as `Histograms.summary` gives them for one point.
 
-    Args:
-        block: The histograms of the points.
-        outages_ms: Each point's `outage_ms`, as for `Histograms.summary`.
-        limits_ms: Each point's `limit_ms`, as for `Histograms.summary`.
-
-    Attributes:
-        trials: The number of trials at each point.
-        censored: The number of censored trials at each point.
-        is_cut: For each point and metric, whether the metric has censored values.
+    `is_cut` says for each point and metric whether the metric has censored values.
     """
 
     def __init__(
@@ -180,7 +172,6 @@ class BatchSummary:
         return uncensored.statistics(sizes, means, sds, pick, self._events[chosen], PERCENTILES)
 
     def _moments(self, series: Ints, sizes: Ints, units: Ints) -> Floats:
-        """Return the means and standard deviations of the given series."""
         totals, squares = small = self._small_sums(series)
         with np.errstate(invalid="ignore", divide="ignore"):
             spread = sizes * squares - totals * totals
@@ -260,5 +251,4 @@ def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
 
 @functools.lru_cache(maxsize=1024)
 def _event_sizes(outage_ms: float | None) -> Floats:
-    """Return the `event_size` of each metric."""
     return np.array([event_size(name, outage_ms) for name in METRICS])

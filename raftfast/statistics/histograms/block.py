@@ -45,7 +45,6 @@ class HistogramBlock:
 
     @cached_property
     def table(self) -> Any:
-        """The bins as the engine's `BinTable`."""
         series_count = self.size * SERIES_COUNT
         before, starts = (np.empty(n + 1, dtype=np.int64) for n in (self.keys.size, series_count))
         return engine.load().BinTable(self.keys.data, self.counts.data, before.data, starts.data)

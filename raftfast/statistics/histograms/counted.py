@@ -115,7 +115,6 @@ class CountedTrials:
 
     @cached_property
     def histograms(self) -> Histograms:
-        """The histograms of all columns."""
         while self._spare:
             self._empty(self._spare.pop()[0])
         return self._counted

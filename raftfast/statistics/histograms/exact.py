@@ -57,7 +57,6 @@ class ExactSummary:
 
     @property
     def histograms(self) -> Histograms:
-        """The histograms of all columns."""
         return self._first_pass[0]
 
     @property
@@ -68,16 +67,10 @@ class ExactSummary:
     def summary(
         self, *, limit_ms: float, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the "metrics" and "rates" entries that `run --format json` prints.
+        """Return the "metrics" (see `summary.summarise`) and the "rates" of `run --format json`.
 
-        `summary.summarise` describes the entry of each metric. The columns in FINAL do not count as
-        censored if they have a value. For fixed-duration trials, FINAL_IF_LASTING is used instead.
-        Rates are computed over all trials, including censored trials.
-
-        Args:
-            limit_ms: The time at which trials were censored.
-            outage_ms: The length of an outage to assume if no outage was observed. None unless
-                trials end after a fixed duration.
+        A value in a column of FINAL, or of FINAL_IF_LASTING, does not count as censored. Rates
+        include censored trials. `outage_ms` is as for `Histograms.summary`.
         """
         final = FINAL if outage_ms is None else FINAL_IF_LASTING
         histograms = self.histograms.as_ended((*final, *summary.FLAGS))
@@ -140,14 +133,9 @@ class ExactSummary:
     def ordered(
         self, name: str, series: BinnedSeries, ranks: Iterable[int] | None, censored: int | None
     ) -> Ordered:
-        """Return a series as a sorted sample that is exact at the given ranks.
+        """Return a series as a sorted sample that is exact at the given ranks, or at all ranks.
 
-        Args:
-            name: The column whose values the series counts.
-            series: The histogram of the series.
-            ranks: The ranks whose values must be exact, or None for all ranks.
-            censored: 0 if the series covers the trials that ended, 1 if it covers the censored
-                trials, or None if it covers all trials.
+        `censored` is 0 for the trials that ended, 1 for the censored trials, or None for both.
         """
         is_wanted = np.full(series.bins.size, ranks is None)
         if ranks is not None and series.size:

@@ -112,7 +112,6 @@ class _Reader:
         return numbers
 
     def _numbers(self, count: int, width: int) -> Ints:
-        """Read `count` numbers of `width` bytes each."""
         end = self.start + count * width
         if end > len(self.payload):
             raise ValueError("it is cut short")

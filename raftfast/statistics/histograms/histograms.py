@@ -60,11 +60,6 @@ class Histograms:
             `core/measurement/histogram.py`).
         counts: The number of values in each of these bins.
         large: For each series, the exact minimum, maximum and sums of the values that share bins.
-
-    Example:
-        >>> with sweep({"trials": 100, "sweep": {"cluster.nodes": [3, 5]}}) as points:
-        ...     points.whole(0).histograms().trials
-        100
     """
 
     keys: Ints
@@ -77,17 +72,7 @@ class Histograms:
 
     @classmethod
     def from_builder(cls, builder: Any) -> Histograms:
-        """Copy the counts of the engine's `HistogramBuilder`.
-
-        Args:
-            builder: A builder that has counted all columns.
-
-        Returns:
-            The histograms of the trials that the builder has counted.
-
-        Raises:
-            ValueError: The builder has overflowed.
-        """
+        """Copy the counts of the engine's builder. Raises ValueError if it has overflowed."""
         collector = Collector()
         collector.add(builder)
         block = collector.block()
@@ -99,25 +84,11 @@ class Histograms:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Histograms:
-        """Read serialised histograms.
-
-        Args:
-            data: The result of `to_bytes`.
-
-        Returns:
-            The histograms.
-
-        Raises:
-            ValueError: The bytes are damaged.
-        """
+        """Read the result of `to_bytes`. Raises ValueError if the bytes are damaged."""
         return cls(*unpack(data, SERIES_COUNT))
 
     def to_bytes(self) -> bytes:
-        """Serialise the histograms.
-
-        Returns:
-            About a kilobyte for 100 trials, and a few kilobytes for many trials.
-        """
+        """Return about a kilobyte for 100 trials, and a few kilobytes for many trials."""
         return pack(block_of([self]))[0]
 
     def __eq__(self, other: object) -> bool:
@@ -139,43 +110,26 @@ class Histograms:
 
     @property
     def trials(self) -> int:
-        """The number of trials."""
         return self.ended + self.censored
 
     @cached_property
     def censored(self) -> int:
-        """The number of censored trials."""
         return int(self.counts[self.bounds[1] : self.bounds[2]].sum())
 
     @cached_property
     def ended(self) -> int:
-        """The number of trials that ended."""
         return int(self.counts[: self.bounds[1]].sum())
 
     def total(self, name: str) -> int:
-        """Return the sum of a column over all trials.
-
-        Args:
-            name: The name of a column that holds counts.
-
-        Returns:
-            The exact sum.
-        """
+        """Return the exact sum of a column of counts."""
         return sum(series.total() for series in self.both(name))
 
     def column(self, name: str) -> Floats:
-        """Return the approximate values of a column, one for each trial.
+        """Return a column's sorted values for the trials that ended, and then for the censored
+        ones.
 
-        Each column is sorted separately, so the same index in two columns does not refer to the
-        same trial. Values that share a bin are replaced by its centre. When two samples are
-        compared, such values tie, so that neither sample wrongly appears smaller.
-
-        Args:
-            name: The name of the column.
-
-        Returns:
-            The values of the trials that ended, followed by the values of the censored trials. They
-                are float64 in the units of `Columns`, with nan for a missing value.
+        The units are those of `Columns`. Values that share a bin are replaced by its centre, so
+        that they tie in a comparison, and neither sample wrongly appears smaller.
         """
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
@@ -189,34 +143,18 @@ class Histograms:
         return values.repeat(counts)
 
     def samples(self) -> dict[str, Floats]:
-        """Return the approximate values of all columns.
-
-        Returns:
-            The result of `column` for each name. The values are within 0.05 % of `Result.samples`,
-                but in a different order.
-        """
+        """Return each `column`. The values are within 0.05 % of `Result.samples`, but sorted."""
         return {name: self.column(name) for name in COLUMNS}
 
     def summary(
         self, *, limit_ms: float, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the metrics and rates as in the summary of a run, with p99.99 added.
+        """Return the "metrics" and the "rates" of `Result.summary`, with p99.99 added.
 
-        Counts, means, standard deviations, minima, maxima and rates are exact. Quantiles are exact
-        below 2048 in the engine's unit, and within 0.05 % above that.
-
-        If a bin contains both observed and censored values, their order is unknown. The survival
-        curve is then estimated as in a life table, and a quantile may be a value next to the exact
-        one. This happens only for counts of 2048 or more, and for `unavailable_ms` if trials
-        continue after the first leader is elected.
-
-        Args:
-            limit_ms: The time at which trials were censored.
-            outage_ms: The length of an outage to assume if no outage was observed. None unless
-                trials end after a fixed duration.
-
-        Returns:
-            The "metrics" and the "rates" of `Result.summary`.
+        Only quantiles above 2048 in the engine's unit are inexact, by up to 0.05 %. If a bin has
+        both observed and censored values, the curve is estimated as in a life table, and a quantile
+        may be a value next to the exact one. `outage_ms` is the length to assume for an outage that
+        was never observed, if trials have a fixed duration.
         """
         batch = BatchSummary(block_of([self]), [outage_ms], [limit_ms])
         table, (numbers,) = batch.statistics()
@@ -233,41 +171,20 @@ class Histograms:
         return dict(zip(METRICS, entries, strict=True)), self.rates()
 
     def rates(self) -> dict[str, Any]:
-        """Return the rates of events, such as split votes, over all trials.
-
-        Returns:
-            A mapping from each rate's name to a dict with its "value" and its interval, "ci95".
-        """
+        """Return the "value" and the "ci95" of each rate, such as split votes."""
         return {
             name: summary.rate(self._above(column, most), self.trials)
             for name, (column, most) in summary.RATES.items()
         }
 
     def availability(self, duration_ms: float) -> dict[str, Any]:
-        """Return the fraction of time during which clients are served. Deprecated.
-
-        Use the "availability" rate from `Result.summary` instead. Its interval also allows for
-        outages that are too rare to have occurred in the trials.
-
-        Args:
-            duration_ms: The duration of every trial.
-
-        Returns:
-            A dict with the "value" and its interval "ci95".
-        """
+        """Deprecated: "availability" in `Result.summary` also allows for outages that are rare."""
         warn_renamed("Histograms.availability", 'Result.summary()["rates"]["availability"]')
         metrics, _ = self.summary(limit_ms=duration_ms, outage_ms=0.0)
         return summary.availability(metrics["unavailable_ms"], duration_ms)
 
     def as_ended(self, final: Sequence[str]) -> Histograms:
-        """Return a copy in which the values of some columns no longer count as censored.
-
-        Args:
-            final: The columns whose values are exact even in censored trials.
-
-        Returns:
-            Histograms in which these values have moved to the series for trials that ended.
-        """
+        """Return a copy in which the values of the `final` columns no longer count as censored."""
         moved = [2 * COLUMNS.index(name) + 1 for name in final]
         series, bins = np.divmod(self.keys, constants.HISTOGRAM_BINS)
         keys = self.keys - (np.isin(series, moved) & (bins > 0)) * constants.HISTOGRAM_BINS
@@ -275,14 +192,7 @@ class Histograms:
         return _added_up(keys, self.counts, large)
 
     def both(self, name: str) -> tuple[BinnedSeries, BinnedSeries]:
-        """Return both series of a column.
-
-        Args:
-            name: The name of the column.
-
-        Returns:
-            The histogram of the trials that ended, and the histogram of the censored trials.
-        """
+        """Return a column's series for the trials that ended, and for the censored trials."""
         series = 2 * COLUMNS.index(name)
         return self._series(series), self._series(series + 1)
 
@@ -320,7 +230,6 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
 
 
 def block_of(records: Sequence[Histograms]) -> HistogramBlock:
-    """Combine the histograms of one or more points into a block."""
     large = {
         point * SERIES_COUNT + series: values
         for point, record in enumerate(records)

@@ -12,7 +12,7 @@ from .. import uncensored
 from ..columns import FINAL, FINAL_IF_LASTING, TIMES
 from ..intervals import quantile_ranks
 from ..metric import Metric
-from ..summary import Ordered, Survival, wilson
+from ..summary import Ordered, censored_quantile, wilson
 from .bins import BinnedSeries, bin_edges
 from .histograms import Histograms
 
@@ -25,12 +25,7 @@ too high for them (Brown, Cai and DasGupta, Statist. Sci. 16 (2001) 101-133, sec
 
 
 class Estimate(NamedTuple):
-    """A metric's value and its 95 % interval. An unknown number is None.
-
-    Example:
-        >>> run("etcd-3.5", trials=100).estimate("election_ms.over_1min").value
-        0.0
-    """
+    """A metric's value and its 95 % interval. An unknown number is None."""
 
     value: float | None
     low: float | None = None
@@ -54,12 +49,7 @@ def estimate(
     is_lasting: bool,
     refine: Refine | None = None,
 ) -> Estimate:
-    """Return a metric that `is_computable`. Without `refine`, large values are within 0.05 %.
-
-    Args:
-        limit_ms: The time at which trials were censored.
-        is_lasting: Whether the trials had a fixed duration.
-    """
+    """Return a metric that `is_computable`. Without `refine`, large values are within 0.05 %."""
     if metric.winner is not None:
         wins = (x.counts[x.bins == metric.winner + 1].sum() for x in histograms.both("leader"))
         return share(int(sum(wins)), histograms.trials)
@@ -96,11 +86,11 @@ def estimate(
     size = ended.size + bounds.size
     ends = quantile_ranks(size, metric.quantile)
     if bounds.size and bounds.at(1) < largest:  # Order statistics give no interval then.
-        return Estimate(*Survival.of(ordered(ended, None), bounds).quantiles([metric.quantile]))
+        return Estimate(censored_quantile(ordered(ended, None), bounds, metric.quantile))
     middle = round(size * metric.quantile)
     seen = ordered(ended, [*range(middle - 2, middle + 3), *filter(None, ends)])
     if bounds.size:
-        (value,) = Survival.of(seen, bounds).quantiles([metric.quantile])
+        value = censored_quantile(seen, bounds, metric.quantile)
     else:
         value = float(uncensored.quantiles(size, [metric.quantile], seen.pick)[0])
     return Estimate(value, *(seen.at(k) if k and k <= seen.size else None for k in ends))

@@ -28,11 +28,9 @@ COUNTS = ("trials", "censored", "violations", "digest")
 
 
 def statistics(metrics: Sequence[str] = METRICS) -> list[str]:
-    """Return the names of a row's statistics, in order."""
     names = [f"{metric}.{name}" for metric in metrics for name in (*STATISTICS, *ENDS)]
     return names + [f"rate.{rate}{end}" for rate in RATES for end in ("", ".low", ".high")]
 
 
 def header(keys: Sequence[str], metrics: Sequence[str] = METRICS) -> list[str]:
-    """Return the columns of a row, for a sweep over `keys`."""
     return ["point", *keys, *COUNTS, *statistics(metrics)]

@@ -84,7 +84,6 @@ class Adaptive:
 
 
 def metrics() -> list[str]:
-    """Return the names of the metrics that have an interval."""
     from ...statistics.histograms.rows import METRICS, RATES
     from ...statistics.uncensored import WITH_INTERVAL
 

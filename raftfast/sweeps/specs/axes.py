@@ -59,11 +59,6 @@ class Axis:
         keys: The dotted names of the keys.
         columns: The values of each key. `columns[k][j]` is the value of `keys[k]` at position j.
         source: The file or option that defined the axis, for error messages.
-
-    Example:
-        >>> axis = Axis(("cluster.nodes",), ([3, 5, 7],), None)
-        >>> Spec.from_dict({}, axes=[axis]).point(2).values
-        {'cluster.nodes': 7}
     """
 
     keys: tuple[str, ...]
@@ -79,14 +74,6 @@ class Axis:
         return tuple([*map(comparable, column)] for column in self.columns)
 
     def values(self, position: int) -> dict[str, Any]:
-        """Return the values at one position of the axis.
-
-        Args:
-            position: The position, from 0.
-
-        Returns:
-            The value of each key.
-        """
         return {k: column[position] for k, column in zip(self.keys, self.columns, strict=True)}
 
 

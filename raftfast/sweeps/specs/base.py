@@ -175,7 +175,6 @@ class Base:
         return (*preset, *file)
 
     def source_layers(self, sources: BaseSources) -> tuple[Layers, Layers]:
-        """Return the layers of the preset and the layers of the file, separately."""
         preset = () if sources.preset is None else self.presets[sources.preset]
         return preset, () if sources.file is None else self.files[sources.file]
 

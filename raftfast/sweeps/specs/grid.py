@@ -63,7 +63,6 @@ class Grid:
         return np.arange(self.total) if self._included is None else self._included
 
     def values(self, point: int) -> dict[str, Any]:
-        """Return the value of every key at a point."""
         return {
             key: column[position]
             for axis, position in zip(self.axes, self.positions(point), strict=True)
@@ -71,7 +70,6 @@ class Grid:
         }
 
     def positions(self, point: int) -> list[int]:
-        """Return the position of a point on every axis."""
         at = point if self._included is None else int(self._included[point])
         return [at // step % size for step, size in self._steps]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec import to_builtins
 
@@ -123,35 +123,43 @@ def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple
 
 
 def fingerprint(parts: Identity) -> str:
-    """Return the hexadecimal SHA-256 hash of an identity."""
     return digest(parts)
 
 
-def differences(
-    first: Identity, other: Identity, places: tuple[str, str] = ("here", "there")
-) -> list[str]:
-    """Return one line for each difference between two identities.
+class KeyChange(NamedTuple):
+    """A key that differs between two identities, with its two values as they are shown.
 
-    `places` labels the two identities in these lines, for example "in wan.db" and "now".
+    `places` label the two identities, and `position` is the first one at which two axes differ.
     """
-    lines = []
-    for name in dict.fromkeys((*first, *other)):
-        values = first.get(name, _NOTHING), other.get(name, _NOTHING)
-        if _NOTHING in values or canonical(values[0]) != canonical(values[1]):
-            lines.append(f"{name}: {_difference(name, *values, places)}")
-    return lines
+
+    key: str
+    before: str
+    after: str
+    places: tuple[str, str]
+    position: int | None = None
+    note: str = ""
+
+    def __str__(self) -> str:
+        at = "" if self.position is None else f"[{self.position}] is "
+        text = f"{self.key}: {at}{self.before} {self.places[0]}, {self.after} {self.places[1]}"
+        return f"{text} ({self.note})" if self.note else text
 
 
-_NOTHING = object()
+def differences(first: Identity, other: Identity, places: tuple[str, str]) -> list[KeyChange]:
+    changes = []
+    for key in dict.fromkeys((*first, *other)):
+        before, after, at = first.get(key, _NOTHING), other.get(key, _NOTHING), None
+        if _NOTHING not in (before, after) and canonical(before) == canonical(after):
+            continue
+        are_lists = isinstance(before, list) and isinstance(after, list)
+        if key.startswith(_SWEEP) and are_lists and len(before) == len(after):
+            at = next(j for j, x in enumerate(before) if canonical(x) != canonical(after[j]))
+            before, after = before[at], after[at]
+        changes.append(KeyChange(key, _shown(before), _shown(after), places, at))
+    return changes
 
 
-def _difference(name: str, first: Any, other: Any, places: tuple[str, str]) -> str:
-    at = ""
-    both = isinstance(first, list) and isinstance(other, list)
-    if name.startswith(_SWEEP) and both and len(first) == len(other):
-        j = next(j for j in range(len(first)) if canonical(first[j]) != canonical(other[j]))
-        at, first, other = f"[{j}] is ", first[j], other[j]
-    return f"{at}{_shown(first)} {places[0]}, {_shown(other)} {places[1]}"
+_NOTHING: Any = object()
 
 
 def _shown(value: Any) -> str:

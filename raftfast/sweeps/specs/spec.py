@@ -8,6 +8,7 @@ simulates anything.
 from __future__ import annotations
 
 import os
+import random
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -22,7 +23,7 @@ from ..._util.aliases import Progress
 from ..._util.deprecation import warn_renamed
 from ..._util.error_messages import show
 from ..._util.plain_data import plain_data
-from ...errors import InputError
+from ...errors import InputError, RunError
 from ...scenarios import builtin
 from ...scenarios.consistency import CHECKS, uses_parameter
 from ...scenarios.given import Layer
@@ -61,6 +62,7 @@ _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
 _TRIED_MAX = 20
 # The maximum number of cached structs per table. Most take a few hundred bytes.
+_REBUILT = 12
 _BUILT_MAX = 1 << 17
 _TABLES = [field.name for field in fields(Simulated) if field.name != "seed"]
 
@@ -75,10 +77,6 @@ class Point:
         values: The values that the point sets, written as in a scenario file. The keys may include
             "preset", "file" and "under". A [[point]] table may omit keys that vary elsewhere.
             `Spec.effective_values` includes those keys, too.
-
-    Example:
-        >>> Spec.from_dict({"sweep": {"cluster.nodes": [3, 5]}}).point(1)
-        Point(index=1, name=None, values={'cluster.nodes': 5})
     """
 
     index: int
@@ -150,9 +148,6 @@ class Spec:
             preset: For a scenario file, a preset to use instead of the file's own preset.
             under: The name of a built-in scenario for all points, as for `from_dict`.
 
-        Returns:
-            The sweep.
-
         Raises:
             InputError: The file is unreadable or invalid.
         """
@@ -188,9 +183,6 @@ class Spec:
                 axis in [sweep] with the same key. Other axes are appended, and so vary faster.
             under: The name of a built-in scenario for all points. It replaces `under` in [base].
 
-        Returns:
-            The sweep.
-
         Raises:
             InputError: The sweep is invalid, or nothing varies in it.
         """
@@ -207,17 +199,7 @@ class Spec:
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:
-        """Restore a sweep. No files are read, so this works on any machine.
-
-        Args:
-            stored: The result of `to_dict`.
-
-        Returns:
-            The sweep.
-
-        Raises:
-            InputError: `stored` is not a valid result of `to_dict`.
-        """
+        """Restore the result of `to_dict`. No files are read, so this works on any machine."""
         from .stored import from_stored
 
         return cls(from_stored(stored))
@@ -228,9 +210,6 @@ class Spec:
         Args:
             seed: The new seed, or None to keep the current seed.
             trials: The new number of trials per point, or None to keep the current number.
-
-        Returns:
-            The changed copy.
 
         Raises:
             InputError: A number is invalid, or a seed is given for a sweep that varies `seed`.
@@ -249,9 +228,6 @@ class Spec:
         Args:
             strategy: The strategy, as for `Scenario.with_strategy`.
 
-        Returns:
-            The changed copy.
-
         Raises:
             InputError: The strategy is invalid, or the sweep varies the strategy.
         """
@@ -265,25 +241,12 @@ class Spec:
         return Spec(replace(self.parts, base=replace(self._base, over=over), codes=codes))
 
     def with_code(self, codes: Mapping[str, Code]) -> Spec:
-        """Return the sweep with the code of its strategies attached.
-
-        Args:
-            codes: The loaded code, keyed by the reference that a strategy uses to name it.
-
-        Returns:
-            A changed copy, or this sweep if `codes` is empty.
-        """
+        """Return the sweep with the code of its strategies attached, which is keyed by
+        reference."""
         return Spec(replace(self.parts, codes=codes)) if codes else self
 
     def with_presets_of(self, other: Spec) -> Spec:
-        """Return a copy of the sweep that uses another sweep's versions of its presets.
-
-        Args:
-            other: A sweep that may have been created before a preset changed.
-
-        Returns:
-            The changed copy.
-        """
+        """Return a copy that uses another sweep's versions of its presets."""
         layers = {layer.source: layer for layer in other.parts.base.all_layers()}
         presets = {source: layers[source] for source in layers if is_preset(source)}
         return Spec(replace(self.parts, base=self.parts.base.with_layers(presets)))
@@ -303,17 +266,7 @@ class Spec:
         return tuple(dict.fromkeys((*self._grid.keys, *explicit)))
 
     def point(self, index: int) -> Point:
-        """Return one point of the sweep.
-
-        Args:
-            index: The number of the point, from 0.
-
-        Returns:
-            The point, with the values that it sets.
-
-        Raises:
-            IndexError: The sweep has no such point.
-        """
+        """Return the point with this number, from 0. Raises IndexError if there is none."""
         if not 0 <= index < self.size:
             raise IndexError(f"point {index} of {self.size}")
         if index < len(self._grid):
@@ -322,18 +275,11 @@ class Spec:
         return Point(index, name, dict(values))
 
     def points(self) -> Iterator[Point]:
-        """Iterate over all points.
-
-        Returns:
-            An iterator over the points, in order.
-        """
+        """Iterate over all points, in order."""
         return map(self.point, range(self.size))
 
     def effective_values(self, index: int) -> dict[str, Any]:
         """Return the value of every varying key at a point, even if the point does not set it.
-
-        Args:
-            index: The number of the point, from 0.
 
         Returns:
             The value of each key in `keys`, written as in a scenario file. An unset key has the
@@ -370,9 +316,6 @@ class Spec:
     def scenario(self, index: int) -> Scenario:
         """Return the scenario of a point.
 
-        Args:
-            index: The number of the point, from 0.
-
         Returns:
             The scenario, with the point's seed and the sweep's number of trials.
 
@@ -388,16 +331,9 @@ class Spec:
             raise self._point_error(point, error) from None
 
     def simulated(self, index: int) -> Simulated:
-        """Return the parts of a point's scenario that the simulator needs.
+        """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.
 
-        This is much faster than `scenario`, because points share most of their tables. The sweep
-        must be valid.
-
-        Args:
-            index: The number of the point, from 0.
-
-        Returns:
-            The seed and the tables, with the same values as in `scenario`.
+        This is much faster than `scenario`, because points share most of their tables.
         """
         if index >= len(self._grid):
             return self.scenario(index)
@@ -410,15 +346,7 @@ class Spec:
         return Simulated(seed, *tables)  # type: ignore[arg-type]
 
     def table(self, name: str, index: int) -> Any:
-        """Return one table of a point's scenario, from the cache if possible.
-
-        Args:
-            name: The name of the table, such as "timeouts".
-            index: The number of the point, from 0.
-
-        Returns:
-            The same table as in `simulated`.
-        """
+        """Return one table of `simulated`, such as "timeouts"."""
         if index < len(self._grid):
             place, built = self._tables[_TABLES.index(name)]
             if (table := built.get(place(self._grid.positions(index)))) is not None:
@@ -426,22 +354,11 @@ class Spec:
         return getattr(self._with_tables_kept(index), name)
 
     def distinct_points(self, table: str) -> list[int]:
-        """Return a subset of the points that covers every variant of one table.
-
-        Args:
-            table: The name of a scenario table, such as "timeouts".
-
-        Returns:
-            The numbers of the points, in ascending order.
-        """
+        """Return points that cover every variant of one table, in ascending order."""
         return self._first_points([self._axes_of([table])])
 
     def strategy_points(self) -> list[int]:
-        """Return a subset of the points that covers every strategy and failure detector.
-
-        Returns:
-            The numbers of the points, in ascending order.
-        """
+        """Return points that cover every strategy and failure detector, in ascending order."""
         return self._first_points([self._axes_of([STRATEGY, FORMULA, "timeouts.detector"])])
 
     def _check_parameters(self) -> None:
@@ -480,15 +397,7 @@ class Spec:
     def swept_values(
         self, points: Sequence[int], convert: Callable[[Any], Any]
     ) -> dict[str, list[Any]]:
-        """Return the `effective_values` of many points at once.
-
-        Args:
-            points: The numbers of the points.
-            convert: A function that is applied to each value.
-
-        Returns:
-            For each varying key, a list with its converted value at each of the points.
-        """
+        """Return each varying key's `effective_values` at many points, after `convert`."""
         if self.parts.points or not points:
             rows = [*map(self.effective_values, points)]
             return {key: [convert(row[key]) for row in rows] for key in self.keys}
@@ -501,13 +410,30 @@ class Spec:
 
     def _scenario(self, values: Mapping[str, Any]) -> Scenario:
         """Build a point's scenario, reusing parts of the previous one, which is usually similar."""
-        *below, own = self._base.layers(values)
-        top = {**own.values, "seed": self._seed(values), "trials": self.trials}
-        layers = (*below, Layer(own.source, own.folder, top))
-        self._last = Scenario.from_layers(layers, self.parts.known, self._last, self.parts.codes)
+        self._last = self._built(values, self._last)
         if self.adaptive is not None:
             self.adaptive.check_stop(self._last.stop.on)
         return self._last
+
+    def _built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
+        *below, own = self._base.layers(values)
+        top = {**own.values, "seed": self._seed(values), "trials": self.trials}
+        layers = (*below, Layer(own.source, own.folder, top))
+        return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
+
+    def _check_caches(self) -> None:
+        """Build a sample of the points from nothing, as lanes replay a sample of their trials.
+
+        The caches rest on hand-kept tables of dependencies, and a missing entry would otherwise
+        simulate the wrong scenario in silence.
+        """
+        sample = random.Random(self.size).sample(range(self.size), min(self.size, _REBUILT))
+        for index in sample:
+            cached, fresh = self.simulated(index), self._built(self.point(index).values, None)
+            for name in ("seed", *_TABLES):
+                if getattr(cached, name) != getattr(fresh, name):
+                    problem = f"point {index} has a wrong [{name}] in the cache of scenarios"
+                    raise RunError(f"{problem}; this is a bug in raftfast, so please report it")
 
     def validate(self, progress: Progress | None = None) -> None:
         """Check the scenario of every point, so that a sweep does not fail halfway.
@@ -525,21 +451,14 @@ class Spec:
             self._with_tables_kept(index)
         if not self._is_valid:
             self._check_parameters()
+            self._check_caches()
         self._is_valid = True
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
-        """Exclude the points whose values are valid individually but conflict with each other.
+        """Return the sweep without points whose values conflict, and a line on each conflict.
 
-        For example, an election timeout may be too short for some of the heartbeat intervals.
-
-        Args:
-            progress: A function that receives the progress, as for `validate`.
-
-        Returns:
-            The sweep without these points, and a line explaining each point's conflict.
-
-        Raises:
-            InputError: A point is invalid for another reason.
+        For example, an election timeout may be too short for some of the heartbeat intervals. A
+        point that is invalid for another reason raises InputError.
         """
         with suppress(InputError):
             self.validate(progress)
@@ -557,6 +476,7 @@ class Spec:
                 reasons.append(f"{_shown(point)}: {InputError(error.problem, key=error.key)}")
         spec = Spec(replace(self.parts, excludes=(*self.parts.excludes, *excludes)))
         spec._check_parameters()
+        spec._check_caches()
         spec._is_valid = True
         return spec, reasons
 
@@ -603,7 +523,6 @@ class Spec:
         return names | {"under"} if has_builtin and decides else names
 
     def _reporting(self, points: Sequence[int], progress: Progress | None) -> Iterator[int]:
-        """Yield the given points, and report the progress relative to all points of the sweep."""
         for number, index in enumerate(points):
             if progress is not None and number % _PROGRESS_EVERY == 0:
                 progress(index, self.size)
@@ -642,16 +561,8 @@ class Spec:
         return identity.fingerprint(self.identity)
 
     def differences(self, other: Spec, places: tuple[str, str] = ("here", "there")) -> list[str]:
-        """Describe the differences between two sweeps that affect their results.
-
-        Args:
-            other: The sweep to compare with.
-            places: The labels for this sweep and for the other sweep in the descriptions.
-
-        Returns:
-            One line for each difference. The list is empty if the fingerprints are equal.
-        """
-        return identity.differences(self.identity, other.identity, places)
+        """Return a line on each difference that affects results. `places` label the two sweeps."""
+        return [*map(str, identity.differences(self.identity, other.identity, places))]
 
     def _seed(self, values: Mapping[str, Any]) -> int:
         """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
@@ -710,7 +621,6 @@ class Spec:
 
 
 def _shown(point: Point) -> str:
-    """Format the values of a point for a message."""
     values = ", ".join(f"{key} = {show(value)}" for key, value in point.values.items())
     values = values or "[base] unchanged"
     return values if len(values) <= _SHOWN_MAX else values[: _SHOWN_MAX - 3] + "..."

@@ -34,7 +34,6 @@ def weights_of(points: Sequence[int]) -> Sums:
 
 
 def of_column(weights: Sums, cells: Sequence[Any]) -> int:
-    """Return the sum of one column."""
     if str in {*map(type, cells)}:
         cells = [crc32(x.encode(errors="replace")) if type(x) is str else x for x in cells]
     return int(weights @ _mixed(as_stored(cells)))

@@ -14,6 +14,7 @@ from ...errors import InputError, Notice, RunError
 from ...statistics.histograms import rows
 from ...version import VERSION
 from ..results import SweepResult
+from ..specs.identity import differences
 from ..specs.spec import Spec
 from .database import MEMORY, refuse_special
 from .store import Finished, Store
@@ -83,8 +84,8 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     if changes:
         problem = f"belongs to another sweep ({'; '.join(changes)})"
         raise InputError(f"{problem}; give another file with -o", source=store.path)
-    if changed := begun.differences(spec):
-        keys = ", ".join(dict.fromkeys(line.partition(": ")[0] for line in changed))
+    if changed := differences(begun.identity, spec.identity, ("then", "now")):
+        keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
         warnings.warn(f"{store.path}: {problem}; {remedy}", Notice, stacklevel=2)
@@ -175,9 +176,9 @@ def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) 
         spec = sources[0].spec()
         for source in sources:
             places = (f"in {sources[0].path}", f"in {source.path}")
-            if differences := spec.differences(source.spec(), places):
+            if changes := spec.differences(source.spec(), places):
                 problem = f"belongs to another sweep than {sources[0].path} "
-                raise InputError(f"{problem}({'; '.join(differences)})", source=source.path)
+                raise InputError(f"{problem}({'; '.join(changes)})", source=source.path)
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
             for source in sources:
                 _copy(source, store)

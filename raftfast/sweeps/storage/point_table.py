@@ -122,7 +122,6 @@ class PointTable:
             yield block._replace(heads=[*zip(*columns, strict=True)])
 
     def rows(self, block: RowBlock, names: Sequence[str]) -> list[Sequence[Any]]:
-        """Return the values of the given columns in each row of a block."""
         parts = zip(block.heads, block.cells, strict=True)
         rows: list[Sequence[Any]] = [(*head, *cells) for head, cells in parts]
         if names == self.header:
@@ -137,7 +136,6 @@ class PointTable:
         return [*zip(*columns, strict=True)]
 
     def _values(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
-        """Decode the stored cells of a column."""
         if name not in self.header[1 : self.head_size - len(COUNTS)]:
             return cells
         return [self._decoded(cell) if type(cell) is str else cell for cell in cells]

@@ -91,7 +91,6 @@ def header_of(db: sqlite3.Connection) -> list[str]:
 
 
 def quoted(name: str) -> str:
-    """Quote a column name for use in SQL."""
     escaped = name.replace('"', '""')
     return f'"{escaped}"'
 
@@ -114,11 +113,9 @@ def row_checksum(head: Sequence[Any], statistics: NDArray[np.float64]) -> int:
 
 
 def part_checksum(part: Part) -> int:
-    """Return a checksum over all fields of a part."""
     facts = (part.point, part.first, part.trials, part.events, part.elapsed_s)
     return crc32(repr(facts).encode(), crc32(part.blocks, crc32(part.record)))
 
 
 def text_checksum(key: str, value: str) -> int:
-    """Return the checksum of a row in the `meta` table."""
     return crc32(f"{key}\0{value}".encode())

@@ -76,7 +76,6 @@ class _Stalls(TypedDict):
 
 
 def _are(kind: Any, cells: Sequence[object]) -> bool:
-    """Return whether all cells have this type."""
     try:
         # Without `builtin_types`, a base64 string would be accepted as bytes.
         msgspec.convert(cells, list[kind], builtin_types=(bytes,))
@@ -107,11 +106,6 @@ class RowBlock(NamedTuple):
             swept values, and the columns trials, censored, violations and digest.
         cells: For each row, the statistics, with None for a missing value.
         statistics: The same statistics as a two-dimensional array, with nan for a missing value.
-
-    Example:
-        >>> with sweep({"trials": 10, "sweep": {"cluster.nodes": [3, 5]}}) as points:
-        ...     [head[:3] for block in points.blocks() for head in block.heads]
-        [(0, 3, 10), (1, 5, 10)]
     """
 
     heads: Sequence[Sequence[Any]]
@@ -378,7 +372,6 @@ class Store:
         return spec
 
     def header(self) -> list[str]:
-        """Return the column names of a row."""
         return list(self._header)
 
     @cached_property
@@ -470,12 +463,10 @@ class Store:
             return self._db.execute("PRAGMA data_version").fetchone()[0], self._db.total_changes
 
     def trials_begun(self) -> dict[int, int]:
-        """Return the number of stored trials for each unfinished point."""
         query = "SELECT point, sum(trials) FROM part GROUP BY point"
         return dict(self._select(query, (_Count, _Count)))
 
     def parts(self, point: int) -> list[Part]:
-        """Return the stored parts of an unfinished point, in order."""
         query = "SELECT * FROM part WHERE point = ? ORDER BY first"
         return [self._part(row) for row in self._select(query, _PART, point)]
 
@@ -508,7 +499,6 @@ class Store:
         return part
 
     def failures(self) -> dict[int, str]:
-        """Return the errors of the failed points."""
         query = "SELECT point, error FROM failure ORDER BY point"
         return dict(self._select(query, (_Count, str)))
 
@@ -518,11 +508,9 @@ class Store:
         return list(self._select(query, (_Count, _Count, bytes), point))
 
     def has_samples(self) -> bool:
-        """Return whether any point has samples."""
         return any(self._select("SELECT point FROM sample LIMIT 1", (_Count,)))
 
     def sessions(self) -> list[dict[str, Any]]:
-        """Return the sessions in which the sweep ran, in order."""
         query = f"SELECT {', '.join(sql_schema.SESSION)} FROM session ORDER BY id"
         rows = list(islice(self._select(query, _SESSION), _SESSIONS_MAX + 1))
         if len(rows) > _SESSIONS_MAX:
@@ -590,7 +578,6 @@ class Store:
         return {int(point): begun for point, begun in stored.items() if point.isdecimal()}
 
     def keep_begun(self, trials: Mapping[int, Begun]) -> None:
-        """Store the trials of interrupted blocks."""
         for point, begun in trials.items():
             self._set_meta(f"{_BEGUN}{point}", msgspec.json.encode(begun).decode())
 
@@ -604,7 +591,6 @@ class Store:
         self._db.executemany("INSERT OR REPLACE INTO sample VALUES (?, ?, ?, ?)", samples)
 
     def fail(self, failures: Iterable[tuple[int, str]]) -> None:
-        """Store the errors of failed points."""
         self._db.executemany("INSERT OR REPLACE INTO failure VALUES (?, ?)", failures)
 
     def clear_failures(self, points: Iterable[int]) -> None:

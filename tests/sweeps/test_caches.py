@@ -1,0 +1,28 @@
+"""A sweep compares a sample of its cached scenarios with scenarios that are built from nothing."""
+
+import pytest
+
+from raftfast import RunError, Scenario, Spec
+from raftfast.scenarios import preset, settings
+
+AXES = {"raft_multiplier": [1, 2, 5], "cluster.nodes": [3, 5], "network.loss": [0, 0.01]}
+
+
+def test_a_forgotten_dependency_stops_the_sweep(monkeypatch):
+    named = Spec._named_in_checks
+    monkeypatch.setattr(Spec, "_named_in_checks", lambda *x: named(*x) - {"protocol"})
+    with pytest.raises(RunError, match=r"wrong \[protocol\] in the cache"):
+        Spec.from_dict({"base": {"preset": "consul"}, "sweep": AXES}).validate()
+
+
+@pytest.mark.parametrize("name", [name for name in preset.names() if settings.declared(name)])
+def test_each_point_has_the_tables_of_its_own_setting(name):
+    key = settings.election_setting(settings.declared(name)) or min(settings.declared(name))
+    value = round(Scenario.preset(name).settings[key])
+    axes = {"network.loss": [0, 0.01], f"settings.{key}": [value, value + max(1, value // 5)]}
+    if name.startswith("hashicorp-raft"):  # Its two timeouts limit each other.
+        axes[f"settings.{key}"] = [value, value // 2]
+    spec, _ = Spec.from_dict({"base": {"preset": name}, "sweep": axes}).without_conflicts()
+    for index in range(spec.size):
+        cached, built = spec.simulated(index), spec.scenario(index)
+        assert (cached.timeouts, cached.protocol) == (built.timeouts, built.protocol)

@@ -206,3 +206,14 @@ def test_a_workbook_marks_failures_with_errors(tmp_path):
         book.active.append([value])
     book.save(tmp_path / "t.xlsx")
     assert not raftfast.check(measured=tmp_path / "t.xlsx", thresholds={"rate.censored": "<= 1%"})
+
+
+def test_a_benchmark_with_failed_runs_is_counted_once(tmp_path):
+    times = [200.0 + x for x in range(50)]
+    for name, failures in (("a.txt", 0), ("b.txt", 30)):
+        failed = "--- FAIL: BenchmarkB\n" * failures
+        (tmp_path / name).write_text(
+            f"{go('BenchmarkA')(times)}\n{go('BenchmarkB')(times)}\n{failed}"
+        )
+    said = " ".join(command("compare", "a.txt", "b.txt", cwd=tmp_path).stdout.split())
+    assert "fails to elect a leader more often in 1 of 2 benchmarks" in said

@@ -22,6 +22,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast.clusters.cluster_files import read_cluster
+from raftfast.clusters.log_times import LogClock
 
 START = datetime(2026, 11, 27, 10, tzinfo=UTC)
 LATE = "failed to send out heartbeat on time (exceeded the 100ms timeout for {}ms, to {})"
@@ -435,3 +436,13 @@ def test_zstd_needs_another_program(tmp_path: Path) -> None:
     log = write(tmp_path / "log.zst", b"\x28\xb5\x2f\xfd" + bytes(99))
     with pytest.raises(InputError, match=r"unpack it first: zstd -d .*log.zst"):
         read_cluster([log])
+
+
+@pytest.mark.parametrize(
+    ("twelve", "hour"), [("12:05:00 AM", "00"), ("12:05:00 PM", "12"), ("01:05:00 PM", "13")]
+)
+def test_noon_and_midnight_on_a_clock_with_twelve_hours(twelve, hour):
+    found, wanted = (
+        LogClock(0).read(f"2026-03-02 {x} a".encode()) for x in (twelve, f"{hour}:05:00")
+    )
+    assert found == wanted is not None

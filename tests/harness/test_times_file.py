@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import math
 
@@ -149,3 +150,10 @@ def test_the_reference_is_the_first_variant_even_if_its_rows_come_later(tmp_path
     comments = "".join(f"# {x}\n" for x in comments_of("s", method, ["old", "new"]))
     (tmp_path / "t.csv").write_text(comments + "election_ms,variant\n" + "100,new\n200,old\n" * 20)
     assert "new is 50 % faster than old" in command("compare", "t.csv", cwd=tmp_path).stdout
+
+
+def test_a_stall_after_which_nobody_leads_has_cost_the_leadership():
+    measured = stalls(1000, 1)
+    lost = [x._replace(election_ms=math.inf) if x.leader_changed else x for x in measured.failovers]
+    rates = dataclasses.replace(measured, failovers=tuple(lost)).summary()["rates"]
+    assert rates["leader_changed"] == measured.summary()["rates"]["leader_changed"]

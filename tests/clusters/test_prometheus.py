@@ -184,7 +184,9 @@ def test_saved_answers(prometheus: str, tmp_path: Path) -> None:
         file = tmp_path / path[:7]
         file.write_bytes(urllib.request.urlopen(f"{prometheus}/api/v1/{path}").read())
         data = read_cluster([file])
-        assert len(data.stalls) == pytest.approx(STALLS * data.leader_days / DAYS, rel=0.1)
+        # An instant query has only the counters, from which no lengths can be estimated.
+        count = len(data.stalls) if "range" in path else data.unmeasured_stalls
+        assert count == pytest.approx(STALLS * data.leader_days / DAYS, rel=0.1)
         assert data.elections
 
 

@@ -13,6 +13,7 @@ import pytest
 from raftfast import RaftfastError, engine as engines
 
 from .support.examples import SEED, examples
+from .support.rough import roughen
 
 # Otherwise each process that the tests start compiles all its modules again.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -82,10 +83,13 @@ def both() -> tuple[str, str]:
     return ("python", "compiled")
 
 
+@pytest.fixture(autouse=True)
+def _one_core(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start several workers only where a test asks for them: other tests keep the cores busy."""
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: {0}, raising=False)
+
+
 @pytest.fixture
 def rough_rates(monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulate fewer stalls and crashes, for tests that do not depend on the estimated rates."""
-    from raftfast.runs.long_run.trials import ROUGH, LongTrials
-
-    for method in (LongTrials.expectation, LongTrials.needless_per_month):
-        monkeypatch.setattr(method, "__defaults__", (ROUGH,))
+    roughen(monkeypatch)

@@ -1,6 +1,6 @@
 """With any file a command ends in time and within its memory, and prints one line if it fails.
 
-The long run: RAFTFAST_FUZZ=2000 pytest tests/cli/test_fuzz_files.py
+The long run: RAFTFAST_TEST_FACTOR=700 pytest tests/cli/test_fuzz_files.py
 """
 
 from __future__ import annotations

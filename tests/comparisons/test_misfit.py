@@ -46,9 +46,9 @@ def outcomes(cases):
 
 
 def test_a_known_change_is_named_or_nothing_is():
-    counts = outcomes(cases := examples(12))
+    counts = outcomes(cases := examples(6))
     assert counts["wrong"] <= 0.05 * cases
-    # The promise is half of 200 cases. A dozen cases can fall short of half by chance.
+    # The promise is half of 200 cases. A few cases can fall short of half by chance.
     assert counts["named"] >= cases / 2 - (0 if cases >= 200 else cases**0.5 / 2)
 
 

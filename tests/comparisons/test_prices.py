@@ -37,12 +37,14 @@ def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
     assert found["fast"].beaten_by is found["slow"].beaten_by is None
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_side_that_is_no_better_in_either_is_beaten():
     late = {"timeouts": {"election_ms": [400, 600]}}
     found = prices(FAST, late, SLOW, stalls=(2, (900, 901)), names=["fast", "late", "slow"])
     assert [price.beaten_by for price in found.values()] == [None, "fast", None]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_scenarios_have_stalls_of_their_own():
     own = {"scenario": {"kind": "steady", "event": [STALL]}, "stop": {"duration_ms": 1000}}
     found = prices({**FAST, **own}, {**SLOW, **own}, stalls="own", names=["fast", "slow"])
@@ -65,6 +67,7 @@ def test_a_function_draws_the_timeouts_of_its_run_here_too(rough_rates):
     assert found["own"].expectation.failover_ms > 5 * found["fast"].expectation.failover_ms
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_the_json_has_them_only_if_asked_for():
     compared = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"])
     assert "prices" not in compared.to_dict()
@@ -96,6 +99,7 @@ def test_the_stored_prices_are_those_of_today(capsys):
         assert cost == pytest.approx(stored[name], rel=0.05)
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
     picture = tmp_path / "frontier.svg"
     done = run_command(

@@ -75,6 +75,7 @@ def test_no_strategy_wins_by_being_shorter(seed):
     assert [scales[0] / k] * 2 == pytest.approx(scales[1:], rel=0.03)
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_class_is_scaled_like_a_formula():
     class Absolute:
         def timeout_ms(self, draw):
@@ -92,6 +93,7 @@ def test_copies_with_other_seeds_are_seldom_called_different():
     assert sum(a.differ(a.standings[0], b.standings[0]) for a, b in pairs) <= 1
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_strategies_with_a_problem_come_last_with_the_reason():
     board = raftfast.rank("paper", ["fixed", "dynatune", "slots"], **{**QUICK, "trials": 100})
     found = by_name(board)
@@ -103,6 +105,7 @@ def test_strategies_with_a_problem_come_last_with_the_reason():
     assert "fixed is not ranked" in text and "dynatune is not ranked" in text
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_limit_that_no_factor_meets_is_reported():
     lengths = {"pareto": [100, 0.02]}
     board = raftfast.rank("paper", ["uniform"], stalls=(0.05, lengths), **{**QUICK, "trials": 20})
@@ -113,6 +116,7 @@ def test_a_limit_that_no_factor_meets_is_reported():
 @pytest.mark.parametrize(
     "formula", ["uniform_ms if u > 1e-7 else 30", "uniform_ms if u < 1 - 1e-7 else 30"]
 )
+@pytest.mark.usefixtures("rough_rates")
 def test_timeouts_that_are_seldom_far_too_short_are_paid_for(formula):
     """One draw in ten million is too rare to be simulated, but comes 14 times a month."""
     board = raftfast.rank("paper", [formula], **QUICK)
@@ -184,6 +188,7 @@ def test_declared_bounds_belong_to_parameters():
         assert strategy.bounds.keys() <= {"ratio", *strategy.parameters}
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     saved = str(tmp_path / "a.toml")
     done = command(
@@ -201,6 +206,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     assert [event.do for event in winner.scenario.event] == ["pause", "crash"]
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
     words = ["--strategy", "slots", "--strategy", "mine=2*uniform_ms", "--strategy", "fixed"]
     files = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
@@ -214,6 +220,7 @@ def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
     assert [*rates] == [0.25, 1, 4] and [*times_ms] == sorted(times_ms, reverse=True)
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_json_and_csv_have_a_row_for_each_strategy_and_environment():
     words = ["rank", "paper", "--strategy", "slots", "--strategy", "a=low_ms + step*u", "-n", "50"]
     words += ["-L", "cluster.nodes=3,5", "-p", f"{STEP}=50", "--fixed-parameters", "--by", "p99"]

@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from raftfast import Scenario, run
+from raftfast import Scenario, backend, run
 from raftfast.core.constants import LATE
 from raftfast.core.shortcuts import lane_config
 from raftfast.core.shortcuts.round_election import LaneRoundElection
@@ -38,7 +38,7 @@ def witnessed(guard, entry):
     with pytest.MonkeyPatch.context() as patch:
         for name, value in entry.get("patch", {}).items():
             patch.setattr(name, value)
-        with_guard = differs(*trial)
+        with_guard = differs(*trial, "python" if "patch" in entry else backend)
         with removed(guard):
             return with_guard, differs(*trial)
 

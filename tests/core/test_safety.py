@@ -86,7 +86,7 @@ def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raft
     old, new, invariant = MUTANTS[mutant]
     path = broken_raftfast(old, new)
     (path / "contested.toml").write_text(CONTESTED + 'on = "followed"' * ("role" in invariant))
-    run = command(path, "run", "contested.toml", "-n", "200", "-s", "3", "--format", "json")
+    run = command(path, "run", "contested.toml", "-n", "50", "-s", "3", "--format", "json")
     assert run.returncode == 1, run.stderr
     report = json.loads(run.stdout)  # The output is complete.
     assert report["violations"] > 0

@@ -40,7 +40,7 @@ COMMANDS = {
         "check --measured long_name_long_name_long_name_long_name_long_name_1.csv --against b.json"
     ),
     "history": f"history {FILES}",
-    "rank": "rank paper --strategy slots --strategy uniform --strategy by-log",
+    "rank": "rank paper --strategy slots --strategy uniform --strategy by-log --fixed-parameters",
 }
 
 

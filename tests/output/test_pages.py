@@ -13,14 +13,15 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
 from ..support.command import raftfast
+from ..support.examples import some
 
 NAME = '</script><b>"$x" &amp; *y*'
 FILE = " named.toml"
 PAGES = {
+    "trace": ("trace", "--preset", "etcd-3.5", "--trial", "3"),
     "run": ("run", FILE, "-n", "100"),
     "compare": ("compare", "etcd-3.4", FILE, "consul", "-n", "100"),
     "sweep": ("sweep", "-P", "cluster.nodes=3..5", "-L", "network.loss=0,0.1", "-n", "50"),
-    "trace": ("trace", "--preset", "etcd-3.5", "--trial", "3"),
     "tune": ("tune", "--preset", "consul", "--stalls", "2/week", "--stall-ms", "100..5000"),
 }
 AMOUNTS = {
@@ -79,11 +80,12 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
             page.evaluate("fitTables()")
             assert page.evaluate(CLIPPED) == [], (name, width)
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
-        page.evaluate(Axe().axe_script)
-        violations = page.evaluate(AUDIT, VIOLATIONS)
-        page.emulate_media(color_scheme="dark")
-        violations += page.evaluate(AUDIT, {**VIOLATIONS, "runOnly": ["color-contrast"]})
-        assert not violations, (name, violations)
+        if name in some(2, [*PAGES]):
+            page.evaluate(Axe().axe_script)
+            violations = page.evaluate(AUDIT, VIOLATIONS)
+            page.emulate_media(color_scheme="dark")
+            violations += page.evaluate(AUDIT, {**VIOLATIONS, "runOnly": ["color-contrast"]})
+            assert not violations, (name, violations)
         assert page.evaluate("cells => cells.map(amount)", [*AMOUNTS]) == [*AMOUNTS.values()]
         assert events == [path.as_uri()], name
         page.close()

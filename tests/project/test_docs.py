@@ -49,6 +49,7 @@ from ..support import manual
 from ..support.checks import shorten_turns
 from ..support.command import ROOT, environment, raftfast as run
 from ..support.key_reference import default_file, entries
+from ..support.rough import roughen
 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 TUNE = cache(raftfast.tune)
@@ -83,7 +84,10 @@ class Session:
                 if line.startswith("raftfast ") and "://" not in line:
                     words = shlex.split(line, comments=True)[1:]
                     files = ([*map(str, SAMPLE.glob(x))] if x[0] == "*" else [x] for x in words)
-                    done = run(*chain(*files), cwd=Path())
+                    with pytest.MonkeyPatch.context() as patch:
+                        if "--plot" not in words:  # Nothing compares the figures.
+                            roughen(patch)
+                        done = run(*chain(*files), cwd=Path())
                     assert done.returncode == 0, (line, done.stderr)
         elif language in ("console", "pycon"):
             _, *parts = INPUT.split(body)
@@ -115,7 +119,7 @@ def _output_of_command(line: str) -> str:
         if is_redirected:  # The shell gets a stand-in with the same output and exit code.
             stand_in = f"cat; printf %s {shlex.quote(done.stderr)} >&2; exit {done.returncode}"
             output, line = done.stdout, f"({stand_in}) > {rest}"
-            line += f" | {filters}" * bool(filters)
+            line += f" | {filters}" if filters else ""
         else:
             output, line = done.stdout or done.stderr, filters
     if line:

@@ -330,6 +330,7 @@ def test_a_loaded_file_reaches_workers_that_cannot_read_it(tmp_path) -> None:
     assert raftfast.run(copy, 5).digest == raftfast.run(CLOSE, 5, strategy="150+30*server").digest
 
 
+@pytest.mark.usefixtures("rough_rates")
 def test_a_class_with_random_numbers_of_its_own_gets_a_warning():
     class Seeded:
         def timeout_ms(self, draw):

@@ -16,6 +16,7 @@ from raftfast.statistics.differences import rate_difference
 from raftfast.statistics.means import mean_difference
 from raftfast.statistics.quantiles import Sample, quantile_difference
 
+from ..support.examples import some
 from ..support.known_pairs import DISTRIBUTIONS, coverage_of, true_quantile
 
 REPETITIONS = 200
@@ -35,12 +36,15 @@ median of closely paired samples (97 %), and where few of the 1,000 trials count
 
 @pytest.mark.parametrize(
     ("name", "pairing", "factor"),
-    [
-        ("gap at p99", None, 1.0),
-        ("ticks", 0.9, 1.05),
-        ("3 % censored", 0.9, 1.05),
-        ("0.3 % far out", 0.5, 1.0),
-    ],
+    some(
+        2,
+        [
+            ("gap at p99", None, 1.0),
+            ("3 % censored", 0.9, 1.05),
+            ("ticks", 0.9, 1.05),
+            ("0.3 % far out", 0.5, 1.0),
+        ],
+    ),
 )
 def test_intervals_cover_the_true_difference(name, pairing, factor):
     found = coverage_of(

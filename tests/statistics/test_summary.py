@@ -15,7 +15,7 @@ from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
 from raftfast.statistics.summary import histogram, order, rate, summarise
 
-from ..support.examples import examples
+from ..support.examples import examples, some
 from ..support.plain_summary import plain_summary
 
 REPETITIONS = 2000
@@ -152,7 +152,7 @@ def test_the_mean_of_rare_events_is_covered(events):
     assert 0.9 <= hits / REPETITIONS <= 0.98
 
 
-@pytest.mark.parametrize(("size", "closed"), [(1000, INTERVALS[:2]), (10_000, INTERVALS)])
+@pytest.mark.parametrize(("size", "closed"), some(1, [(1000, INTERVALS[:2]), (10_000, INTERVALS)]))
 def test_the_quantiles_of_a_lognormal_are_covered(size, closed):
     """Those whose intervals have both ends in every sample of this size."""
     rng = np.random.default_rng(21)

@@ -16,3 +16,8 @@ def examples(count):
 
 def seeds(count):
     return range(SEED << 32, (SEED << 32) + examples(count))
+
+
+def some(count, cases):
+    """The first of several slow cases of one kind. The scheduled workflow runs all of them."""
+    return cases[: examples(count)]

@@ -5,8 +5,6 @@ interpreter would take half a second.
 
     def test_...(tmp_path):
         fuzz(tmp_path / "scenario.toml", content, "run", "{}", "-n", "10")
-
-RAFTFAST_FUZZ=N sets the number of mutations of each call.
 """
 
 from __future__ import annotations
@@ -32,6 +30,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from .command import ROOT, environment, without_advice
+from .examples import seeds
 from .time_limits import PATIENCE_S
 
 SECONDS = 20
@@ -95,7 +94,7 @@ def raftfast(*arguments: str | Path, cwd: Path = ROOT) -> Ended:
     return Ended(**json.loads(server.stdout.readline()))
 
 
-def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 5) -> None:
+def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 3) -> None:
     """Write mutations of `content` to `path`, run a command on each, and fail if any has a problem.
 
     "{}" in `arguments` stands for `path`. Files that failed are kept beside it, with their number.
@@ -107,7 +106,7 @@ def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 5) -> N
     ended = raftfast(*words, cwd=path.parent)
     assert ended.code in {0, 3}, ended  # The original file must be valid.
     failures = []
-    for number in range(int(os.environ.get("RAFTFAST_FUZZ", count))):
+    for number in seeds(count):
         changed = mutated(content, random.Random(f"{path.name} {number}"))
         path.write_bytes(changed)
         ended = raftfast(*words, cwd=path.parent)

@@ -192,12 +192,12 @@ def removed(guard: Guard) -> Iterator[None]:
         yield
 
 
-def differs(scenario, trial, shortcut):
-    """Whether a shortcut of the interpreted backend changes the results of a trial."""
+def differs(scenario, trial, shortcut, engine="python"):
+    """Whether a shortcut changes the results of a trial."""
     config, trials = engine_config(scenario), (scenario.seed, trial, 1)
     expected = shortcuts.results(shortcuts.worker_with("none", config, engines.name()), *trials)
     try:
-        found = shortcuts.results(shortcuts.worker_with(shortcut, config, "python"), *trials)
+        found = shortcuts.results(shortcuts.worker_with(shortcut, config, engine), *trials)
     except IndexError:  # Compiled code would overwrite other memory.
         return True
     return found != expected

@@ -6,7 +6,6 @@ Most mutations are made in SQL, and the checksums are then corrected: a file may
 from __future__ import annotations
 
 import json
-import os
 import random
 import shutil
 import sqlite3
@@ -22,6 +21,7 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.storage import sql_schema
 
+from ..support.examples import seeds
 from ..support.fuzzing import MESSAGE, raftfast
 
 SPEC = """
@@ -97,7 +97,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_mutated_results_files(folder: Path) -> None:
     good = folder / "good.db"
     failures = []
-    for number in range(-1, int(os.environ.get("RAFTFAST_FUZZ") or 5)):
+    for number in (-1, *seeds(3)):
         rng = random.Random(number)
         mutated = folder / f"{number}.db"
         shutil.copy(good, mutated)

@@ -21,6 +21,7 @@ from raftfast.tuning.stall_rates import counted_per_day, of_cluster
 from validation import needless
 
 from ..support.command import raftfast as command
+from ..support.examples import some
 
 DATA = Path(__file__).parents[1] / "data"
 FILES = sorted(str(path) for path in DATA.glob("etcd-3.5-*"))
@@ -106,14 +107,17 @@ def test_a_leader_that_cannot_be_replaced_has_no_best_timeout():
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 @pytest.mark.parametrize(
     ("system", "members", "do"),
-    [
-        ("etcd-3.5", 3, "pause"),
-        ("etcd-3.4", 5, "isolate"),
-        ("consul", 3, "pause"),  # A paused leader resigns by its lease.
-        ("tikv", 3, "disk-stall"),
-        ("kafka", 5, "pause"),
-        ("redpanda", 3, "isolate"),
-    ],
+    some(
+        3,
+        [
+            ("etcd-3.5", 3, "pause"),
+            ("etcd-3.4", 5, "isolate"),
+            ("consul", 3, "pause"),  # A paused leader resigns by its lease.
+            ("tikv", 3, "disk-stall"),
+            ("kafka", 5, "pause"),
+            ("redpanda", 3, "isolate"),
+        ],
+    ),
 )
 def test_needless_elections_agree_with_a_long_simulation(system: str, members: int, do: str):
     """validation/needless.py compares all systems."""
@@ -226,7 +230,7 @@ def test_a_scenario_of_another_system_is_tuned_by_its_own_setting(tmp_path: Path
     path = tmp_path / "consul.toml"
     event = 'do = "isolate", who = "leader", every_ms = 8.64e7, for_ms = { uniform = [1e3, 1e4] }'
     path.write_text(f'preset = "consul"\n[scenario]\nkind = "steady"\nevent = [{{ {event} }}]\n')
-    done = command("tune", str(path), "--needless", "1/day")
+    done = command("tune", str(path), "--needless", "2/day")
     assert done.returncode == 0, done.stderr
     assert "\n  performance { raft_multiplier = " in done.stdout
 

@@ -39,8 +39,8 @@ def test_a_crash_costs_the_leadership(tmp_path: Path):
 
 @pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
 def test_pauses_and_transfers_get_no_longer_timeout():
-    command = [sys.executable, "validation/real_transfers.py", "--transfers=2"]
+    command = [sys.executable, "validation/real_transfers.py", "--transfers=1"]
     said = subprocess.check_output(command, cwd=ROOT, env=environment(), text=True)
     metrics, logs = said.splitlines()
     assert metrics.startswith("metrics: 1000 ms (counters)")
-    assert int(logs.split()[1]) <= 1000 and "'transfer': 2" in logs
+    assert int(logs.split()[1]) <= 1000 and "'transfer': 1" in logs

@@ -1,0 +1,24 @@
+"""Checks what a report says, apart from its format."""
+
+from raftfast.output.reports.document import Chart, Lines, Table
+
+
+def _text(item):
+    if isinstance(item, Table):
+        return " / ".join(" | ".join(row) for row in (item.header, *item.rows)) + " /"
+    if isinstance(item, Lines):
+        return " / ".join(item.lines) + " /"
+    return str(item.samples) if isinstance(item, Chart) else item
+
+
+def assert_says(report, expected, lacks=(), width=80):
+    """A report, or its sections, has these passages in order. "..." separates the passages, "|"
+    the cells of a table, and "/" ends a row."""
+    if not isinstance(report, list):
+        document = report.document(width)
+        report = [document.about, *document.sections]
+    rest = whole = " ".join(" ".join(_text(x) for section in report for x in section).split())
+    for passage in " ".join(expected.split()).split(" ... "):
+        assert passage in rest, whole
+        rest = rest.partition(passage)[2]
+    assert not [x for x in lacks if x in whole], whole

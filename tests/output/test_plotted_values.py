@@ -1,0 +1,89 @@
+"""Plots draw their numbers in the right places and units. No figure is rendered here."""
+
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.comparisons.prices import Price
+from raftfast.comparisons.ranking import Group, Ranking
+from raftfast.output.plots import best_points, checks, comparison, style, trade_off
+from raftfast.output.plots.cumulative import draw_run
+from raftfast.output.plots.sweep_columns import PlottedColumn
+from raftfast.runs.long_run.expectation import Expectation
+
+from .test_compare_cells import row
+from .test_compare_reports import points
+
+
+def lines(axes):
+    return [np.round(line.get_xydata(), 6).tolist() for line in axes.lines]
+
+
+def labels(axes):
+    return [label.get_text() for label in axes.get_yticklabels()]
+
+
+def test_differences_of_rates_are_in_percentage_points():
+    report = points(*(row("rate.censored", 0.2, 0.2 + x, (x - 0.01, x + 0.02)) for x in (0.1, 0.3)))
+    mean = report.compared.pairs[0]
+    axes = comparison.draw_effects(report.compared, [mean], "", "").axes[0]
+    assert lines(axes)[1:] == [[[9, 0], [12, 0]], [[10, 0]]]
+    assert axes.collections[0].get_offsets()[:, 0].tolist() == pytest.approx([10, 30])
+
+
+def test_the_clearest_benchmarks_come_first_as_changes_in_per_cent():
+    unclear = row(ratio_ci95=(0.8, 1.05), p_corrected=0.3, verdict="undecided")
+    slower = row(value=130.0, ratio_ci95=(1.2, 1.5), verdict="higher")
+    (axes,) = checks.draw_benchmarks([("a", unclear), ("b", slower)], "").axes
+    assert labels(axes) == ["b", "a"]
+    assert lines(axes)[1:] == [[[20, 0], [50, 0]], [[30, 0]], [[-20, 1], [5, 1]], [[-10, 1]]]
+    assert [x.get_color() for x in axes.lines[1::2]] == [style.COLOURS[1], style.COLOURS[0]]
+
+
+def test_a_check_is_drawn_relative_to_its_baseline():
+    threshold = SimpleNamespace(is_relative=True, bounds=lambda reference: (None, reference / 20))
+    common = {"metric": "m", "reference": 200, "threshold": threshold, "has_own_threshold": True}
+    passed = SimpleNamespace(scenario="a", status="ok", value=196, ends=(-8, 2), **common)
+    failed = SimpleNamespace(scenario="b", status="breached", value=240, ends=(30, 60), **common)
+    (axes,) = checks.draw_check([passed, failed], "", "").axes
+    assert labels(axes) == ["b: m (breached)", "a: m (ok)"]
+    assert lines(axes)[1:5] == [[[15, 0], [30, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
+
+
+def test_the_frontier_connects_the_unbeaten_and_omits_the_far_slower():
+    figures = {"b": (900, 0, None), "far": (9000, 1, "a"), "c": (950, 8, "b"), "a": (300, 5, None)}
+    prices = [Price(x, Expectation(ms, 0, rate, 0), by) for x, (ms, rate, by) in figures.items()]
+    (axes,) = trade_off.draw_frontier(prices, "", "").axes
+    assert lines(axes) == [[[5, 0.3], [0.01, 0.9]], [[5, 0.3]], [[0.01, 0.9]], [[8, 0.95]]]
+    assert [line.get_fillstyle() for line in axes.lines[1:]] == ["full", "full", "none"]
+    assert {x.get_text(): x.xy for x in axes.texts}["c"] == (8, 0.95)
+
+
+def test_the_best_point_of_each_group_is_beside_its_settings():
+    by, ends = "rate.censored", {"rate.censored.low": 0.1, "rate.censored.high": 0.5}
+    rows = [{"n": 5, "t": t, by: t / 100, **ends} for t in (20, 30)]
+    groups = [Group({"n": 3}), Group({"n": 5}, [0, 1], rows)]
+    found = Ranking(by, False, (), ["n"], None, groups, 0, ["n", "t"], (), [*ends], ())
+    (axes,) = best_points.draw_best_per(found, "", "").axes
+    intervals, dots = axes.collections
+    assert intervals.get_segments()[1].tolist() == [[10, 1], [50, 1]]
+    assert dots.get_offsets()[1].tolist() == [20, 1]
+    assert (labels(axes), labels(axes.child_axes[0])) == (["3", "5"], ["no point qualifies", "20"])
+
+
+def test_the_largest_value_can_be_the_best():
+    value, low, high = np.array([(1, 0, 3), (5, 4, 6), [np.nan] * 3, (9, 6, 10)]).T
+    for largest, best, rivals in ((True, 3, [1, 3]), (False, 0, [0])):
+        column = PlottedColumn(value, low, high, np.arange(4), (), "x", largest, None)
+        assert (column.best, np.flatnonzero(column.may_be_best).tolist()) == (best, rivals)
+
+
+def test_the_tail_of_a_run_counts_censored_trials_as_slower():
+    result = raftfast.run({"stop": {"limit_ms": 190}}, trials=50)
+    times, shares = draw_run(result, "", "").axes[1].lines[0].get_data()
+    elections = np.nan_to_num(result.samples["election_ms"], nan=np.inf)
+    assert (times[-1], shares[-1]) == pytest.approx((190, 2 * result.censored))
+    # The curve comes from a histogram, so it may be off by a trial.
+    assert shares == pytest.approx([2 * (elections > time).sum() for time in times], abs=2.1)

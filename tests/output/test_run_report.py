@@ -1,0 +1,57 @@
+"""The numbers in the report of `raftfast run` are those of its trials."""
+
+import numpy as np
+
+import raftfast
+from raftfast._util.wording import duration, time
+from raftfast.output.reports.run import RunReport, quantile_table, statistic_rows
+
+from .content import assert_says
+
+
+def test_censored_trials_are_counted_and_explained():
+    stop = {"limit_ms": 180, "on": "leader"}
+    result = raftfast.run({"stop": stop, "network": {"latency_ms": 1}}, trials=40)
+    times = result.samples["election_ms"]
+    cut, mean = np.isnan(times).sum(), np.nan_to_num(times, nan=180).mean()
+    expected = f"""Interrupted after 40 of 90 trials. The median ... but {2.5 * cut:.2f} % do not
+        finish within 180 ms. ... p99 | ? | ... "?" means ... {cut} of 40 trials ... reached the
+        limit of 180 ms ... the mean is {mean:.1f} ms"""
+    assert_says(RunReport(result, 90, ["election_ms.p99"]), expected)
+    result = raftfast.run({"stop": {**stop, "limit_ms": 160}}, trials=40)
+    assert_says(RunReport(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a")
+
+
+def test_a_running_cluster_has_the_time_between_its_troubles():
+    pause = {"do": "pause", "who": "leader", "every_ms": 50_000, "for_ms": {"uniform": [9e3, 3e4]}}
+    tables = {"scenario": {"kind": "steady", "event": [pause]}, "stop": {"duration_ms": 2e5}}
+    result = raftfast.run({"preset": "pd", **tables}, trials=3)
+    changes, needless, lost, away = (
+        result.samples[x].sum()
+        for x in ("leader_changes", "needless_campaigns", "lost_leases", "leaseless_ms")
+    )
+    _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
+    expected = f"""the leader changes every {duration(600 / changes)}. A needless pre-vote or
+        campaign begins every {duration(600 / needless)}. ... median of {usual} and a maximum of
+        {most}. ... its lease every {duration(600 / lost)}, ... for {time(away / lost)} on average.
+        This excludes crashes; ... changes of leader | {changes / 3:.2f} |"""
+    assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
+
+
+def test_only_the_nine_most_frequent_winners_are_listed():
+    timeouts = {"formula": "150 + 5 * (10 - server)"}
+    result = raftfast.run({"cluster": {"nodes": 11}, "timeouts": timeouts}, trials=20)
+    wins = np.bincount(result.samples["leader"].astype(int), minlength=11)
+    assert_says(RunReport(result), f"server 10 | {5 * wins[10]:.2f} % |", ["server 8 |"])
+
+
+def test_the_ends_of_intervals_stay_in_their_order():
+    entry = {"mean": 20.0, "p99": 70.0, "max": 90.0, "ci95": {"mean": [10, 40], "p99": [60, None]}}
+    text, page = (quantile_table({"t": entry}, x, ("mean", "p99", "max")) for x in (80, None))
+    assert_says([text], "t | 20.0 | 70.0 | 90.0 / 95 % low | 10.0 | 60.0 | / 95 % high | 40.0 | -")
+    assert_says([page], "t | 20.0 (10.0 to 40.0) | 70.0 (60.0 to ?) | 90.0 /")
+    summary = {"seed": 7, "metrics": {"t": entry}, "rates": {"r": {"value": 2, "ci95": [1, 3]}}}
+    assert statistic_rows(summary, ["seed"])[1] == [
+        ["run", "seed", 7, None, None], ["t", "mean", 20, 10, 40], ["t", "p99", 70, 60, None],
+        ["t", "max", 90, None, None], ["r", "rate", 2, 1, 3],
+    ]  # fmt: skip

@@ -1,0 +1,118 @@
+"""The reports of `raftfast top` and `rank`, for results in which all numbers differ."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+from raftfast import Scenario
+from raftfast.comparisons.bins import Span
+from raftfast.comparisons.effect_grid import Effect, Interaction, Ratio
+from raftfast.comparisons.importance import Importance
+from raftfast.comparisons.leaderboard.result import Fitted, Leaderboard, Standing
+from raftfast.comparisons.ranking import Group, Ranking
+from raftfast.comparisons.regions import Region
+from raftfast.output.reports import ranking
+from raftfast.output.reports.importance import ImportanceReport
+from raftfast.output.reports.leaderboard import LeaderboardReport
+from raftfast.runs.long_run.expectation import Expectation
+
+from .content import assert_says
+
+P99 = "election_ms.p99"
+BY_B = Interaction({"a": 1}, {"a": 2}, {"b": 3}, 1.25, {"b": 4}, 2.5, (1, 2))
+PAUSE = {"do": "pause", "who": "leader", "every_ms": 1.728e8, "for_ms": {"uniform": [10, 90]}}
+STALLING = Scenario.from_dict({"scenario": {"kind": "steady", "event": [PAUSE]}})
+
+
+def test_effects_on_a_rate_are_in_percentage_points():
+    effects = [
+        Effect({"c": 5}, {"c": 6}, 0.5, (0, 0.9)),
+        Effect({"a": 1}, {"a": 2}, 0.3, (0.2, 0.4)),
+        Effect({"b": 3}, {"b": 4}, 0.05, (0.01, 0.08), negligible=True),
+    ]
+    found = Importance("rate.censored", effects, [replace(BY_B, least=0.1, most=0.6)], 2, 7)
+    expected = """a has a clear effect ... from 2 to 1 lowers rate.censored by 30 percentage ...
+        ~c | 50 % | 0 to 90 % | 5 | 6 / a | 30 % | 20 to 40 % | 1 | 2 / ... ignore b: ... at most 8
+        percentage ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
+        ... ~ marks ... In 2 points, ... omits 7 points"""
+    assert_says(ImportanceReport(found, False), expected, ["no clear interaction"])
+    assert_says(ImportanceReport(found, True), "from 2 to 1 raises")
+    assert_says(ImportanceReport(replace(found, effects=effects[:1]), False), "No key has an")
+
+
+def test_effects_on_a_time_are_ratios():
+    large = Ratio({"a": 1}, {"a": 2}, 3.0, (2.0, 5.0), 7.0)
+    small = Ratio({"b": 3}, {"b": 4}, 1.03, (1.01, 1.06), 1.5)
+    effects = [Effect(x.best, x.worst, 80, (60, 90), "", x, x is small) for x in (large, small)]
+    found = Importance(P99, effects, [], 0, 0, [BY_B])
+    expected = """a has the largest ... from 1 to 2 makes election_ms.p99 3 times as long ... a
+        factor of 7 ... a | 3 times | 2 to 5 | 7 times | 1 | 2 / b | +3 % | 1 to 6 % | +50 % | 3 | 4
+        ... at most 6 %, ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
+    assert_says(ImportanceReport(found, False), expected, ["~"])
+    assert_says(ImportanceReport(found, True), "from 2 to 1 makes")
+    row = ImportanceReport(found, False).csv()[1][0]
+    assert row[:-1] == ["a", 80, 60, 90, "1", "2", "", 3, 2, 5, 7]
+
+
+def best_for_each(groups, **more):
+    found = Ranking(P99, False, ["x<1"], ["n"], None, groups, 0, ["n", "t"], (), (), ())
+    return replace(found, **more)
+
+
+def test_the_notes_on_the_best_points_count_what_is_left_out():
+    groups = [Group({"n": n}) for n in range(7)]
+    groups.append(Group({"n": 7}, [4, 5], [{"point": 5, "n": 7, "t": 30, P99: None}], 3))
+    found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
+    expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | 30 | 3 | - /
+        ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
+        tried ... "-" means unknown ... omits 6 points"""
+    assert_says(ranking.sections(found), expected, ["mildest", "n = 5"])
+
+
+def test_only_reliable_ranges_are_advised():
+    shares = {1: 0.299, 2: 1.0, 3: 1.0, 4: 1.0, 5: 0.29}
+    groups = [
+        Group({"n": n}, [n], (), 0, Region({"t": Span(10 * n, 15 * n)}, 40 + n, share))
+        for n, share in shares.items()
+    ]
+    expected = """For x<1, the best t is 20 to 30 for n = 2, and 40 to 60 for n = 4. No range is
+        reliable for n = 1, or in 1 more row. ... 1 | 10 to 15 | 41 | 29 % / ... 45 | 29 % /"""
+    assert_says(ranking.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected)
+    found = best_for_each(groups[:1], regions=["t"], has_limits=True)
+    assert_says(ranking.regions(found), "No range of t reliably gives x<1.")
+
+
+def standing(name, place, *means_ms, problem=None):
+    """In the i-th environment, the strategy causes 3 * i needless elections a month."""
+    fits = {}
+    for i, ms in enumerate(means_ms, 1):
+        ends = {"failover_ms_ci95_low": 0.975 * ms, "failover_ms_ci95_high": 1.025 * ms}
+        what = Expectation(ms, 3 * ms, 3 * i, 0, failover_tail_ms=2 * ms, **ends)
+        fits[f"e{i}"] = Fitted(1.5, 1.5, what, 9)
+    return Standing(name, place, problem, 1, {}, {"x.k": 4}, ("x.k",) * (name == "a"), fits)
+
+
+def board(*standings):
+    environments = dict.fromkeys(standings[0].fits, STALLING)
+    contest = SimpleNamespace(by="failover_ms", limit=2, crashes=5)
+    return LeaderboardReport(Leaderboard(standings, environments, "given", (), contest))
+
+
+def test_the_winner_is_compared_with_the_usual_strategy():
+    found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
+    expected = """crashes 5.0 times a month, with 15 stalls a month of 10 ms to 90 ms At 2.0
+        needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
+        uniform. | mean | +/- | tail | p99 | factor | setting / 1 a | 100 | 3 % | 200 | 300 | 1.5 |
+        k=4* / ... 1.5 | k=4 / ... add -P x.k=LOW..HIGH"""
+    assert_says(found, expected, ["same place", "interpolated", "assumption"])
+    found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))
+    assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... same place")
+
+
+def test_the_worst_environment_of_the_winner_is_named():
+    others = standing("b", 2, 900, 400), standing("c", 3, 800, 800)
+    unfit = standing("d", None, 9, 9, problem="fails")
+    expected = """does worst in e2, where it takes 25 % longer than b. ... up to 6.0 needless ...
+        a | *100 | 500 / b | 900 | *400 / c | 800 | 800 / * best"""
+    assert_says(board(standing("a", 1, 100, 500), *others, unfit), expected)
+    assert_says(board(standing("a", 1, 600, 100), *others), "e1, where it still takes 25 % less")
+    assert_says(board(standing("a", 1, 100, 404), *others), "ties with b (a difference of 1 %)")

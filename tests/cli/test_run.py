@@ -451,3 +451,21 @@ def test_the_interpreted_backend_can_be_interrupted() -> None:
     code, out = terminal.end()
     assert code == 130
     assert "Interrupted after " in out
+
+
+@pytest.mark.parametrize(
+    ("stop", "metric", "after_ms"),
+    [
+        (["stop.on=leader"], "election_ms.max", 0),
+        (["stop.on=followed"], "followed_ms.max", 0),
+        (["stop.on=stable", "stop.stable_ms=700"], "election_ms.max", 700),
+    ],
+)
+def test_an_event_is_missed_only_after_the_end_of_the_longest_trial(stop, metric, after_ms):
+    keys = [*stop, "network.latency_ms=10"]
+    end_ms = package.run(Scenario.from_dict({}, overrides=keys), 5)[metric] + after_ms
+    events = ", ".join(f"{{do=restart, who=0, at_ms={end_ms + x}}}" for x in (-1, 1))
+    said = raftfast("run", "-n5", *(f"-p{x}" for x in keys), f"-pscenario.event=[{events}]").stderr
+    assert re.findall(r"event\[(\d)\] .* trials end by (\S+) s", said) == [
+        ("1", f"{end_ms / 1000:g}")
+    ]

@@ -45,3 +45,14 @@ def test_windows_allows_61_workers(monkeypatch):
     assert cores.workers() == (61 if sys.platform == "win32" else 128)
     monkeypatch.setattr(sys, "platform", "win32")
     assert (cores.workers(), cores.workers(4)) == (61, 4)
+
+
+@pytest.mark.parametrize(
+    ("chosen", "platform", "method"),
+    [(None, "linux", "fork"), (None, "darwin", "spawn"), ("forkserver", "linux", "forkserver")],
+)
+def test_workers_are_forked_where_that_is_safe(monkeypatch, chosen, platform, method):
+    monkeypatch.setattr("multiprocessing.get_start_method", lambda allow_none: chosen)
+    monkeypatch.setattr("multiprocessing.get_all_start_methods", lambda: ["spawn", "fork"])
+    monkeypatch.setattr(sys, "platform", platform)
+    assert cores.start_method() == method

@@ -88,3 +88,24 @@ def test_a_scenario_is_read_from_a_pipe(tmp_path):
     writer.start()
     assert read_text(pipe, "a scenario", most_mib=1) == text
     writer.join(20)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_a_byte_order_mark_says_the_encoding(tmp_path, encoding):
+    (tmp_path / "a").write_bytes("\ufeff5 µs".encode(encoding))
+    assert read_text(tmp_path / "a", "a table", most_mib=1) == "5 µs"
+
+
+def test_windows_1252_is_read_only_on_request(tmp_path):
+    (tmp_path / "a").write_bytes(b"5 \x80")
+    assert read_text(tmp_path / "a", "a table", most_mib=1, any_encoding=True) == "5 €"
+    with pytest.raises(InputError, match="is not a text file in UTF-8; must be a table"):
+        read_text(tmp_path / "a", "a table", most_mib=1)
+
+
+def test_a_file_may_be_as_large_as_the_limit_but_not_larger(tmp_path):
+    (tmp_path / "a").write_bytes(b"x" * 2**20)
+    assert len(read_text(tmp_path / "a", "a table", most_mib=1)) == 2**20
+    (tmp_path / "a").write_bytes(b"x" * (2**20 + 1))
+    with pytest.raises(InputError, match="is over 1 MiB"):
+        read_text(tmp_path / "a", "a table", most_mib=1)

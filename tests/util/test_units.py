@@ -8,6 +8,7 @@ import click
 import pytest
 
 from raftfast import InputError, Scenario
+from raftfast._util import limits, units
 from raftfast.checks import thresholds
 from raftfast.cli.option_types import lengths_ms, rate
 from raftfast.cli.options import seconds, whole
@@ -165,3 +166,34 @@ def test_counts_with_a_fraction_and_a_unit_are_whole():
     assert (
         Scenario.preset("etcd-3.5", ["election-timeout=1.1s"]).settings["election-timeout"] == 1100
     )
+
+
+def test_every_unit_has_its_factor():
+    times = {"7ns": 7e-6, "7us": 0.007, "7ms": 7, "7s": 7e3, "7min": 42e4, "2h": 72e5,
+             "2d": 1728e5, "2w": 12096e5, "12 months": 315576e5, "1y": 315576e5,
+             "1h2m3s4ms": 3_723_004, "1s 1min": None, "1m1s x": None, "7%": None}  # fmt: skip
+    assert {text: units.parse(text, units.TIMES_MS) for text in times} == times
+    assert [units.parse(x, units.SHARES) for x in ("7%", "7‰", "1m1s")] == [0.07, 0.007, None]
+    counts = ("2K", "2M", "2 million", "2 thousand")
+    assert [units.parse(x, units.COUNTS) for x in counts] == [2e3, 2e6, 2e6, 2e3]
+    assert [*map(units.time_symbol, (1e-6, 1.0, 1e3, 6e4))] == ["ns", "ms", "s", "min"]
+    assert [*map(limits.ns, (1.4e-6, 1.6e-6, 2.5))] == [1, 2, 2_500_000]
+
+
+@pytest.mark.parametrize(
+    ("number", "mark", "with_point", "with_comma"),
+    [("1.250", None, 1.25, 1250), ("1,250", None, 1250, 1.25), ("0,250", ",", 0.25, 0.25),
+     ("1234.567", ".", 1234.567, 1234.567), ("1.234.567", ",", 1234567, 1234567),
+     ("1,234,567", ".", 1234567, 1234567), ("-1.234,5", ",", -1234.5, -1234.5),
+     ("1'234.5", ".", 1234.5, 1234.5), ("1 234", None, 1234, 1234), ("12", None, 12, 12)],
+)  # fmt: skip
+def test_the_decimal_mark_matters_only_if_a_number_implies_none(
+    number, mark, with_point, with_comma
+):
+    assert units.decimal_mark(number) == mark
+    assert (units.value_of(number), units.value_of(number, ",")) == (with_point, with_comma)
+
+
+def test_only_rounding_errors_are_taken_for_whole_numbers():
+    values = (16.1 * 1000, -16.1 * 1000, 3.000000001, 1e19)
+    assert repr([*map(units.whole, values)]) == "[16100, -16100, 3.000000001, 1e+19]"

@@ -13,8 +13,10 @@ import raftfast
 from raftfast import InputError, Scenario, run
 from raftfast._util.interrupts import interruptible
 from raftfast.comparisons.api import looks
-from raftfast.comparisons.metric_rows import Trials, compare as rows_of
+from raftfast.comparisons.metric_rows import Differences, Trials, compare as rows_of
+from raftfast.comparisons.result import Compared, PairwiseResult, Side, judged
 from raftfast.statistics.corrections import holm
+from raftfast.statistics.differences import Difference
 
 from ..support.command import in_own_process
 from ..support.time_limits import PATIENCE_S
@@ -206,7 +208,7 @@ def test_looking_many_times_raises_no_more_false_alarms_than_looking_once():
 
 def mean_row(first, second, looks):
     """The row of a mean, as `compare` computes it at one of several looks."""
-    from raftfast.comparisons.metric_rows import Differences, judge
+    from raftfast.comparisons.metric_rows import judge
     from raftfast.statistics.differences import ALPHA
     from raftfast.statistics.means import mean_difference
 
@@ -285,3 +287,51 @@ def test_an_interrupt_does_not_wait_for_another_thread():
     with pytest.raises(KeyboardInterrupt):
         interruptible(work, stopped.set)
     assert stopped.is_set()
+
+
+# What a result says.
+
+
+@pytest.mark.parametrize(
+    ("metric", "difference", "is_settled"),
+    [
+        ("messages.mean", Difference(100, 103, 3, (-1, 7), 0.2), False),
+        ("messages.mean", Difference(100, 100.5, 0.5, (-7, 7), 1.0), False),
+        ("messages.mean", Difference(100, 103, 3, (-7, 7), 1.0), True),
+        ("election_ms.p99", Difference(100, 103, 3, (-7, None), 1.0), False),
+        ("election_ms.max", Difference(100, 103, 3, (None, None), 1.0), True),
+    ],
+)
+def test_a_comparison_is_settled_unless_more_trials_may_help(metric, difference, is_settled):
+    pairs = judged([("b", {}, Differences(50, True, ((metric, difference),)))], 0.01, "holm")
+    assert Compared("a", (), pairs, 0.01, "holm", 1, asked=(metric,)).is_settled == is_settled
+
+
+def test_the_document_describes_the_weakest_pair_and_every_side():
+    sides = Side("a", 90, 5, 1, 2, "x"), Side("b", 70, 6, 4, 3, "y", point=0)
+    pairs = PairwiseResult("b", {}, 70, True, ()), PairwiseResult("c", {}, 60, False, ())
+    found = Compared("a", sides, pairs, 0.02, "bh", 9, look=2, looks=3)
+    assert found.violations == 5
+    assert found.to_dict() == found.to_dict() | {
+        "trials": 60, "paired": False, "band": 0.02, "correction": "bh", "tests": 9,
+        "looks": {"done": 2, "planned": 3},
+    }  # fmt: skip
+    assert found.to_dict()["sides"][1] == {
+        "point": 0, "name": "b", "trials": 70, "seed": 6, "censored": 4, "violations": 3,
+        "digest": "y",
+    }  # fmt: skip
+
+
+def test_the_longest_stable_period_is_suggested_for_all_sides():
+    sides = [{"stop": {"on": "stable", "stable_ms": ms}} for ms in (500, 300, 900)]
+    with pytest.raises(InputError, match=r"500 in side 1 but 300 in side 2.*stop.stable_ms=900"):
+        raftfast.compare(*sides)
+
+
+def test_a_run_beside_measured_times_keeps_its_censored_trials_and_the_options():
+    result = run(PAPER.replace(**{"stop.limit_ms": 180}), trials=30)
+    options = {"reference": "run", "band": 0.3, "metrics": "election_ms.over_170"}
+    found = raftfast.compare([160, 175], result, names=["real", "run"], **options)
+    assert (found.reference, found.band) == ("run", 0.3)
+    assert found.sides[0].censored == result.censored > 0
+    assert by_metric(found.pairs[0])["election_ms.over_170"].value == 0.5

@@ -8,10 +8,12 @@ from statistics import fmean
 
 import pytest
 
-from raftfast.comparisons.result import Compared
+from raftfast.comparisons.metric_rows import Differences
+from raftfast.comparisons.result import Compared, judged
 from raftfast.comparisons.sweep_points import averages, compare_points
 from raftfast.output.formats import table
 from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.statistics.differences import Difference
 from raftfast.sweeps.runner import sweep
 
 from ..output.test_plots import assert_fits
@@ -75,3 +77,19 @@ def test_the_picture_has_every_group(compared: tuple[Path, Compared]) -> None:
     done = raftfast("compare", str(path), "--by", KEY, "-q", "--report", str(page))
     assert done.returncode == 0, done.stderr
     assert "95 % interval" in page.read_text(encoding="utf-8")
+
+
+def test_an_average_is_tested_by_the_end_of_its_interval_that_is_nearer_to_zero() -> None:
+    def group(trials, mean, difference):
+        metrics = (f"election_ms.{mean}", difference), ("election_ms.faster", difference)
+        return "b", {}, Differences(trials, trials == 50, metrics)
+
+    groups = [
+        group(50, "mean", Difference(100, 102, 2, (-1, 9), 0.5)),
+        group(30, "restricted_mean", Difference(300, 306, 6, (1, 20), 0.01)),
+    ]
+    (pair,) = averages(Compared("a", (), judged(groups, 0.01, "holm"), 0.1, "holm", 4))
+    (row,) = pair.rows
+    assert (pair.trials, pair.paired, row.metric) == (30, False, "election_ms.restricted_mean")
+    assert (row.reference, row.value, row.ratio, row.ci95) == (200, 204, 1.02, (0, 14.5))
+    assert (row.p, row.verdict) == (pytest.approx(0.05), "same")

@@ -217,3 +217,13 @@ def test_interactions_in_a_random_sample() -> None:
     change = found[0].most - found[0].least
     assert found[0].ci95[0] <= truth[3] - truth[5] <= found[0].ci95[1]
     assert change == pytest.approx(truth[3] - truth[5], rel=0.3)
+
+
+def test_a_mean_beyond_the_limit_is_restricted_and_single_points_are_left_out() -> None:
+    """No timeout of 400 ms ends within the limit, so all of those trials count as 390 ms."""
+    spec = {"trials": 20, "base": {"stop": {"limit_ms": 390}}, "point": [{NODES: 3}]}
+    with sweep({**spec, "sweep": {TIMEOUT: TIMEOUTS[::2]}}, jobs=1, executor="threads") as result:
+        found, fast_ms = importance(result, "election_ms.mean"), result["election_ms.mean"][0]
+    assert (found.limited, found.single) == (1, 1)
+    assert found.effects[0].difference == pytest.approx(390 - fast_ms)
+    assert found.effects[0].relative.ratio == pytest.approx(390 / fast_ms)

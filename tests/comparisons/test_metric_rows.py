@@ -11,8 +11,10 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.comparisons.metric_rows import Trials, compare
-from raftfast.comparisons.metrics import COUNTS, ON_REQUEST
+from raftfast.comparisons.metric_rows import Differences, Trials, compare, find, judge
+from raftfast.comparisons.metrics import COUNTS, ON_REQUEST, choose
+from raftfast.statistics.columns import COLUMNS
+from raftfast.statistics.differences import Difference
 
 CENSORED = {"timeouts": {"election_ms": [150, 160]}, "stop": {"limit_ms": 400}}
 LASTING = {
@@ -269,3 +271,50 @@ def test_sides_without_trials_are_refused():
     nothing = replace(trials(), samples={name: x[:0] for name, x in trials().samples.items()})
     with pytest.raises(ValueError, match="no trials"):
         compare(trials(), nothing)
+
+
+def by_hand(stop, **columns):
+    size = len(next(iter(columns.values())))
+    samples = {name: np.array(columns.get(name, [0] * size), float) for name in COLUMNS}
+    return Trials(samples, Scenario.from_dict({"stop": stop}).stop)
+
+
+def values(sides, *metrics):
+    differences = find(*sides, chosen=choose(metrics) if metrics else None).metrics
+    return {metric: (x.reference, x.value) for metric, x in differences}
+
+
+def test_deadlines_and_maxima_are_known_only_up_to_the_smaller_limit():
+    short = by_hand({"limit_ms": 100}, election_ms=[20, 50, 100, np.nan], censored=[0, 0, 0, 1])
+    long = by_hand({"limit_ms": 900}, election_ms=[10, 60, 70, 300, 400])
+    asked = [f"election_ms.{x}" for x in ("mean", "over_50", "over_100", "over_101", "max")]
+    assert values((short, long), *asked, "rate", "rate.won_by_0") == {
+        "election_ms.restricted_mean": (67.5, 68),
+        "rate.censored": (0.25, 0.4),
+        "election_ms.over_50": (0.5, 0.8),
+        "election_ms.over_100": (0.25, 0.4),
+    }
+    never = by_hand({"limit_ms": 100}, election_ms=[np.nan], censored=[1])
+    assert find(short, never).have_leaders == (True, False)
+
+
+def test_each_side_has_its_own_duration_winners_and_leases():
+    short, long = ({"on": "duration", "duration_ms": ms} for ms in (100, 400))
+    first = by_hand(short, unavailable_ms=[0, 50], leader=[2, 2])
+    second = by_hand(long, unavailable_ms=[0, 100], leader=[2, 3], lost_leases=[0, 3])
+    assert values((first, second), "rate.availability", "rate.won_by_2") == {
+        "rate.availability": (0.75, 0.875),
+        "rate.won_by_2": (1, 0.5),
+    }
+    assert values((first, second))["lost_leases.mean"] == (0, 1.5)
+    assert "lost_leases.mean" not in values((first, first))
+
+
+def test_further_trials_allow_for_the_looks_and_need_twenty_trials_in_the_tail():
+    seen = Difference(100, 110, 10, (-1, 21), 0.0278)  # 2.2 standard errors
+    metrics = (("election_ms.p50", seen), ("election_ms.p99", seen))
+    ((median, tail),) = judge([Differences(1900, False, metrics)], looks=5)
+    # Two tests at five looks need p < 0.005, which is 2.807 standard errors.
+    assert median.more_trials == pytest.approx(1900 * (3.6486 / 2.2) ** 2 - 1900, rel=2e-3)
+    assert (tail.more_trials, tail.p_corrected) == (None, pytest.approx(0.278))
+    assert [median.cells()[f"ci95_{end}"] for end in ("low", "high")] == [-1, 21]

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import ctypes
 import re
+from types import SimpleNamespace
 
 import pytest
 
 import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
-from raftfast.comparisons.prices import _winners
+from raftfast.comparisons.prices import _winners, beats
 from raftfast.scenarios import strategy_catalog
 
 from ..conftest import HAS_COMPILED
@@ -149,3 +150,29 @@ def test_the_most_available_strategy_comes_first():
     lines = run_command("compare", "paper", *words).stdout.splitlines()
     shares = [float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+ +[*~]?([\d.]+)", line))]
     assert len(shares) > 10 and shares == sorted(shares, reverse=True)
+
+
+@pytest.mark.parametrize(
+    ("costs", "wins"),
+    [
+        ((96.9, 10.9), True), ((97.1, 9.1), False), ((96.9, 11.1), False),
+        ((102.9, 8.9), True), ((103.1, 8.9), False),
+    ],
+)  # fmt: skip
+def test_three_per_cent_of_failover_and_ten_of_elections_decide_nothing(costs, wins):
+    assert beats(costs, (100, 10)) == wins
+
+
+def test_a_side_that_never_replaces_a_leader_beats_nobody():
+    dead, alive = raftfast.Expectation(9, 9, 0, 0, leaderless=1), raftfast.Expectation(90, 90, 5, 0)
+    assert _winners({"dead": dead, "alive": alive}) == {"dead": "alive"}
+
+
+def test_prices_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
+    def trials(scenario, stalls, crashes):
+        figures = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
+        return SimpleNamespace(expectation=lambda: figures)
+
+    monkeypatch.setattr("raftfast.comparisons.prices.LongTrials", trials)
+    found = prices(FAST, SLOW, stalls=(1, 5), seed=7, crashes_per_month=3, jobs=1, metrics="terms")
+    assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from raftfast import SweepResult, sweep
+from raftfast import SweepResult, compare, sweep
 from raftfast.comparisons.importance import importance
 from raftfast.comparisons.ranking import rank
 from raftfast.output.plots.sweep import draw_sweep
@@ -71,6 +71,37 @@ def test_the_frontier_is_all_points_that_are_not_beaten(result, per, largest):
     unbeaten = {row["point"] for row in rows if not any(beats(other, row) for other in rows)}
     ranking = rank(result, P99, largest=largest, per=per, frontier=SPLIT)
     assert {row["point"] for row in ranking.rows} == unbeaten
+
+
+@pytest.mark.parametrize("largest", [False, True])
+def test_rivals_are_the_points_whose_intervals_overlap_the_best_one(result, largest):
+    rows = {row["point"]: row for row in result.rows()}
+    ranking = rank(result, SPLIT, largest=largest, per=[LATENCY])
+    for group in ranking.groups:
+        (low, high), *others = ([rows[x][end] for end in ranking.ends] for x in group.points)
+        assert group.rivals == sum(a <= high and low <= b for a, b in others)
+    assert 0 < sum(group.rivals for group in ranking.groups) < 15
+
+
+def test_a_ranking_knows_its_edges_and_what_its_conditions_need(result):
+    plain = rank(result)
+    assert (len(plain.rows), plain.total, plain.by, plain.has_limits) == (10, 18, P99, False)
+    assert plain.settings == [LATENCY, "timeouts.election_ms"]
+    # Of only two values, each is at an edge, so LOW is not named.
+    assert plain.edges == {RATIO: "smallest"}
+    assert rank(result, largest=True).edges == {RATIO: "largest"}
+    assert not rank(result, where=[f"{LATENCY}<20"]).has_limits
+    # No hit in n trials excludes a share s if (1 - s) ** n is at most 2.5 %.
+    for where, trials in ((["<1%"], 0), (["<5%", "<=0.1%"], 3688), ([">0.1%"], 0)):
+        limited = rank(result, where=[SPLIT + x for x in where])
+        assert (limited.trials_needed, limited.has_limits, limited.more[0]) == (trials, True, SPLIT)
+
+
+def test_points_of_a_sweep_are_compared_with_the_given_options(result):
+    options = {"band": 0.9, "correction": "none", "metrics": ["election_ms.mean"]}
+    rows = compare(result, by=LATENCY, reference=10, **options).rows()
+    assert [(x[LOW], x[RATIO], x["name"]) for x in rows[1:3]] == [(150, 1.5, "1"), (150, 2, "30")]
+    assert all(x["p"] == x["p_corrected"] for x in rows) and rows[-1]["verdict"] == "same"
 
 
 def test_plots_name_the_best_settings(result):

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
-from raftfast.comparisons.verdicts import level, more_trials, verdict, words
+from raftfast.comparisons.verdicts import detectable, level, more_trials, rounded, verdict, words
 from raftfast.statistics.corrections import benjamini_hochberg, holm
 from raftfast.statistics.differences import UNKNOWN, Difference
 from raftfast.statistics.means import mean_difference
@@ -190,3 +192,36 @@ def test_more_trials_may_settle_a_difference_with_one_unknown_value():
 )
 def test_words(metric, difference, said, more, expected):
     assert words(metric, difference, said, 0.01, more) == expected
+
+
+@pytest.mark.parametrize(
+    ("metric", "difference", "said", "expected"),
+    [
+        ("election_ms.faster", found(0.5, 0.3), "lower", "slower in 70 % of cases"),
+        ("election_ms.hazard_ratio", found(1.0, 0.8), "lower", "20 % less likely to end"),
+        ("followed_ms.p50", found(value=200.0), "higher", "2 times as long"),
+        ("election_ms.over_1s", found(0.0, 0.25), "higher", "25 points more often"),
+        ("rate.availability", found(0.99, 0.97), "lower", "2 points lower"),
+        ("election_ms.max", found(ci95=UNKNOWN), "undecided", "a maximum has no interval"),
+    ],
+)
+def test_words_follow_the_kind_of_metric(metric, difference, said, expected):
+    assert words(metric, difference, said, 0.01, None).endswith(expected)
+
+
+def test_more_trials_are_the_fewer_of_those_for_a_difference_and_for_the_band():
+    def needed(seen, z):
+        return pytest.approx(1000 * ((z + 0.8416) / seen) ** 2 - 1000, rel=2e-3)
+
+    # The lower end is 0.9 away, with 0.6 of room in the band: 1.5 times too far.
+    seen = found(value=99.6, ci95=(-1.3, 0.1), p=0.3)
+    assert more_trials(seen, 1000, 0.01, 0.01) == needed(1.96 / 1.5, 1.96)
+    assert more_trials(seen, 1000, 0.01, 0.01, alpha=0.01) == needed(2.576 / 1.5, 2.576)
+    assert more_trials(replace(seen, p=0.0278), 1000, 0.01, 0.01) == needed(2.2, 2.576)
+    assert more_trials(seen, 1000, 0.0079, 0.01) is None
+    assert [rounded(x) for x in (99, 101, 1200, 1201)] == [99, 110, 1200, 1300]
+
+
+def test_a_detectable_rise_is_measured_by_the_lower_end():
+    assert detectable(10, (8, 15), 1.5) == pytest.approx(2 * (1.5 + 0.8416 / 1.96), rel=1e-4)
+    assert detectable(10, (10, 15)) is detectable(10, (None, 15)) is None

@@ -221,3 +221,12 @@ def test_p_agrees_with_the_interval(paired, reference, other):
     reference, other = reference[:size], other[:size]
     assert agree(mean_difference(reference, other, paired=paired))
     assert agree(superiority(reference, other, paired=paired))
+
+
+def test_the_pooled_variance_applies_only_if_its_interval_is_wider():
+    for few, is_pooled in ((EARLIER, True), (30 * EARLIER, False)):
+        found = mean_difference(FIRST, few, paired=False, alpha=0.01, also_pooled=True)
+        oracle = scipy.stats.ttest_ind(few, FIRST, equal_var=is_pooled)
+        assert (*found.ci95, found.p) == pytest.approx(
+            (*oracle.confidence_interval(0.99), oracle.pvalue)
+        )

@@ -1,0 +1,86 @@
+"""The arithmetic of `raftfast.rank`, with formulas in place of simulations."""
+
+import math
+from types import SimpleNamespace
+
+import pytest
+
+import raftfast
+from raftfast.comparisons.leaderboard import fit, search
+from raftfast.runs.long_run.expectation import FAILOVERS, with_interval
+from raftfast.runs.long_run.stalls import MONTH_MS, with_stalls
+
+
+def expectation(ms, rate=1.0, leaderless=0.0):
+    """The three figures are 1, 2 and 3 times `ms`, each with a standard error of 1 %."""
+    fields = with_interval("needless_per_month", rate, 0.9 * rate, 1.1 * rate)
+    for k, name in enumerate(FAILOVERS, 1):
+        fields |= with_interval(name, k * ms, 0.9804 * k * ms, 1.0196 * k * ms)
+    return raftfast.Expectation(**fields, outage_ms_per_month=0, leaderless=leaderless)
+
+
+def test_strategies_tie_with_the_first_of_their_group_over_all_environments(monkeypatch):
+    # Two means of two environments differ by 1 % by chance, and ten pairs need 2.81 times that.
+    costs = {"e": 50, "c": 103, "a": 100, "d": 105, "b": 102.7}
+    calls = set()
+
+    def fitted(scenario, limit, crashes, size, guess):
+        name, nodes = scenario.strategy, scenario.cluster.nodes
+        calls.add((nodes, scenario.seed, limit, crashes, size))
+        problem = "fails" if (name, nodes) == ("e", 9) else None
+        return fit.Fitted(nodes, nodes + 0.5, expectation(costs[name] * nodes), 2, problem)
+
+    monkeypatch.setattr(search, "fit", fitted)
+    board = raftfast.rank(
+        "paper", [f"{name}=uniform_ms" for name in costs], fixed_parameters=True, by="p99",
+        environments={"small": {"cluster.nodes": 4}, "large": {"cluster.nodes": 9}},
+        needless_per_month=3, crashes_per_month=4, trials=70, seed=20, jobs=1,
+    )  # fmt: skip
+    assert calls == {(4, 21, 3, 4, 70), (9, 23, 3, 4, 70)}
+    data = board.to_dict()
+    places = [(x["strategy"], x["place"]) for x in data["strategies"]]
+    assert places == [*zip("abcde", (1, 1, 3, 3, None), strict=True)]
+    assert (data["winners"], data["strategies"][-1]["problem"]) == (["a", "b"], "fails (large)")
+    assert [data["strategies"][0][x] for x in FAILOVERS] == pytest.approx([600, 1200, 1800])
+    settings = ("by", "needless_per_month", "crashes_per_month", "trials", "seed")
+    assert [data[x] for x in settings] == ["failover_p99_ms", 3, 4, 70, 20]
+    assert [data["rows"][1][x] for x in ("environment", "scale", "saved_scale")] == [
+        "large",
+        9,
+        9.5,
+    ]
+    assert not board.differ(board.standings[0], board.standings[2], "large")
+    saved = board.scenario("c", "large")
+    assert (saved.strategy, saved.cluster.nodes, saved.timeouts.scale) == ("c", 9, 9.5)
+    crash = saved.scenario.event[-1]
+    assert (crash.every_ms, saved.stop.duration_ms) == (MONTH_MS / 4, 2 * MONTH_MS)
+    assert crash.for_ms.parameters == (10 * 3 * 103 * 9,)
+
+
+@pytest.mark.parametrize(
+    ("limit", "guess", "leaderless", "problem"),
+    [(1, 9.0, 0.001, None), (8, 0.7, 0.012, "elects no leader after 1.2 % of crashes")],
+)
+def test_the_factor_is_where_the_rate_meets_the_limit(
+    monkeypatch, limit, guess, leaderless, problem
+):
+    def trials(scenario, stalls, crashes):
+        scale = scenario.timeouts.scale
+        figures = expectation(100 * scale, (3 / scale) ** 3, leaderless)
+        return SimpleNamespace(
+            months=crashes, detection_ms=150 * scale, expectation=lambda _: figures
+        )
+
+    monkeypatch.setattr(fit, "LongTrials", trials)
+    monkeypatch.setattr(fit, "early_timeouts_per_month", lambda _: 0)
+    found = fit.fit(with_stalls(raftfast.Scenario.preset("paper"), (1, 100)), limit, 7, 50, guess)
+    assert (found.scale, found.months) == (pytest.approx(3 / limit ** (1 / 3), rel=0.005), 7)
+    assert found.scale <= found.saved_scale < found.scale + 0.001 and found.problem == problem
+    assert found.expectation.interval("needless_per_month") == pytest.approx(
+        (0.9 * limit, 1.1 * limit)
+    )
+    # An error of 10 % in the rate is one of 3.3 % in the factor.
+    ms, off = 100 * found.scale, math.hypot(0.0196, 0.1 / 3)
+    assert found.expectation.interval("failover_ms") == pytest.approx(
+        (ms * (1 - off), ms * (1 + off))
+    )

@@ -1,0 +1,34 @@
+"""The bins of sampled keys, and the ranges of them that are best."""
+
+import numpy as np
+import pytest
+
+from raftfast.comparisons.bins import Bins, is_sampled
+from raftfast.comparisons.regions import best_bins, safest
+
+
+def test_a_bin_includes_its_lower_edge_and_points_without_the_key_come_last():
+    values = [37 * i % 101 for i in range(500)]
+    bins = Bins.of([*values, None], most=5)
+    assert bins.values == [(0, 20), (20, 40), (40, 60), (60, 80), (80, 100), None]
+    assert [*bins.index] == [*(min(x // 20, 4) for x in values), 5]
+    assert is_sampled(values[:21]) and not is_sampled(values[:20])
+
+
+@pytest.mark.parametrize(
+    ("largest", "expected"), [(False, ({"a": 1, "b": 0}, 10, 4.5)), (True, ({"a": 2}, 10, 104.5))]
+)
+def test_the_best_median_is_chosen_key_by_key_among_bins_of_ten_points(largest, expected):
+    keys = {"a": [1] * 20 + [2] * 10 + [3] * 9, "b": [0] * 10 + [1] * 29}
+    values = np.array([*range(19), 1e6, *range(100, 110), *[-5] * 9])
+    bins = {key: Bins.of(column) for key, column in keys.items()}
+    assert best_bins(bins, np.arange(39), values, largest) == expected
+    assert best_bins(bins, np.arange(39), values * np.nan, largest) is None
+
+
+@pytest.mark.parametrize(("start", "span"), [(101, (120, 160)), (4981, (5001, 5040))])
+def test_a_safe_range_has_two_digits_unless_that_would_shrink_it(start, span):
+    key = start + np.arange(90.0)[::-1]
+    qualifies = (key >= start + 20) & (key < start + 60)
+    found = safest({"key": Bins.of([*key])}, key, np.arange(90), qualifies)
+    assert found == ({"key": span}, 40, 1) and found.is_reliable

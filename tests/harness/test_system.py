@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
 import raftfast
-from raftfast.harness import system
+from raftfast.comparisons.failovers import Failover
+from raftfast.harness import api, server, system
 from raftfast.harness.system import System
 
 from ..support.command import raftfast as command
@@ -23,6 +25,10 @@ from ..support.fake_system import write_system
         ({"setle_s": [1, 2]}, {}, "did you mean settle_s"),
         ({"settle_s": 2}, {}, "must be a range"),
         ({}, {"settle_s": "3..1"}, "must begin with the shorter time"),
+        ({"limit_s": 0}, {}, "must be above 0"),
+        ({"variables": {"port": 1}, "setup": "echo {port}"}, {}, "is reserved"),
+        ({"setup": "echo {others}"}, {}, "peer: missing"),
+        ({"time": "^(.+)", "probe": "cat role"}, {}, "applies to logs"),
         ({}, {"delay": 1}, "has no variable delay; did you mean delay_ms"),
         ({"variables": {"unused": 1}}, {}, r"no key uses \{unused\}"),
         ({"setup": "echo {prot}"}, {}, "did you mean port"),
@@ -49,6 +55,7 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
         ("--stall-ms 1..2 --fault kill", "needs --fault pause"), ("-L habit=a", "at least two"),
         ("-p habit=a -L habit=a,b", "both set and varied"), ("-p habit", "must be NAME=VALUE"),
         ("-o fake.toml", "is a system file"), ("-o no/t.csv", "cannot be written"),
+        ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
     ],
 )  # fmt: skip
 def test_wrong_options_are_refused(tmp_path, words, said):
@@ -91,3 +98,49 @@ def test_no_other_command_runs_a_system_file(tmp_path, words):
     path = write_system(tmp_path, version="touch {here}/ran", setup="touch {here}/ran")
     assert command(*words.split(), path.name, cwd=tmp_path).returncode == 2
     assert not (tmp_path / "ran").exists()
+
+
+def test_waits_take_units_and_a_variable_is_text(tmp_path):
+    given = {"limit_s": "1500ms", "probe_ms": "0.25s", "settle_s": "0..1min", "habit": True}
+    loaded = System.load(write_system(tmp_path, variables={"delay_ms": "./x"}), given)
+    assert (loaded.limit_s, loaded.probe_ms, loaded.settle_s) == (1.5, 250, (0, 60))
+    assert loaded.variables == {"delay_ms": str(tmp_path / "x"), "habit": "true"}
+
+
+@pytest.mark.parametrize(
+    "stamp", ["86400.250", "1970/01/02 00:00:00.250", "1970-01-02T02:00:00.250+02:00"]
+)
+def test_a_timestamp_in_a_log_is_moved_to_the_monotonic_clock(monkeypatch, stamp):
+    monkeypatch.setattr(server, "time", SimpleNamespace(time=lambda: 86402, monotonic=lambda: 50))
+    sighting = server.Sighting(None, "leads", 49, stamp)
+    assert server.own_time_s(re.compile("(.+)"), sighting) == 48.25
+    with pytest.raises(ValueError, match="not the current time"):
+        server.own_time_s(re.compile("(.+)"), sighting._replace(at_s=79))
+
+
+@pytest.mark.parametrize(
+    ("options", "sizes", "looks"),
+    [({}, [50], 1), ({"until": "decided", "max_trials": 8}, [8], 1),
+     ({"until": "decided", "max_trials": 70, "band": 1e-4}, [20, 40, 70], 3),
+     ({"until": "decided", "trials": 30, "band": 0.5}, [30], 7)],
+)  # fmt: skip
+def test_failovers_are_collected_until_the_verdict_is_clear(
+    tmp_path, monkeypatch, options, sizes, looks
+):
+    collected = []
+
+    def collect(session, size, _):
+        collected.append(size)
+        session.rows = [[[Failover(100.0 + 7 * i % 20, at_s=-i) for i in range(size)]]] * 2
+
+    monkeypatch.setattr(api.Session, "collect", collect)
+    monkeypatch.setattr(api.Session, "start", lambda *_: None)
+    monkeypatch.setattr(
+        "raftfast.harness.session.ProcessGroups", lambda: SimpleNamespace(close=object)
+    )
+    _, new = raftfast.measure(
+        write_system(tmp_path), vary={"limit_s": [3, 9]}, servers=5, **options
+    )
+    assert (collected, new.method.looks, new.method.servers) == (sizes, looks, 5)
+    assert (new.name, new.limit_s, new.method.fault) == ("limit_s=9", 9, "kill")
+    assert [row.at_s for row in new.failovers] == [*range(1 - sizes[-1], 1)]

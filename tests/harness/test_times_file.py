@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import math
+import re
 
 import numpy as np
 import pytest
@@ -13,6 +14,7 @@ import raftfast
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import _sizes, is_decided
 from raftfast.harness.times_file import writing
+from raftfast.output.reports.failovers import FailoversReport
 from raftfast.readers.method import Method, comments_of
 
 from ..support.command import raftfast as command
@@ -157,3 +159,16 @@ def test_a_stall_after_which_nobody_leads_has_cost_the_leadership():
     lost = [x._replace(election_ms=math.inf) if x.leader_changed else x for x in measured.failovers]
     rates = dataclasses.replace(measured, failovers=tuple(lost)).summary()["rates"]
     assert rates["leader_changed"] == measured.summary()["rates"]["leader_changed"]
+
+
+def test_the_report_has_the_median_the_failures_and_the_unplanned_changes():
+    rows = [Failover(x, unplanned=i % 3) for i, x in enumerate([100, 900, math.inf, 300, 200])]
+    report = FailoversReport(Failovers("a", "s 1.0", KILL, 30.0, 15.0, tuple(rows)), True)
+    headline, about, (_, *notes) = report.document().as_page()
+    assert about == "s 1.0: 3 servers, leader killed; 5 failovers."
+    assert headline.startswith(
+        "Interrupted after 5 failovers. 1 of 5 failovers had no leader within 30 s."
+    )
+    assert re.search(r"takes 300(\.0)? ms, and the slowest with a leader took 900", headline)
+    assert "every 15 ms" in " ".join(notes) and "4 leader changes without a fault" in notes[-1]
+    assert report.json()["interrupted"]

@@ -1,0 +1,85 @@
+"""The numbers and sentences of `raftfast history`, for trends that are known exactly."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.checks.history import History, HistoryPoint, HistoryStep, Trend, Version
+from raftfast.output.reports.history import HistoryReport
+from raftfast.statistics.differences import Difference
+
+
+def trend(values, metric="election_ms.p50", has_steps=True, is_drift=False):
+    points = [HistoryPoint(i, x, (x - 1, x + 2)) for i, x in enumerate(values)]
+    steps = [HistoryStep(i, a, b) for i, (a, b) in enumerate(pairwise(values), 1) if a != b]
+    change = values[-1] - values[0]
+    total = Difference(values[0], values[-1], change, (change - 2, change + 4), 0.01)
+    return Trend("lan", metric, points, total, steps * has_steps, is_drift)
+
+
+def report(*trends):
+    versions = [Version(f"v{i}", f"Edit {i}", f"day {i}") for i, _ in enumerate(trends[0].points)]
+    return HistoryReport(History("b.json", versions, trends, []))
+
+
+@pytest.mark.parametrize(
+    ("trends", "said"),
+    [
+        ([trend([200])], "only one version"),
+        ([trend([200, 150], has_steps=False)], "p50 of lan fell by 25 %."),
+        ([trend([200, 170, 150], has_steps=False)], "No metric shows a lasting change."),
+        ([trend([200, 300, 201])], "p50 of lan changed abruptly at v1."),
+        ([trend([200, 220, 300])], "rose by 50 %, in 2 steps."),
+        ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
+        ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
+        ([trend([200, 300]), trend([50, 20], "messages.mean")], "messages.mean of lan fell by 60"),
+    ],
+)
+def test_the_headline_names_the_largest_relative_change(trends, said):
+    assert said in report(*trends).document().as_page()[0]
+
+
+def test_a_terminal_shows_the_eight_largest_steps_in_their_order():
+    factors = [1, 1.5, 1.01, 0.5, 1.2, 1.3, 0.98, 0.9, 1.4, 1.25, 2]
+    other = trend([10] * 6 + [19] * 5, "messages.mean")
+    both = report(trend((100 * np.cumprod(factors)).tolist()), other)
+    _, about, (_, table, note) = both.document(80).as_page()
+    assert about == "b.json: 11 versions, from v0 (day 0) to v10 (day 10)."
+    assert [row[0] for row in table.rows] == [f"v{i}" for i in (1, 3, 4, 5, 6, 8, 9, 10)]
+    assert table.rows[4] == ["v6", "-2.0 %", "+90.0 %", "Edit 6"]
+    assert "the other 2," in note
+    assert len(both.document().as_page()[2][-1].rows) == 10
+
+
+def test_every_format_has_the_values_of_a_trend():
+    shown = report(trend([200, 200, 250]))
+    (row,) = shown.document().as_page()[2][0].rows
+    assert row == ["election_ms.p50", "200 ms", "250 ms", "+25.0 % (+24.0 to +27.0 %)"]
+    (entry,) = shown.json()["trends"]
+    assert [entry[x] for x in ("first", "last", "change", "ci95")] == [200, 250, 50, (48, 54)]
+    assert entry["steps"] == [
+        {"index": 2, "version": "v2", "subject": "Edit 2", "before": 200, "after": 250}
+    ]
+    assert [row[2:] for row in shown.csv()[1][1:]] == [
+        ["v1", "day 1", "Edit 1", 200, 199, 202, False],
+        ["v2", "day 2", "Edit 2", 250, 249, 252, True],
+    ]  # fmt: skip
+
+
+def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_path):
+    for number, start in zip((8, 9, 10, 11, 12), (200, 201, 205, 400, 404), strict=True):
+        rows = (f"7,{(start + i) / 1000}\n" for i in range(41))
+        (tmp_path / f"r{number}.csv").write_text("".join(["failover_ms,served\n", *rows]))
+    (tmp_path / "c.toml").write_text('[measured.thresholds]\n"election_ms.p90" = "<= +5%"\n')
+    options = {"column": "served", "unit": "s", "checks": tmp_path / "c.toml"}
+    found = raftfast.history(*sorted(tmp_path.glob("r*.csv")), **options)
+    assert [x.name for x in found.versions] == [f"r{i}.csv" for i in range(8, 13)]
+    assert "r10.csv too early" in found.notes[0]
+    (p90,) = found.trends
+    assert (p90.metric, p90.is_drift) == ("election_ms.p90", False)
+    assert p90.steps == [pytest.approx((3, 202 + 36, 402 + 36))]
+    assert p90.total.difference == pytest.approx(204)

@@ -1,7 +1,19 @@
 """The rows from which the simulator draws random times."""
 
+import math
+
+import pytest
+
 from raftfast import Scenario
-from raftfast.runs.distribution_table import DistributionTable
+from raftfast.runs.distribution_table import DistributionTable, median, share_above
+from raftfast.scenarios.distributions import Distribution
+
+SAMPLES = Distribution("samples", (), plus_ms=1, values_ms=(9, 2, 4, 7, 1))
+BEYOND_SIGMA = 0.158655254
+
+
+def parsed(spec):
+    return Scenario.from_dict({"node.persist_ms": spec}).node.persist_ms
 
 
 def test_a_cut_from_below_allows_for_the_constant_part():
@@ -11,3 +23,40 @@ def test_a_cut_from_below_allows_for_the_constant_part():
         return table.rows[number]
 
     assert row([0, 100], 50) == row([30, 100], 0)
+
+
+@pytest.mark.parametrize(
+    ("spec", "ms", "share", "median_ms"),
+    [
+        ({"constant": 3, "plus": 1}, 4, 0, 4),
+        ({"uniform": [2, 12], "plus": 1}, 5, 0.8, 8),
+        ({"exponential": 4, "plus": 1}, 9, math.exp(-2), 1 + 4 * math.log(2)),
+        ({"pareto": [2, 3]}, 4, 1 / 8, 2 * 2 ** (1 / 3)),
+        ({"pareto": [2, 3]}, 1, 1, 2 * 2 ** (1 / 3)),
+        ({"lognormal": [5, 2]}, 5 * math.exp(2), BEYOND_SIGMA, 5),
+        ({"normal": [3, 3], "below": "clamp"}, 6, BEYOND_SIGMA, 3),
+        ({"normal": [3, 3]}, 6, BEYOND_SIGMA / (1 - BEYOND_SIGMA), 3.600521),
+        ({"mixture": [[0.2, 9], [0.8, {"uniform": [0, 8]}]], "plus": 1}, 7, 0.4, 6),
+    ],
+)
+def test_shares_and_medians_follow_the_definitions(spec, ms, share, median_ms):
+    distribution = parsed(spec)
+    found = share_above(distribution, ms), median(distribution)
+    assert found == pytest.approx((share, median_ms), abs=2e-6)
+
+
+def test_a_cut_keeps_the_longer_samples_and_weights_the_parts_of_a_mixture_anew():
+    table = DistributionTable()
+    table.add(SAMPLES, 5)
+    assert (table.pool, share_above(SAMPLES, 5)) == ([9e6, 7e6], 0.4)
+    mixture = {"mixture": [[0.5, 1], [0.1, 9], [0.4, {"uniform": [0, 8]}]], "plus": 1}
+    table.add(parsed(mixture), 3)
+    assert table.pool[2:] == pytest.approx([0.1 / (0.1 + 0.4 * 0.75), 1])
+    assert table.rows[-1][2:4] == (2e6, 6e6)
+
+
+def test_a_cut_tail_begins_at_the_share_of_all_shorter_draws():
+    table = DistributionTable()
+    for spec in ({"pareto": [3, 2]}, {"normal": [3, 3]}):
+        table.add(parsed(spec), 6)
+    assert [row[4] for row in table.rows] == pytest.approx([0.75, 1 - BEYOND_SIGMA])

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from raftfast import InputError, Scenario, run
+from raftfast.runs.result import check_memory, fits_memory
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.summary import FLAGS
 
@@ -82,3 +83,17 @@ def test_the_progress_of_a_long_trial_is_reported(both):
     parts = []
     run(scenario, 1, progress=lambda done, _: parts.append(done.exact))
     assert 0 < parts[0] < 1 == parts[-1]
+
+
+def test_all_runs_together_must_fit_into_memory(monkeypatch):
+    monkeypatch.setattr(os, "sysconf", {"SC_PHYS_PAGES": 6 * 10**6, "SC_PAGE_SIZE": 4000}.get)
+    assert fits_memory(4 * 10**8) and not fits_memory(4 * 10**8 + 1)
+    check_memory(10**9, runs=3)
+    with pytest.raises(InputError, match=r"need 32 GB of memory \(32 bytes per trial\).* 24 GB"):
+        check_memory(10**9, runs=4)
+
+
+def test_the_five_slowest_trials_are_listed_from_the_slowest_on():
+    for trials in (3, 20):
+        result = run(trials=trials)
+        assert result.slowest_trials == np.argsort(-result["election_ms"])[:5].tolist()

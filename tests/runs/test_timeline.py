@@ -151,3 +151,41 @@ def test_trace_prints_the_same_with_a_picture(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout == raftfast("trace", "--trial", "0").stdout
     assert picture.read_text(encoding="utf-8").endswith("</svg>\n")
+
+
+def steady(*events, **keys):
+    """The timeline of two seconds in which server 0 leads three servers at first."""
+    cluster, start = {"nodes": 3, "leader": 0}, {"kind": "steady", "event": events}
+    tables = {"cluster": cluster, "scenario": start, "stop.duration_ms": 2000, **keys}
+    return timeline(trace(Scenario.from_dict(tables), 0))
+
+
+def test_each_fault_has_a_caption_and_marks_the_smaller_side_until_it_ends():
+    shown = steady(
+        {"do": "pause", "who": 1, "at_ms": 10, "for_ms": 5},
+        {"do": "partition", "groups": [[0, 1]], "at_ms": 20, "for_ms": 5},
+        {"do": "block", "from": [0, 2], "to": 1, "one_way": True, "at_ms": 30},
+        {"do": "heal", "at_ms": 35},
+        {"do": "slow", "from": 0, "to": 2, "one_way": True, "add_ms": 3, "at_ms": 40, "for_ms": 5},
+        {"do": "isolate", "who": 2, "at_ms": 1990},
+    )
+    assert shown.troubles == [
+        Stretch(1, "paused", 10, 15), Stretch(2, "cut off", 20, 25), Stretch(1, "cut off", 30, 35),
+        Stretch(2, "cut off", 1990, math.inf),
+    ]  # fmt: skip
+    assert [one.text for one in shown.captions[1:]] == [
+        "S1 pauses in term 1", "S1 resumes in term 1", "partition: S0 S1 | S2",
+        "partition ends: S0 S1 | S2", "links S0 -> S1, S2 -> S1 blocked", "all links healed",
+        "link S0 -> S2 slower by 3 ms", "delay of link S0 -> S2 by 3 ms ends",
+        "all links of S2 blocked",
+    ]  # fmt: skip
+    assert (shown.finding, shown.from_ms, shown.to_ms) == ("S0 led all the time.", 0, 2000)
+
+
+def test_the_longest_election_is_shown_from_the_fault_that_caused_it():
+    alone = {"do": "isolate", "who": 0, "at_ms": 100}, {"do": "crash", "who": 1, "at_ms": 0}
+    shown = steady(*alone, protocol={"check_quorum": True})
+    assert (shown.from_ms, shown.to_ms) == (100, 2000)
+    assert "S0 steps down: no quorum responds" in [one.text for one in shown.captions]
+    shown = steady(alone[0], {"do": "crash", "who": [0, 1, 2], "at_ms": 1200})
+    assert (shown.from_ms, shown.finding[:23]) == (1200, "No leader within 800 ms")

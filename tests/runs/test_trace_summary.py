@@ -8,7 +8,9 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.runs.traces.campaigns import campaigns
+from raftfast.runs.traces import api
+from raftfast.runs.traces.campaigns import Answer, Campaign, campaigns
+from raftfast.runs.traces.term_summary import Term, finding
 from raftfast.runs.traces.trace import trace
 
 # Server 0 campaigns at 100 ms, the others later than the trial lasts.
@@ -181,3 +183,53 @@ def test_the_worst_trial_of_a_fixed_duration_has_the_longest_time_without_a_lead
     result = run({"stop": {"on": "duration", "duration_ms": 1000}}, trials=500)
     unavailable_ms = result.samples["unavailable_ms"]
     assert unavailable_ms[result.worst_trial] == unavailable_ms.max() > unavailable_ms[0]
+
+
+def term(number, end, at_ms=300, end_ms=None, votes=([0],)):
+    """A term that needs three votes. The first candidate has no answer from server 4."""
+    tried = [Campaign(x[0], number, at_ms, False, x) for x in votes]
+    tried[0].end, tried[0].end_ms, tried[0].overtaken_by = end, end_ms, 9
+    tried[0].answers = {4: Answer()}
+    return Term(number, 3, tried)
+
+
+@pytest.mark.parametrize(
+    ("terms", "leader", "ending"),
+    [
+        ([], 0, "S0 led all the time."),
+        ([], None, "No leader within 900 ms: no election timer expired."),
+        ([term(2, "won", 100, 150)], 0, "S0 became leader after 50 ms."),
+        ([term(2, "won", 281, 300)], 0, "after 200 ms: no election timer expired for 181 ms."),
+        ([term(2, "won", 279, 300)], 0, "expired for 179 ms, and voting took 21 ms."),
+        ([term(2, "", votes=([0], [1]))], None, ": no majority in term 2."),
+        ([term(n, "", votes=([0], [1, 2])) for n in range(5)], None,
+         ": split votes in terms 0, 1, 2, 3 and 4."),
+        ([term(n, "") for n in range(6)], None, ": no majority in 6 terms."),
+    ],
+)  # fmt: skip
+def test_the_finding_says_how_long_an_election_took_and_why(terms, leader, ending):
+    assert finding(terms, leader, 100, 1000).endswith(ending)
+
+
+def test_a_missing_answer_is_explained_by_the_end_of_the_campaign():
+    ends = {"crashed": "crashed", "overtaken": "heard of term 9", "repeated": "campaigned again"}
+    for end, words in (ends | {"stopped": "gave up"}).items():
+        assert term(2, end).words().endswith(f"; it {words} before S4 answered")
+
+
+def test_the_summary_as_data_has_the_winner_and_the_missing_votes():
+    transcript = trace(Scenario.from_dict({**FIRST, "cluster": {"nodes": 3, "down": [1]}}), 0)
+    found = transcript.summary()[0].to_dict()
+    names = "term", "at_ms", "votes_needed", "leader", "leader_at_ms", "pre_campaigns"
+    assert [found[name] for name in names] == [1, 100, 2, 0, 102, []]
+    assert [[*x.values()] for x in found["campaigns"]] == [
+        [0, 100, [0, 2], "won", 102, None, [{"server": 1, "state": "down", "reason": None}]]
+    ]
+    assert transcript.to_dict()["final_leader"] == {"server": 0, "term": 1}
+
+
+def test_the_worst_trial_of_another_seed_is_searched_anew():
+    result = run(trials=30)
+    worst = api.trace(result, "worst", seed=2)
+    assert (worst.seed, worst.slowest_of) == (2, 30)
+    assert worst.trial == run(trials=30, seed=2).worst_trial != result.worst_trial

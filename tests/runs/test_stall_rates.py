@@ -1,0 +1,83 @@
+"""The arithmetic around long runs: rates of stalls and of bursts, and confidence intervals."""
+
+import numpy as np
+import pytest
+
+from raftfast import InputError, Scenario
+from raftfast.core import constants as c
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.long_run.bursts import Bursts
+from raftfast.runs.long_run.expectation import failover_figures, margin, with_interval
+from raftfast.runs.long_run.stalls import StallRate, of_scenario, own_stalls, stall_event, steady
+
+# Eight stalls a day, of 0 to 800 ms.
+EVEN = StallRate("isolate", lambda ms: max(0.0, 8 - ms / 100))
+
+
+def test_rates_become_lengths_totals_and_events():
+    assert EVEN.lengths_at(np.array([6.0, 1.0])) == pytest.approx([200, 700], rel=0.01)
+    assert EVEN.total_below(300) == pytest.approx(3 * 150)
+    parts = [(1, 100, 200), (2, 200, 400), (4, 400, 400)]
+    mixture = [[round(count / 7, 12), {"uniform": ends}] for count, *ends in parts]
+    event = {"do": "isolate", "who": "leader", "every_ms": round(864e5 / 7, 3)}
+    assert EVEN.event(100, 400, 2) == {**event, "for_ms": {"mixture": mixture}}
+
+
+def test_only_repeated_stalls_of_the_leader_are_a_scenario_s_own():
+    stall = stall_event((4, 300))
+    assert (stall["every_ms"], stall["for_ms"]) == (216e5, {"uniform": [300, 300]})
+    stalls = [stall, {**stall, "do": "isolate"}, {**stall, "do": "disk-stall"}]
+    once = {"do": "pause", "who": "leader", "at_ms": 5, "for_ms": 9}
+    others = [{**stall, "who": 0}, {**stall, "do": "crash"}, once]
+    scenario = steady(Scenario.from_dict({"scenario.writes_per_s": 7}), others + stalls, 1000)
+    assert own_stalls(scenario) == stalls
+    assert [(x.per_day(299), x.per_day(300)) for x in of_scenario(scenario)] == [(4, 0)] * 3
+    assert scenario.scenario.writes_per_s == 7
+    without = steady(scenario, others, 1000)
+    assert without.scenario.writes_per_s == 0
+    with pytest.raises(InputError, match="has no stalls"):
+        own_stalls(without)
+
+
+def test_an_interval_uses_student_s_t_and_never_begins_below_zero():
+    assert margin(np.array([1.0, 3, 5, 7, 9])) == pytest.approx(2.776 * 2**0.5, rel=0.003)
+    assert with_interval("x", 1, -2, 4) == {"x": 1, "x_ci95_low": 0, "x_ci95_high": 4}
+
+
+def test_failovers_have_a_mean_a_slowest_tenth_and_a_percentile():
+    """The trials have means of 498.5 to 502.5 ms."""
+    found = failover_figures([np.arange(first, 1001.0, 5) for first in range(1, 6)])
+    names = "failover_ms", "failover_tail_ms", "failover_p99_ms", "failover_ms_ci95_high"
+    expected = 500.5, 950.5, 990.01, 500.5 + 2.776 * 0.5**0.5
+    assert [found[name] for name in names] == pytest.approx(expected, abs=0.01)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "expected"),
+    [
+        ({"check_quorum": True}, {(c.LOST_REQUESTS, 1)}),
+        ({"pre_vote": "log"}, {(c.LOST_REQUESTS, 1)}),
+        ({"pre_vote": "log", "sticky": "min"}, {(c.LOST_REQUESTS, 4)}),
+        ({"pre_vote": "heartbeat-dead"}, {(c.LOST_REQUESTS, 4)}),
+        ({"pre_vote": "on", "check_quorum": True}, {(c.LOST_REQUESTS, 4), (c.LOST_RESPONSES, 3)}),
+    ],
+)
+def test_a_burst_has_as_many_links_as_it_takes_to_depose_a_leader(protocol, expected):
+    keys = {"cluster.nodes": 6, "network.loss": 0.1, "protocol": protocol}
+    rows = Bursts(engine_config(Scenario.from_dict(keys)), lambda rows: rows, False).episodes(0, 0)
+    assert {*map(tuple, rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS]].tolist())} == expected
+
+
+def test_a_burst_weighs_as_much_as_its_chance_on_the_link_from_the_leader():
+    def play(rows):
+        rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 3
+        return rows
+
+    link = {"from": 0, "to": [1, 2], "one_way": True, "loss": 0.2}
+    config = engine_config(Scenario.from_dict({"cluster.nodes": 3, "network.link": [link]}))
+    bursts = Bursts(config, play, False)
+    rows = bursts.episodes(0, 0)
+    # From one message less than does harm, until bursts are a thousand times rarer than that.
+    monthly = np.bincount(rows[:, c.EPISODE_LENGTH], bursts.weights(rows))
+    starts = 2 * 20 * 86_400 * 30.4375
+    assert monthly == pytest.approx([0, 0, *(starts * 0.2**n * 0.8**2 for n in range(2, 8))])

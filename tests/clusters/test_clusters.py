@@ -12,16 +12,20 @@ import json
 import math
 import random
 import re
+import tomllib
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
 import pytest
 
 import raftfast
-from raftfast.clusters.cluster_data import ClusterData
+from raftfast.clusters.cluster_data import ClusterData, Histogram, Stall
 from raftfast.clusters.cluster_files import read_cluster
+from raftfast.clusters.etcd_metrics import FSYNC, Cumulative
 from raftfast.clusters.scenario_file import to_scenario
+from validation.cluster_files import DAY_S, IDS, History
 
 DATA = Path(__file__).parents[1] / "data"
 LOGS = {version: sorted(DATA.glob(f"etcd-{version}-?.log")) for version in ("3.4", "3.5")}
@@ -331,3 +335,76 @@ def test_scenarios_of_odd_clusters(tmp_path: Path) -> None:
     assert scenario.settings == {"heartbeat-interval": 900, "election-timeout": 9000}
     assert scenario.value("scenario.event") == []
     assert "# 3 stalls of leaders in 2.34e+04 days are too rare to be simulated" in path.read_text()
+
+
+def test_a_scenario_has_the_links_disks_and_stalls_of_the_cluster() -> None:
+    data = replace(
+        read_cluster(METRICS[1:2]), preset="k3s", pre_vote=False, election_ms=2000,
+        default_heartbeat_ms=500, rtt_ms=((0, 10, 80), (10, 0, 9.5), (80, 9.5, 0)),
+        fsyncs=Histogram((2, 200, 400, math.inf), (6, 2, 1, 1)), fsyncs_per_s=12.34,
+        stalls=(Stall(0, 900, A, "fsync"), *(Stall(0, x, A, "heartbeats") for x in (400, 2000, 0))),
+        stall_threshold_ms=200, days=9, leader_days=2,
+    )  # fmt: skip
+    tables = tomllib.loads(to_scenario(data))
+    assert tables["settings"] == {"heartbeat-interval": 100, "election-timeout": 2000}
+    assert tables["protocol"] == {"pre_vote": "off"}
+    assert tables["network"] == {"latency_ms": 5, "link": [{"from": 0, "to": 2, "latency_ms": 40}]}
+    writes = [[0.75, {"uniform": [0, 2]}], [0.25, {"uniform": [2, 200]}]]
+    assert tables["node"]["persist_ms"]["mixture"] == writes
+    (event,) = tables["scenario"]["event"]
+    assert (tables["scenario"]["writes_per_s"], event["every_ms"]) == (12.3, 43_200_000)
+    # A late heartbeat includes half an interval, but at most a quarter of its length.
+    assert event["for_ms"]["mixture"] == [[0.25, ms] for ms in (0, 300, 900, 1750)]
+
+
+@pytest.mark.parametrize(
+    ("counts", "sum_s", "median_ms"),
+    [((2, 10, 10), 0.035, 3.5), ((2, 10, 10), 9, 2.75), ((5, 5, 10), 9, 2), ((1, 2, 10), 0, 4)],
+)
+def test_the_median_round_trip_is_the_mean_if_that_is_in_its_bucket(counts, sum_s, median_ms):
+    buckets = dict(zip((0.002, 0.004, math.inf), counts, strict=True))
+    assert Cumulative(buckets, sum_s).median_ms() == pytest.approx(median_ms)
+
+
+def test_pages_are_combined_for_each_link_and_for_all_disks(tmp_path: Path) -> None:
+    def page(own, peer, limit_s, syncs, probes):
+        trips = f'etcd_network_peer_round_trip_time_seconds_bucket{{To="{peer}",le='
+        return write(
+            tmp_path / own, f'etcd_server_id{{server_id="{own}"}} 1',
+            f'{FSYNC}_bucket{{le="0.001"}} 100', f'{FSYNC}_bucket{{le="+Inf"}} {syncs}',
+            f'{trips}"{limit_s}"}} {probes}', f'{trips}"+Inf"}} {probes}',
+            "process_start_time_seconds 1.7e9",
+        )  # fmt: skip
+
+    data = read_cluster([page("a", "b", 0.008, 150, 4), page("b", "a", 0.2, 750, 8)])
+    assert (data.rtt_ms, data.slowest_trips_ms) == (((0, 4), (4, 0)), pytest.approx(198))
+    assert (data.fsyncs.counts, data.fsyncs_per_s) == ((200, 700), 5)  # A probe takes 15 s.
+    assert [x.fsyncs.counts for x in data.members] == [(100, 50), (100, 650)]
+
+
+def test_the_facts_about_each_member_and_about_a_raised_timeout(tmp_path: Path) -> None:
+    history = History()
+    history.start(0)
+    for at_s in (9000, 9800, 11_000):  # A thousandth of ten days is 864 s.
+        history.stall(at_s, 400)
+    history.slow_sync(DAY_S, 2, 1500)
+    history.transfer(2 * DAY_S, 1)
+    history.lose_leader(3 * DAY_S, 2)
+    history.start(7 * DAY_S, 3000, version="3.6.1")
+    data = read_cluster(history.write_logs(tmp_path, 10))
+    facts = [(x.stalls, x.slow_syncs_ms, x.leader_losses) for x in data.members]
+    assert facts == [(2, (), 0), (0, (), 0), (0, (1500,), 1)]
+    days = [(round(x.leader_days, 3), round(x.watched_days, 3)) for x in data.members]
+    assert days == [(2, 8), (8, 2), (0, 10)]
+    assert [x.timeout_ms for x in data.elections] == [1000, 1000, 3000]
+    assert (data.share_at_timeout, data.timeout_changed) == (pytest.approx(0.3), True)
+    assert (data.leader, data.preset, data.timeouts_ms) == (IDS[1], "etcd-3.6", {})
+
+
+def test_the_default_timeout_is_assumed_earlier_only_if_it_explains_more(tmp_path: Path) -> None:
+    for length_ms, timeout_ms in ((1500, 1000), (6000, 5000)):
+        history = History()
+        history.stall(DAY_S, length_ms)
+        data = read_cluster(history.write_logs(tmp_path, 2), present={"election-timeout": 5000})
+        assert [(x.cause, x.timeout_ms) for x in data.elections] == [("stall", timeout_ms)]
+        assert data.share_at_timeout == (timeout_ms == 5000)

@@ -446,3 +446,35 @@ def test_noon_and_midnight_on_a_clock_with_twelve_hours(twelve, hour):
         LogClock(0).read(f"2026-03-02 {x} a".encode()) for x in (twelve, f"{hour}:05:00")
     )
     assert found == wanted is not None
+
+
+@pytest.mark.parametrize(
+    ("line", "utc"),
+    [
+        ('{"ts":"2026-03-02T10:00:00.5-05"}', "2026-03-02 15:00:00.5"),
+        ('2020-01-01T00:00:00Z {"ts":1772445600.25}', "2026-03-02 10:00:00.25"),
+        ("2020-01-01T00:00:00Z 2026-03-02 10:00:00,5 W | wal: a", "2026-03-02 10:00:00.5"),
+        ("2026.03.02 10:00:00 +0530 a", "2026-03-02 04:30:00"),
+        ("02-mars-2026 10:00:00 a", "2026-03-02 10:00:00"),
+        ("Mar  3 09:00:00 a", "2026-03-03 09:00:00"),  # A time zone can be a day ahead.
+        ("Mar  3 11:00:00 a", "2025-03-03 11:00:00"),
+        ("Jan  5 10:00:00 a raft2021/01/05 10:00:00 INFO: a", "2021-01-05 10:00:00"),
+    ],
+)
+def test_the_time_of_a_line_in_a_file_from_the_second_of_march(line, utc):
+    clock = LogClock(datetime(2026, 3, 2, 10, tzinfo=UTC).timestamp())
+    at_s, exact = clock.read(line.encode())
+    expected_s = datetime.fromisoformat(f"{utc}Z").timestamp()
+    assert (clock.settled(at_s), exact) == (expected_s, "." in utc)
+
+
+def test_every_kind_of_event_in_a_journal_gets_its_year(tmp_path: Path) -> None:
+    text = """\
+Dec 01 10:00:00 a etcd[1]: raft.node: a1 elected leader b2 at term 2
+Dec 02 10:00:00 a etcd[1]: lost the TCP streaming connection with peer b2 (reader)
+Dec 02 10:00:01 a etcd[1]: raft.node: a1 changed leader from b2 to a1 at term 3
+Dec 03 10:00:00 a etcd[1]: a1 stepped down to follower since quorum is not active
+Dec 03 10:00:01 a etcd[1]: raft.node: a1 elected leader c3 at term 4
+"""
+    data = read_cluster([write(tmp_path / "log", text)])
+    assert [x.cause for x in data.elections] == ["first", "restart", "quorum"]

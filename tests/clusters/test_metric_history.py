@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from raftfast.clusters.etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page
-from raftfast.clusters.member_series import by_member
+from raftfast.clusters.member_series import by_member, removed_members
 from raftfast.clusters.metric_history import MetricHistory, _slow_pings, history_of
 from raftfast.clusters.stall_lengths import Counts, lengths_ms
 
@@ -212,3 +212,38 @@ def test_slow_pings_are_counted_once_in_a_step() -> None:
     histories = by_member([page("a", LATE_HOURS, {*HOURS}, [0]), follower])
     assert _slow_pings(histories, late=10) == {51.2: 2, 102.4: 1}
     assert not _slow_pings(histories, late=1000)  # The average has not forgotten the one before.
+
+
+def part(whole: Page, hours) -> Page:
+    kept = {name: [points[hour] for hour in hours] for name, points in whole.kept.items()}
+    return replace(whole, kept=kept, taken_s=START_S + 3600 * hours[-1])
+
+
+@pytest.mark.parametrize(
+    ("last", "changes", "expected"),
+    [(84, [], (0.65, [1000])), (85, [], (1, [3000])), (72, [100, 150], (0.7, [1000, 3000, 3000])),
+     (72, [100, 150, 200], (1, [3000] * 4))],
+)  # fmt: skip
+def test_a_restart_of_all_within_a_day_dates_the_timeout_unless_elections_go_on(
+    last, changes, expected
+):
+    first = {h for h in HOURS if sum(h >= x for x in (20, *changes)) % 2 == 0}
+    leaders = zip("abc", (first, {*HOURS} - first, set()), (60, 70, last), strict=True)
+    pages = [page(id_, [], led, [], (hour,)) for id_, led, hour in leaders]
+    found = history_of(pages, 3, 100, 3000, default_ms=1000)
+    assert (round(found.share_since, 3), [x.timeout_ms for x in found.elections]) == expected
+
+
+def test_a_second_job_fills_gaps_of_over_ten_scrapes_and_counts_nothing_twice() -> None:
+    whole = page("a", [5, 25, 45, 45], {*HOURS}, [0])
+    gaps = part(whole, [*range(21), *range(30, 41), *range(51, 60)])
+    for pages, count, hours in (([gaps], 4, 48), ([gaps, part(whole, range(60))], 8, 59)):
+        late = by_member(pages)["a"].late
+        assert sum(x.growth for x in late) == count
+        assert sum(x.end_s - x.start_s for x in late) == 3600 * hours
+
+
+def test_a_newcomer_replaces_the_member_that_has_been_gone_for_longest() -> None:
+    hours = {"a": range(241), "b": range(90), "c": range(50), "d": range(60, 241)}
+    pages = [part(page(id_, [], set(), [0]), own) for id_, own in hours.items()]
+    assert (removed_members(pages), removed_members(pages[:3])) == ({"c"}, set())

@@ -15,6 +15,7 @@ import subprocess
 import threading
 import time
 import tomllib
+import urllib.parse
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -346,3 +347,21 @@ def test_the_password_is_in_no_answer(prometheus: str) -> None:
     assert done.returncode == 0, done.stderr
     assert PASSWORD not in done.stdout + done.stderr
     assert "--prometheus" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("login", "header"), [("a%40b:c%3Ad", "Basic YUBiOmM6ZA=="), ("Bearer:t%2F1", "Bearer t/1")]
+)
+def test_requests_carry_the_login_the_labels_and_the_period(login: str, header: str) -> None:
+    requests = []
+
+    def recording(request: http.server.BaseHTTPRequestHandler) -> None:
+        query = dict(urllib.parse.parse_qsl(request.path.partition("?")[2]))
+        requests.append((request.headers["Authorization"], query))
+        reply(200, EMPTY, Connection="close")(request)
+
+    with server(recording) as address, pytest.raises(InputError, match="has no etcd metrics"):
+        read_cluster(prometheus=f"http://{login}@{address}/?env=a%22b&job=c", since_days=1)
+    assert all(sent == header and r',env="a\"b",job="c"}' in x["query"] for sent, x in requests)
+    start_s, end_s, step_s = (float(requests[-1][1][x]) for x in ("start", "end", "step"))
+    assert (end_s - start_s, step_s) == (pytest.approx(86_400), 15)

@@ -137,6 +137,18 @@ def constant(timeout_ms: int) -> float:
         (2500, Evidence(days=30, by_stalls=2), (2500, "chance")),
         (1000, Evidence(days=0.01, by_stalls=2, is_incident=True), (1000, "incident")),
         (1000, Evidence(days=0), (1000, "no rate")),
+        (3000, Evidence(days=13.1), (2000, "shorter")),
+        (3000, Evidence(days=13), (3000, "few days")),
+        (2900, Evidence(), (2900, "keep")),
+        (1990, Evidence(), (1990, "keep")),  # 1.5 % above the limit
+        (1980, Evidence(), (2300, "longer")),  # A change must save a third.
+        (1000, Evidence(days=3.5, by_stalls=1, incidents=2), (1400, "longer")),  # 3.5 a month
+        (1000, Evidence(days=2), (1000, "few days")),
+        (1000, Evidence(days=2, by_stalls=1), (1100, "longer")),
+        (4000, Evidence(days=30, is_changed=True), (2000, "shorter")),
+        (1300, Evidence(days=60, share=0.1, is_changed=True), (2000, "longer")),
+        (1400, Evidence(days=60, share=0.1, is_changed=True), (1400, "changed")),
+        (2500, Evidence(days=30, by_stalls=1, others=1), (2500, "chance")),
     ],
 )
 def test_situations(present_ms: int, evidence: Evidence, expected: tuple[int, str]):

@@ -19,6 +19,7 @@ from raftfast.scenarios.distributions import Distribution
 from raftfast.tuning.choices import Choices
 from raftfast.tuning.stall_rates import counted_per_day, of_cluster
 from validation import needless
+from validation.cluster_files import write_ping
 
 from ..support.command import raftfast as command
 from ..support.examples import some
@@ -257,3 +258,55 @@ def test_choices_of_a_timeout_that_the_system_lengthens() -> None:
     scenario = Scenario.preset("braft")
     short, long = (Choices(scenario.replace(election_timeout_ms=ms)) for ms in (1000, 3000))
     assert {(x.values[-1], x.values.step) for x in (short, long)} == {(9000, 100)}
+
+
+@pytest.fixture
+def cluster_of(monkeypatch):
+    """`tune` without its search. It returns the cluster that would be simulated."""
+    monkeypatch.setattr("raftfast.tuning.api.recommend", lambda cluster, *_: cluster)
+    return lambda *files, **x: raftfast.tune(*files, **{"stalls_per_day": 4, "stall_ms": 700, **x})
+
+
+def test_arguments_reach_the_simulated_cluster(cluster_of):
+    pd = cluster_of(preset="pd", overrides=["lease=6"], seed=9)
+    assert (pd.scenario.clients.expires_ms, pd.scenario.clients.renew_ms) == (6000, 2000)
+    assert (pd.scenario.seed, pd.scenario.trials) == (9, 821)  # 100,000 stalls at 121.75 a month
+    assert [pd.stalls[0].per_day(ms) for ms in (699, 701)] == [4, 0]
+    for given, lease in (({}, "kubernetes"), ({"clients": "patroni"}, "patroni")):
+        assert cluster_of(ETCD, lost_leases_per_month=0, **given).scenario.clients.lease == lease
+    shift = cluster_of(place="openshift", overrides=["clients.renew_ms=9000"])
+    assert (shift.scenario.clients.renew_ms, shift.scenario.clients.expires_ms) == (9000, 137_000)
+    assert (shift.distribution, shift.source, shift.is_kubernetes) == ("openshift", "default", True)
+    assert not cluster_of(place="kubeadm", clients="patroni").is_kubernetes
+    # etcd would refuse the heartbeat interval of k3s with the shorter timeout.
+    k3s = [cluster_of(ETCD, place="k3s", overrides=[f"election-timeout={x}"]) for x in (2400, 2500)]
+    assert [x.scenario.timeouts.heartbeat_ms for x in k3s] == [100, 500]
+
+
+def test_the_round_trip_is_that_of_the_slowest_link_or_host(cluster_of, tmp_path):
+    (table := tmp_path / "one-way.csv").write_text("0,1,30\n2,0,5\n12,35,0\n")
+    matrix = {"network.matrix_ms": str(table)}
+    link = {"network.link": [{"from": 0, "to": 1, "latency_ms": {"uniform": [10, 30]}}]}
+    assert [cluster_of(ETCD.replace(**x)).round_trip_ms for x in (matrix, link)] == [42, 40]
+    pings = [Path(write_ping(tmp_path, ms)).rename(tmp_path / str(ms)) for ms in (2, 90, 4)]
+    assert cluster_of(pings).round_trip_ms == pytest.approx(90)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "problem"),
+    [
+        ({"files": ETCD, "since_days": 0}, "must be above 0"),
+        ({"files": ETCD, "stall_ms": (9, 8)}, "two ascending times"),
+        ({"files": ETCD, "stalls_per_day": -1}, "0 or more"),
+        ({"files": ETCD, "lost_leases_per_month": -1}, "0 or more"),
+        ({"files": ETCD, "preset": "pd"}, "cannot be combined with preset"),
+        ({"files": FILES, "demo": True}, "cannot be combined with files"),
+        ({"files": ["a.toml", "b.toml"]}, "b.toml: is a second scenario"),
+        ({"files": ["a.toml", FILES[0]]}, "a.toml: can only be combined with the output of ping"),
+        ({"files": FILES[1], "preset": "consul"}, "does not match the files"),
+        ({"preset": "pd", "overrides": ["lease=0"]}, "whole number of seconds"),
+    ],
+)
+def test_wrong_arguments_are_refused(cluster_of, arguments, problem):
+    with pytest.raises(InputError, match=problem):
+        cluster_of(**arguments)

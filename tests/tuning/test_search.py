@@ -1,0 +1,115 @@
+"""Which timeouts `raftfast tune` tries and chooses. A formula stands in for the simulation."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from raftfast import Scenario
+from raftfast.runs.long_run.expectation import Expectation
+from raftfast.tuning import places
+from raftfast.tuning.choices import Choices, Profiles
+from raftfast.tuning.decision import Evidence
+from raftfast.tuning.inputs import TunedCluster
+from raftfast.tuning.recommendation import Objective, recommend
+
+from .test_decision import constant
+
+BEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
+
+
+@pytest.mark.parametrize(
+    ("system", "trip_ms", "values", "rules", "changes"),
+    [
+        ("etcd-3.5", 0, (500, 10_000, 100), ("heartbeats", "search", None), {}),
+        ("etcd-3.5", 72, (800, 10_000, 100), ("round trips", "search", None), {}),
+        ("etcd-3.5", 123, (1300, 9880, 130), ("round trips", "search", "round trips"), {BEAT: 130}),
+        ("k3s", 0, (2500, 25_000, 500), ("heartbeats", "search", None), {}),
+        ("consul", 0, (1, 10, 1), ("system", "system", None), {}),
+        ("consul", 620, (7, 10, 1), ("round trips", "system", "round trips"), {}),
+        ("paper", 0, (150, 10_000, 10), ("present", "search", None), {}),
+        ("paper", 83, (830, 10_000, 10), ("round trips", "search", "round trips"),
+         {"timeouts.heartbeat_ms": 90}),
+    ],
+)  # fmt: skip
+def test_the_range_of_the_search(system, trip_ms, values, rules, changes):
+    x = Choices(Scenario.preset(system), trip_ms)
+    assert (x.values[0], x.values[-1], x.values.step) == values
+    assert ((x.lowest.rule, x.highest.rule, x.must_change), x.changes) == (rules, changes)
+
+
+def test_openshift_gets_the_first_profile_that_is_slow_enough_in_every_way():
+    pairs = [(100, 1000), (50, 500), (100, 2000), (200, 1000), (600, 6000)]
+    found = [places.profile_of({BEAT: beat, TIMEOUT: timeout}) for beat, timeout in pairs]
+    assert found == ["Standard"] * 2 + ["Slower"] * 3
+    etcd = Scenario.preset("etcd-3.5")
+    choices = [Profiles(etcd, 100), Profiles(etcd, 101), Profiles(etcd.replace(**{BEAT: 50}))]
+    assert [(x.values, x.lowest.rule, x.must_change) for x in choices] == [
+        ([1000, 2500], "profiles", None),
+        ([2500], "round trips", "round trips"),
+        ([1000, 2500], "profiles", "profiles"),
+    ]
+
+
+@pytest.fixture
+def advise(monkeypatch):
+    def advise(now_ms, lost=lambda ms: None, evidence=None, is_kubernetes=False, **objective):
+        def trials(scenario, _, crashes):
+            ms = scenario.timeouts.election_ms[0]
+            result = Expectation(ms, ms, constant(ms), 1000 * constant(ms) + crashes * ms, lost(ms))
+            return SimpleNamespace(
+                needless_per_month=lambda *_: constant(ms), expectation=lambda: result
+            )
+
+        monkeypatch.setattr("raftfast.tuning.recommendation.LongTrials", trials)
+        scenario = Scenario.preset("etcd-3.5").replace(**{TIMEOUT: now_ms})
+        cluster = TunedCluster(scenario, (), evidence or Evidence(), is_kubernetes=is_kubernetes)
+        return recommend(cluster, Objective(**objective))
+
+    return advise
+
+
+AVAILABLE, KUBERNETES = {"goal": "availability"}, {"is_kubernetes": True}
+QUIET = Evidence(days=3, shows_trouble=False)
+
+
+@pytest.mark.parametrize(
+    ("now_ms", "lost", "options", "expected"),
+    [
+        # This goal tries 500, 600, 1000, 1700, 2800, 4500, 6900 and 10,000 ms.
+        (1000, 0, AVAILABLE, (2800, "chosen", None)),
+        (1700, 0, AVAILABLE, (1700, "chosen", None)),  # The gain would be 5 %.
+        (4000, 0, {**AVAILABLE, "crashes_per_month": 10}, (1000, "chosen", None)),
+        (1000, 0, {**AVAILABLE, "needless_per_month": 9, "evidence": Evidence(incidents=1)},
+         (1000, "chosen", None)),
+        # Leases move the timeout in steps of 15 %: 2000, 1700, 1400, 1200, or 2300, 2600.
+        (1000, lambda ms: ms / 1000, {"lost_leases_per_month": 1.4}, (1400, "leases", 2000)),
+        (1000, lambda ms: ms / 1000, {"lost_leases_per_month": 0.1}, (2000, "longer", None)),
+        (1000, lambda ms: 3000 / ms, {"lost_leases_per_month": 1.2},
+         (2600, "longer for leases", 2000)),
+        (1000, lambda ms: ms / 100, KUBERNETES, (1200, "leases", 2000)),
+        (1000, lambda ms: ms / 11_000, KUBERNETES, (2000, "longer", None)),  # One more a year.
+        (1100, lambda ms: (ms / 1100) ** 2, KUBERNETES, (1100, "leases", 2000)),
+        (8000, lambda ms: (ms / 4000) ** 4, {**KUBERNETES, "evidence": QUIET},
+         (4200, "leases", 8000)),
+    ],
+)  # fmt: skip
+def test_goals_and_leases(advise, now_ms, lost, options, expected):
+    advice = advise(now_ms, lost or (lambda ms: None), **options)
+    wanted_ms = advice.wanted and advice.wanted.timeout_ms
+    assert (advice.best.timeout_ms, advice.reason, wanted_ms) == expected
+
+
+@pytest.mark.parametrize(
+    ("now_ms", "options", "shown_ms", "verdicts"),
+    [
+        (4500, {}, [1000, 2000, 4500, 8000], (True, True, False)),
+        (1000, {"needless_per_month": 100}, [500, 1000, 2000], (True, True, True)),
+        (1000, {"needless_per_month": 0.001}, [1000, 4800, 9700, 10_000], (False, False, False)),
+        (1000, {"evidence": Evidence(30, 6, 2)}, [1000, 2000, 4000, 8000], (False, True, False)),
+        (1000, {"evidence": Evidence(days=0)}, [1000], (False, True, False)),
+    ],
+)
+def test_the_alternatives_and_the_verdict(advise, now_ms, options, shown_ms, verdicts):
+    advice = advise(now_ms, **options)
+    assert [row[TIMEOUT] for row in advice.rows()] == shown_ms
+    assert (advice.reached, advice.is_possible, advice.is_shortest) == verdicts

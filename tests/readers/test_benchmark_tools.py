@@ -9,6 +9,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast.comparisons.elections import read_files
+from raftfast.readers.reading import collecting, readings
 
 from ..support.command import raftfast
 
@@ -91,6 +92,22 @@ CASES = {
         jmh("sample", "ms/op", rawDataHistogram=[[[[x, 1] for x in TIMES_MS]]]), None, ["A n=3"],
         0, False,
     ),
+    "JMH, threads": (
+        [{**jmh("thrpt", "ops/ms", 2, rawData=[[3 / x for x in TIMES_MS]])[0], "threads": 6}],
+        None, ["A n=3"], 0, True,
+    ),
+    "JMH, modes": (
+        jmh("avgt", "ms/op", rawData=[TIMES_MS]) + jmh("ss", "ms/op", rawData=[[1]]), "avgt",
+        ["A n=3 avgt"], 0, True,
+    ),
+    "hyperfine, twice": ({"results": [HYPERFINE] * 2}, None, ["A", "A (2)"], 1, False),
+    "go, a whole name": (go() + go("BenchmarkAB-8", 2), "benchmarka", ["BenchmarkA"], 0, False),
+    "go, 4 processors": (go("BenchmarkA/b-4"), None, ["BenchmarkA/b"], 0, False),
+    "go, 3 processors": (go("BenchmarkA-3", iterations=2), None, ["BenchmarkA"], 0, True),
+    "cargo-criterion": (
+        {"id": "a", "unit": "ms", "iteration_count": [*range(1, 11)],
+         "measured_values": [i * x for i, x in enumerate(TIMES_MS, 1)]}, None, ["a"], 0, True,
+    ),
     "criterion": (
         CRITERION + "".join(f"a,b,,{3e6 * x},ns,3\n" for x in TIMES_MS), None, ["a/b"], 0, True
     ),
@@ -128,6 +145,10 @@ def test_each_tool_is_read_by_its_own_rules(tmp_path, case):
         (jmh("ss", "ms/op"), None, "a field is wrong"),
         (go(), "other", "has no benchmark or metric other, only ns/op, BenchmarkA"),
         (go(more=" 5 B/op"), "B/op", "names no unit of time"),
+        (go(more=" 5 ops/s"), "ops/s", "names no unit of time"),
+        (go(factor=0), None, "has a run of 0 ns/op"),
+        (go(factor=-1), None, "must be from 0 to 1e9 ms"),
+        (jmh("sample", "ms/op", rawDataHistogram=[[[[1, 2_000_001]]]]), None, "2,000,000 samples"),
     ],
     ids=lambda value: str(value)[:20],
 )
@@ -199,6 +220,11 @@ def test_a_baseline_knows_its_benchmark_and_its_means(tmp_path):
     assert done.returncode == 0 and "unchecked  election_ms.p50" in done.stdout
 
 
+def test_a_bin_of_jmh_counts_as_often_as_it_says(tmp_path):
+    content = jmh("sample", "s/op", rawDataHistogram=[[[[5, 2]], [[3, 1]]], [[[4, 1]]]])
+    assert read(tmp_path, content)["A n=3"].times_ms == [5000, 5000, 3000, 4000]
+
+
 def test_short_times_have_enough_digits(tmp_path):
     (tmp_path / "a.txt").write_text(go(factor=1e-4))
     (tmp_path / "b.txt").write_text(go(factor=1.5e-4))
@@ -213,3 +239,20 @@ def test_a_benchmark_whose_runs_all_failed_never_passes(tmp_path):
     raftfast("check", "--measured", "a.txt", "--save", "b.json", cwd=tmp_path)
     done = raftfast("check", "--measured", "b.txt", "--against", "b.json", cwd=tmp_path)
     assert done.returncode == 3 and "BenchmarkB: breached: rate.censored" in done.stderr
+
+
+def test_the_report_counts_runs_failures_and_what_was_left_out(tmp_path):
+    skipped = {"name": "B", "skipped": True}
+    with collecting():
+        read(tmp_path, {"benchmarks": [*google(3)["benchmarks"], skipped]})
+        assert str(readings()[0]).endswith(
+            "read 10 time values from column real_time, in µs; A, measured by Google Benchmark; "
+            "1 more run failed; times are means of several iterations; left out 1 summary row "
+            "(A_mean); left out 1 skipped run (B); left out 1 other metric (cpu_time)"
+        )
+
+
+def test_a_given_unit_applies_only_to_a_metric_without_one(tmp_path):
+    for column, first_ms in ((None, 182), ("took/op", 182_000)):
+        series = read(tmp_path, go(more=" {} took/op"), column=column, unit_ms=1e3)
+        assert series["BenchmarkA"].times_ms[0] == pytest.approx(first_ms)

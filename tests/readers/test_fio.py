@@ -2,7 +2,8 @@
 
 import pytest
 
-from raftfast.readers.fio import sync_percentiles
+from raftfast import InputError
+from raftfast.readers.fio import as_samples, sync_percentiles
 
 TEXT = "sync percentiles (usec):\n | 50.00th=[ 4000], 99.00th=[35000]\n"
 JSON = '{"sync": {"lat_ns": {"percentile": {"50.000000": 4000000, "99.000000": 35000000}}}}'
@@ -11,3 +12,21 @@ JSON = '{"sync": {"lat_ns": {"percentile": {"50.000000": 4000000, "99.000000": 3
 @pytest.mark.parametrize("text", [TEXT, JSON])
 def test_times_are_in_milliseconds(text):
     assert sync_percentiles(text, "fio") == [pytest.approx(x) for x in ((0.5, 4), (0.99, 35))]
+
+
+def test_samples_are_spread_evenly_between_the_percentiles():
+    samples_ms = as_samples([(0.2, 1), (0.6, 5), (0.9, 35)])
+    found = [samples_ms[i] for i in (0, 1999, 3000, 7000, 9000, -1)]
+    assert found == pytest.approx([1, 1, 2.0005, 15.005, 35, 35])
+
+
+def test_only_one_job_may_have_synced():
+    idle = JSON.replace("4000000", "0").replace("35000000", "0") + "\n"
+    assert sync_percentiles(idle + TEXT.replace("usec", "msec"), "fio")[0] == (0.5, 4000)
+    for text, says in (
+        (idle, "without sync percentiles"),
+        (TEXT + JSON, "of 2 jobs"),
+        (TEXT.replace("35000", "3000"), "not in ascending order"),
+    ):
+        with pytest.raises(InputError, match=says):
+            sync_percentiles(text, "fio")

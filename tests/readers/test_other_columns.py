@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import zipfile
 from pathlib import Path
 
@@ -49,6 +50,9 @@ def rows(heading, form, times=TIMES):
         rows("crash_ms,elected_ms,failover_ms", "{at},{end},{ms}"),
         rows("failover_ms,status,error,count", "{ms},ok,,{i}"),
         rows("failover_ms,cause,errors", "{ms},timeout,{rest}"),
+        rows("took.secs,took.nanos", "{whole},{rest}000000"),
+        rows("run,failover_ms", "{i},{ms}") + "Failed: 0\n",
+        rows("# 17 failed\nfailover_ms", "{ms}"),
     ],
 )
 def test_ordinary_files_are_read(tmp_path, text):
@@ -76,11 +80,18 @@ def test_a_sorted_list_is_ordinary(tmp_path, form):
         (rows("run,failover_ms", "{i},{ms}") + "Failed: 3\n", "counts failed elections"),
         (rows("run,killed_ms,elected_ms", "{i},{at},{end}"), "two readings of a clock"),
         (rows("run,elected_ms", "{i},{end}"), "like the readings of a clock"),
+        (rows("killed_s,elected_ms", "{i}0,{end}"), "two readings of a clock"),
+        (rows("# 2 of 9 runs failed\nfailover_ms", "{ms}") + "timeout\n", "the times show 1"),
+        (json.dumps({"failures": 1, "times_ms": TIMES}), "counts failed elections"),
+        (rows("failover_ms,status", "{ms},0") + "900,1\n", "may say that an election failed"),
+        (rows("failover_ms,note", "{ms},") + "900,it hung\n", "may say that an election failed"),
+        (rows("# in s\nfailover", "{ms}"), "implausible; name the unit"),
         (rows("run,failover", "{i},{ms}000"), "implausible; name the unit"),
         (rows("failover_ms", "{ms}", [*TIMES, 0]), "line 10: an election cannot take 0 ms"),
         (rows("failover_ms,x", "{ms},no") + "9000,yes\n" * 3, "may say that an election failed"),
         (json.dumps({"outage": 6, "series": TIMES}), "nothing names series as times"),
         (json.dumps({"throughput": TIMES}), "seems to count something"),
+        (rows("failover_ms,election_ms", "{ms},{rest}"), "choose failover_ms or election_ms"),
         (json.dumps({"mean_ms": 1200, "nodes": 3}), "is a summary"),
     ],
 )
@@ -88,6 +99,48 @@ def test_what_may_be_misread_is_refused(tmp_path, text, said):
     (tmp_path / "t.csv").write_text(text)
     with pytest.raises(InputError, match=said):
         read_measured(tmp_path / "t.csv")
+
+
+@pytest.mark.parametrize(
+    ("heading", "good", "bad"),
+    [
+        ("status", "ok", "timeout"), ("status", "true", "false"), ("status_code", "200", "503"),
+        ("exit_code", "0", "137"), ("timed_out", "false", "true"), ("success", "1", "0"),
+        ("error", "<nil>", "connection refused"), ("leader_found", "yes", "no"),
+        ("new_leader", "n2", "none"), ("how", "passed", "error: no quorum"),
+    ],
+)  # fmt: skip
+def test_a_row_that_another_column_marks_as_failed_has_no_leader(tmp_path, heading, good, bad):
+    (tmp_path / "t.csv").write_text(rows(f"failover_ms,{heading}\n900,{bad}", "{ms}," + good))
+    assert read_measured(tmp_path / "t.csv").tolist() == [math.inf, *TIMES]
+
+
+@pytest.mark.parametrize(
+    ("text", "times_ms"),
+    [
+        ("took_min,took_s\n1,30\n0,45\n", [90_000, 45_000]),
+        ('[{"t": {"seconds": 2}}, {"t": {"seconds": 1, "nanos": 5000000}}]', [2000, 1005]),
+        ("failover_ms,failover_s\n400,0\n900,1\n", [400, 900]),
+        ("failover_ms,failover_s\n400,0.4\n900,0.9\n", [400, 900]),
+        ("unavailable_ms\n0\n300\n", [0, 300]),
+        ("failover\n3\n20\n", [3, 20]),
+        ("# 1 failed\nfailover_ms\n200\ntimeout\n", [200, math.inf]),
+        ('[{"ms": 200}, {"ms": 300}, {"error": "no quorum"}]', [200, 300, math.inf]),
+        ('{"run": [1, 2, 3], "ms": [200, 400, 300]}', [200, 400, 300]),
+        ('[["run", "ms"], [1, 200], [2, 400]]', [200, 400]),
+        (",0\n0,200\n1,400\n", [200, 400]),
+        ("run,failover\n-,[us]\n1,2000\n2,4000\n", [2, 4]),
+        ("load,ms\nlow,200\nhigh,400\naverage,330\nlow,250\n", [200, 400, 330, 250]),
+        ("node,ms\na,200\nb,400\nc,330\nmax,400\n", [200, 400, 330]),
+        ("node,ms\na,200\nb,400\nc,330\nmax,200\n", [200, 400, 330, 200]),
+        ("node,ms\na,200\nb,400\nc,330\nmin,200\n", [200, 400, 330]),
+        ("node,ms\nn1,200\nn2,400\nn3,330\nn4,930\n", [200, 400, 330, 930]),
+        ("200\n400\n330\n310\n310\n", [200, 400, 330, 310, 310]),
+    ],
+)
+def test_halves_repetitions_and_summaries_are_told_from_times(tmp_path, text, times_ms):
+    (tmp_path / "t.csv").write_text(text)
+    assert read_measured(tmp_path / "t.csv").tolist() == pytest.approx(times_ms)
 
 
 def test_one_record_is_one_election(tmp_path):
@@ -137,6 +190,25 @@ def test_a_workbook_is_read_as_it_is_shown(tmp_path):
     book.save(path)
     with pytest.raises(InputError, match="over 4,000,000 cells"):
         read_measured(path)
+
+
+def test_an_open_document_shows_the_unit_of_a_cell_or_else_of_its_column(tmp_path):
+    styles = "".join(
+        f'<n:number-style s:name="n{x}"><n:text> {x}</n:text></n:number-style>'
+        f'<s:style s:name="{x}" s:data-style-name="n{x}"/>'
+        for x in ("s", "us")
+    )
+    cell = '<table:table-cell office:value-type="float" office:value="{}" {}/>'
+    row = '<table:table-row table:number-rows-repeated="{}">{}</table:table-row>'
+    table = '<table:table-column table:default-cell-style-name="s"/>'
+    table += row.format(2, cell.format(3, ""))
+    table += row.format(1, cell.format(5000, 'table:style-name="us"'))
+    with zipfile.ZipFile(tmp_path / "t.ods", "w") as archive:
+        archive.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+        archive.writestr("META-INF/manifest.xml", "<manifest:manifest/>")
+        archive.writestr("styles.xml", f"<styles>{styles}</styles>")
+        archive.writestr("content.xml", f'<table:table table:name="a">{table}</table:table>')
+    assert read_measured(tmp_path / "t.ods").tolist() == [3000, 3000, 5]
 
 
 @pytest.mark.parametrize(

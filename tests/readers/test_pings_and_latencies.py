@@ -381,6 +381,8 @@ def test_a_table_in_a_terminal(tmp_path: Path) -> None:
         "RTT,a,b,c\na,-\nb,10,-\nc,20,30,-\n",
         "  a  b  c\na 0\nb 10 0\nc 20 30 0\n",
         "a b 10\na c 20\nb c 30\n",
+        "0,10,20\n0,0,30\n0,0,0\n",
+        "0,0,0\n10,0,0\n20,30,0\n",
     ],
 )
 def test_round_trips_of_half_a_table(tmp_path: Path, text: str) -> None:
@@ -423,6 +425,8 @@ def test_a_matrix_is_read_exactly(
     [
         ("", "data: is empty"),
         ("a,b\n", "data: has a heading but no rows"),
+        ("0,5\n0,0\n", "half of the table is 0"),
+        (",a,b\na,0,1\nb,2,0\nA,0,3\n", "several rows with the same name"),
         ("0,1,2\n3,0,4\n", "must have as many rows as columns, not 2 x 3"),
         (",a,b,c\na,0,1,2\nb,3,0,4\n", "not 2 x 3"),
         ("1\n2\n3\n", "not 3 x 1"),
@@ -459,3 +463,54 @@ def test_a_matrix_needs_a_file_name() -> None:
     with pytest.raises(InputError, match=r"network.matrix_ms: value 7: must be the name of a file"):
         wrong: Any = 7
         read_latencies(wrong, Origin("network.matrix_ms", None), Path(), round_trip=False)
+
+
+def test_servers_at_one_place_are_as_far_apart_as_the_diagonal_says(tmp_path: Path) -> None:
+    put(tmp_path, ",us-east,eu\nus-east,3,80\neu,90,0\n")
+    read = read_latencies("data", Origin("m"), tmp_path, round_trip=True)
+    assert read.between(["EU", "us.east", "US_East", "eu"]) == (
+        (0, 45, 45, 0.5), (40, 0, 1.5, 40), (40, 1.5, 0, 40), (0.5, 45, 45, 0)
+    )  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("to,from,rtt\na,b,10\nb,a,30\n", ((0, 5), (15, 0))),
+        ("from,to,mean,median,jitter\na,b,10,8,1\n", ((0, 4), (4, 0))),
+        ("from,to,rtt_ms,jitter_ms,hops\na,b,8,1,3\nAverage,,8,1,3\n", ((0, 4), (4, 0))),
+        ("from,to,rtt,status\na,b,5000,timeout\nb,a,8,ok\n", ((0, 4), (4, 0))),
+        (",a (us),b (us)\na,0,2000\nb,6000,0\n", ((0, 1), (3, 0))),
+        ("a,b,place\n0,2,a\n6,0,b\n", ((0, 1), (3, 0))),
+        ("0,0,8\n2,0,6\n4,6,0\n", ((0, 0, 4), (1, 0, 3), (2, 3, 0))),
+        ("0,0,8\n3,0,6\n4,6,0\n", "a round trip of 0 contradicts the 3 ms"),
+        ("12.9,10\n10,0\n", ((0, 5), (5, 0))),
+        ("13.1,10\n10,0\n", "the diagonal has 13.1 ms"),
+        ("one-way,a,b\na,0,2\nb,6,0\n", "has one-way latencies"),
+        ("from,to,day,night\na,b,10,8\n", "could be in day or night"),
+    ],
+)
+def test_tables_of_round_trips(tmp_path: Path, text: str, expected: Any) -> None:
+    if isinstance(expected, str):
+        with pytest.raises(InputError, match=expected):
+            matrix(tmp_path, text, round_trip=True)
+    else:
+        assert matrix(tmp_path, text, round_trip=True) == expected
+
+
+@pytest.mark.parametrize(
+    ("text", "values_ms"),
+    [
+        ("n,RTT\n1,8\n2,\n3,6000\n", (4, 3000)),
+        ("Ping times\nn,latency_ms\n1,8\n2,6\n", (4, 3)),
+        ("Ping times\nn,one_way_ms\n1,8\n2,6\n", (8, 6)),
+        ("rtt_ms,status\n8,ok\n900,timeout\n", (4,)),
+    ],
+)
+def test_samples_are_halved_if_they_are_round_trips(tmp_path, text, values_ms):
+    assert parsed({"samples": put(tmp_path, text)}, tmp_path).values_ms == values_ms
+
+
+def test_the_latency_in_a_log_of_pings_is_not_taken_as_one_way(tmp_path):
+    name = put(tmp_path, "host,ttl,latency_ms\na,64,8\n")
+    assert "is a log of pings" in refusal({"samples": name}, tmp_path).problem

@@ -11,9 +11,12 @@ import zipfile
 import pytest
 
 from raftfast import InputError, Scenario
+from raftfast._util.error_messages import Origin
 from raftfast.comparisons.measured import read_measured
-from raftfast.readers.pings import is_ping
-from raftfast.readers.reading import collecting, readings
+from raftfast.readers.latencies import read_latencies
+from raftfast.readers.pings import is_ping, read_links
+from raftfast.readers.reading import Reading, collecting, readings
+from raftfast.readers.text_files import TextFile
 
 from ..support.command import raftfast as command
 
@@ -123,6 +126,7 @@ def test_an_option_settles_what_is_ambiguous(tmp_path, text, says, options):
         ("ms\n1200.5\n1310,5\n1,250\n", "1,250 could be 1.25 or 1250"),
         ("a;failover_ms\nx;1,20,000\nx;980.5\n", '"1,20,000"'),
         (rows("{ms}", below=["1546"]), "1546 could be a sample or the sum"),
+        (rows("{ms}", below=["257.7"]), "257.7 could be a sample or the mean"),
         (rows("{ms}", "0"), "the heading that pandas writes"),
         ("what,ms\nmean,250\nmedian,240\n", "has only statistics"),
         (json.dumps({"results": records()})[:-20], "is not valid JSON: it is cut off"),
@@ -247,3 +251,39 @@ def test_a_row_without_a_date_below_dated_rows_is_left_out(tmp_path):
     (tmp_path / "a.csv").write_text(f"date,failover_ms\n{rows}Odchylka,55\n")
     done = command("compare", str(tmp_path / "a.csv"), "default", "-n", "20")
     assert "3 time values from column failover_ms, in ms; left out 1 row (Odchylka)" in done.stderr
+
+
+def test_a_report_counts_all_parts_and_shows_four_short_examples():
+    labels = ["", "a" * 30, "b" * 31, "c", "c", "d"]
+    left_out = {"row": labels, "key": [], "note": [*"vwxyz"]}
+    assert str(Reading("f", {}, left_out=left_out)) == (
+        f"f: read nothing; left out 6 rows ({'a' * 30}, {'b' * 30}..., c, d); "
+        "left out 5 notes (v, w, x, y, ...)"
+    )
+
+
+def test_a_heading_overrides_the_option_and_the_option_overrides_a_title(tmp_path):
+    times_ms, report = read(tmp_path, "failover_us\n2000\ntimeout\nn/a\n", unit_ms=1e3)
+    assert times_ms[0] == 2 and "read 1 time value" in report and "--unit does not apply" in report
+    assert "2 more elections without a time (timeout and empty)" in report
+    assert read(tmp_path, "# times in us\n2\n", unit_ms=1e3)[0] == [2000]
+
+
+def test_pings_are_counted_for_each_host():
+    lost = "PING n4 (10.0.0.4) 56(84) bytes of data.\n2 packets transmitted, 0 received\n"
+    text = pings((2, 1), (3, 8), (2, 3)) + lost + "hello"
+    file = TextFile("f", Origin("key"), (*text.splitlines(),))
+    links, reading = read_links(file)
+    assert [(x.sent, x.answered) for x in links] == [(6, 6), (3, 3), (2, 0)]
+    assert str(reading) == (
+        "f: read 9 round trips, 3 hosts, in ms; 2 pings got no answer; 10.0.0.4 never answered; "
+        "left out 1 line (hello)"
+    )
+    assert read_links(file, "n3")[1].left_out["host"] == ["10.0.0.2", "10.0.0.4"]
+
+
+def test_the_report_of_a_matrix_counts_what_it_filled_in(tmp_path):
+    (tmp_path / "m").write_text("RTT (s),a,b,c\na,0,1,2\nb,,,3\nc,4,,\n")
+    with collecting():
+        read_latencies("m", Origin("key"), tmp_path, round_trip=True)
+        assert "3 places, 5 values, in s; round trips are halved; 2 missing" in str(readings()[0])

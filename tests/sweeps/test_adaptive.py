@@ -56,3 +56,10 @@ def test_points_that_want_more_trials_are_not_done(tmp_path, monkeypatch):
         status = result.status()
     assert (status["done"], status["left"]) == (0, 12)
     assert set(seen) == {0}
+
+
+def test_trials_double_but_stop_at_the_maximum():
+    adaptive = {"precision": 1e-9, "max_trials": 25}
+    tables, reports = {"trials": 5, "sweep": {"cluster.nodes": [3]}, "adaptive": adaptive}, []
+    sweep(tables, jobs=1, executor="threads", progress=reports.append).close()
+    assert sorted({report.trials for report in reports} - {0}) == [5, 10, 20, 25]

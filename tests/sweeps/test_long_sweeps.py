@@ -102,6 +102,20 @@ def test_the_time_left_allows_for_a_slow_last_point(monkeypatch):
     assert left.seconds(50, 2) == pytest.approx(50 * 1001)
 
 
+def test_estimates_scale_with_the_trials_the_points_and_the_workers(monkeypatch):
+    spec = Spec.from_dict({"trials": 10**5, "sweep": {"cluster.nodes": [*range(3, 12)]}})
+    monkeypatch.setattr(estimate, "_measure", lambda x, _: (4, 4e-6 * x.cluster.nodes))
+    seconds = pytest.approx(9 * (0.7 + estimate.POINT_S))
+    assert estimate.estimate(spec, range(9)) == (seconds, True, [0, 2, 4, 6, 8])
+    left = estimate.TimeLeft(spec, range(9))
+    assert left.seconds(150_000, 3) == 0
+    left.measure(6)
+    assert left.seconds(150_000, 3) == pytest.approx((1.0 / 2 + 1.1) / 3)
+    assert left.seconds(150_000, 999) == pytest.approx(estimate.BLOCK * 11e-6)
+    monkeypatch.setattr(estimate, "_measure", lambda x, _: (x.cluster.nodes - 3, 1.0))
+    assert not estimate.estimate(spec, range(9)).is_known
+
+
 @pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
 def test_an_interrupted_block_is_continued(tmp_path, monkeypatch):
     spec, path = {"trials": 60, "sweep": {"cluster.nodes": [5]}}, tmp_path / "s.db"

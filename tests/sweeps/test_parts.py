@@ -105,3 +105,23 @@ def test_with_fail_fast_what_was_finished_is_kept(tmp_path, monkeypatch):
     with pytest.raises(RunError, match="point 0: trial 0: more than"):
         sweep(tables, path, jobs=1, fail_fast=True)
     assert sorted(contents(path)) == [1, 2]
+
+
+def test_joined_parts_add_their_times_and_events():
+    first, second = Runner(spec_of(9)).run([Piece(0, 0, 4), Piece(0, 4, 5)]).parts
+    whole, _ = join(
+        [first._replace(elapsed_s=1, events=10), second._replace(elapsed_s=2, events=5)]
+    )
+    assert (whole.trials, whole.elapsed_s, whole.events) == (9, 3, 15)
+
+
+def test_a_plan_counts_stored_parts_as_done():
+    spec = Spec.from_dict({"trials": 9, "sweep": {"cluster.nodes": [3, 5, 7]}})
+    store, _ = open_for(spec, None)
+    with store.writing():
+        store.keep_parts(Runner(spec).run([Piece(0, 0, 4), Piece(1, 0, 2)]).parts)
+    plan = Plan(spec, [0, 2], store)
+    assert plan.trials_left() == 5 + 9
+    assert plan.take(1, 1) == [Piece(0, 4, 5), Piece(2, 0, 9)]
+    assert plan.trials_left() == 5 + 9
+    store.close()

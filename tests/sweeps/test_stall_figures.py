@@ -8,6 +8,7 @@ import sqlite3
 from contextlib import closing
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -74,3 +75,20 @@ def test_a_point_that_cannot_keep_a_leader_has_no_figures():
         points = raftfast.sweep(tables, stalls=(0.1, 100), jobs=1)
     with points:
         assert [row["failover_ms"] is None for row in points.rows()] == [False, True]
+
+
+def test_each_figure_has_its_own_columns_and_the_given_crashes(monkeypatch):
+    figures = {"failover_ms": 10, "failover_tail_ms": 20, "failover_p99_ms": 30}
+
+    def long_trials(scenario, stalls, crashes):
+        values = {**figures, "needless_per_month": crashes}
+        found = SimpleNamespace(**values, interval=lambda x: (values[x] - 1, values[x] + 2))
+        return SimpleNamespace(expectation=lambda: found)
+
+    monkeypatch.setattr("raftfast.sweeps.stall_figures.LongTrials", long_trials)
+    tables, reports = {"trials": 2, "sweep": {"cluster.nodes": [3, 5]}}, []
+    options = {"stalls": (0.1, 100), "crashes_per_month": 7, "progress": reports.append}
+    with raftfast.sweep(tables, jobs=1, executor="threads", **options) as points:
+        for name, x in {**figures, "needless_per_month": 7}.items():
+            assert [points[name + end][1] for end in ("", ".low", ".high")] == [x, x - 1, x + 2]
+    assert [x.stalled for x in reports if x.stalled] == [(0, 2), (1, 2), (2, 2)]

@@ -1,0 +1,85 @@
+"""Rows of different settings, and the comments and stalls in a file of `raftfast measure`."""
+
+import math
+
+import pytest
+
+from raftfast import InputError
+from raftfast.comparisons.elections import read_files
+from raftfast.readers.method import UNSTATED, Method, comments_of, methods_in
+
+PAUSES = Method(servers=101, fault="pause", stall_ms=(0.5, 1234.5678), looks=2)
+
+
+def read(tmp_path, *lines, **options):
+    (path := tmp_path / "t.csv").write_text("\n".join(lines))
+    return read_files([str(path)], "key", **options)[str(path)]
+
+
+def comments(method):
+    return [f"# {line}" for line in comments_of("etcd", method)]
+
+
+def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):
+    lines = "Disk,failover_ms,zone", "a,210,p", "a,220,q", "b,230,p", "a,240,p"
+    assert {k: x.times_ms for k, x in read(tmp_path, *lines, per="3, DISK").items()} == {
+        "zone=p, Disk=a": [210, 240], "zone=q, Disk=a": [220], "zone=p, Disk=b": [230]
+    }  # fmt: skip
+    with pytest.raises(InputError, match="no column 4 for --per, only Disk, failover_ms, zone"):
+        read(tmp_path, *lines, per="4")
+
+
+@pytest.mark.parametrize(
+    ("heading", "labels", "is_refused"),
+    [
+        # For two groups of n that do not overlap, H = 3n²/(2n + 1), and the limit is 10.9.
+        ("disk", "p" * 8 + "q" * 8, True), ("disk", "p" * 7 + "q" * 7, False),
+        ("disk", "pq" * 8, True), ("disk", "pqqp" * 4, False), ("mode", "pqqp" * 4, True),
+        ("leader", "pq" * 8, False),
+    ],
+)  # fmt: skip
+def test_times_that_clearly_vary_with_a_setting_are_refused(tmp_path, heading, labels, is_refused):
+    rows = [f"{x},{(200 if x == 'p' else 900) + i * i}" for i, x in enumerate(labels)]
+    if is_refused:
+        with pytest.raises(InputError, match="seems to mix 2 settings"):
+            read(tmp_path, f"{heading},failover_ms", *rows)
+    else:
+        assert len(read(tmp_path, f"{heading},failover_ms", *rows)[""].times_ms) == len(rows)
+
+
+def test_stalls_are_read_with_their_outcomes_and_their_method(tmp_path):
+    lines = "stall_ms,leader_changed,election_ms", "300,0,", "900,1,850", "700,0,timeout"
+    found = read(tmp_path, *comments(PAUSES), *lines)["stalls"]
+    assert found == ([0, 1, math.inf], False, PAUSES, [300, 900, 700])
+    assert read(tmp_path, *lines)["stalls"].method.stall_ms == UNSTATED
+    for wrong in ("500,2,", ",1,850"):
+        with pytest.raises(InputError, match="line 5: must have a time in stall_ms, and 0 or 1"):
+            read(tmp_path, *lines, wrong)
+    with pytest.raises(InputError, match="joins measurements that differ in servers: 101 and 3"):
+        read(tmp_path, *comments(PAUSES), *lines, *comments(Method(servers=3)), *lines)
+    assert methods_in(["servers: 3"]) == []
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "conflict"),
+    [
+        (PAUSES, Method(fault="kill"), ("fault", "pause", "kill")),
+        (PAUSES, Method(stall_ms=(1, 2)), ("stall_ms", "0.5..1234.5678", "1..2")),
+        (PAUSES, Method(stall_ms=UNSTATED), None),
+        (Method(tool="t", column="a"), Method(tool="t", column="b"), ("the metric", "a", "b")),
+        (Method(tool="t", column="a"), Method(tool="u", column="b"), None),
+        (Method(tool="t", column="a"), Method(tool="t"), None),
+        (Method(column="a"), Method(column="b"), None),
+    ],
+)
+def test_methods_conflict_only_in_what_both_know(first, second, conflict):
+    assert first.conflict(second) == conflict
+
+
+def test_a_file_is_read_with_the_column_and_the_given_unit_of_its_baseline(tmp_path):
+    lines = "a,b", "30,1.5", "70,2.5"
+    before = read(tmp_path, *lines, column="b", unit_ms=1e3)[""]
+    assert before[::2] == ([1500, 2500], Method(column="b", unit="s", is_unit_given=True))
+    assert read(tmp_path, *lines, earlier=[before.method])[""] == before
+    assert read(tmp_path, *lines, earlier=[Method(column="a", unit="s")])[""].times_ms == [30, 70]
+    assert read(tmp_path, *lines, earlier=[before.method], column="a")[""].times_ms == [3e4, 7e4]

@@ -176,6 +176,13 @@ def test_a_point_is_replayed_with_its_trials_unless_p_sets_others(passed):
         assert (scenario.cluster.nodes, scenario.trials) == (3, trials)
 
 
+def test_a_violation_in_a_scenario_that_is_compared_with_measured_times_exits_1(folder, capsys):
+    unsafe = ["-pcluster.nodes=4", "-pcluster.quorum=2", "-pscenario.kind=cold-start"]
+    (folder / "none.csv").write_text("ms\n200\ntimeout\ntimeout")
+    assert main(["compare", str(folder / "none.csv"), "paper", "-n2", *unsafe]) == 1
+    assert "safety violated" in capsys.readouterr().err
+
+
 def test_one_strategy_applies_to_every_scenario(passed):
     for words in ("paper default", "-L cluster.nodes=3,5"):
         sides = passed(COMPARE, f"compare {words} --strategy slots")["sides"]
@@ -212,6 +219,14 @@ def test_one_strategy_applies_to_every_scenario(passed):
         ("check other.toml --measured a.csv", "other.toml: no such file"),
         ("compare paper default --where a", "--where: needs --by"),
         ("compare a.csv paper -p measured.delay_ms=-2e9", "-2e9: must be a time"),
+        ("compare -L cluster.nodes=3,5 -L cluster.nodes=7,9", "cluster.nodes: given twice"),
+        ("export r.db --point 0", "--point, --samples: must be given together"),
+        ("export r.db --format parquet", "--out: is required for parquet"),
+        ("check --allow-changed", "--allow-changed: needs --against"),
+        ("init --check --measure", "--check, --measure: cannot be combined"),
+        ("run --strategy slots -p strategy=slots", "cannot be combined with -p strategy"),
+        ("trace --trial best", 'or "worst"'),
+        ("tune consul", "a preset without files needs --stalls"),
         ("measure a.toml --band 2", "--band: needs two variants"),
         ("measure a.toml -L x=1,2 -L x=3", "-L: x: is given twice"),
     ],

@@ -141,7 +141,8 @@ class CheckResult:
             return ""
         way, bound, end = "rise", evidence.high, low
         if bound is None:
-            way, bound, end = "fall", -(evidence.low or 0.0), high and 2 * estimate - high
+            way, bound = "fall", -(evidence.low or 0.0)
+            end = None if high is None else 2 * estimate - high
         if (least := detectable(estimate, (end, None), factor)) is None:
             return f"these {self.counted} are too few to show a {way}" if end is None else ""
         if is_rate(self.metric):
@@ -258,7 +259,7 @@ class _Evaluation(ABC):
 
     @abstractmethod
     def _find(self, metric: str) -> Difference | None:
-        """Return a metric's difference from the baseline, or None if neither run has a value."""
+        """Return a metric's difference from the baseline, or None if it has none."""
 
     @abstractmethod
     def _estimate(self, metric: str) -> MetricEstimate:
@@ -294,7 +295,7 @@ class _Evaluation(ABC):
             elif self.same:
                 yield self._unchanged(threshold)
             elif (difference := self._find(threshold.metric)) is None:
-                yield self._pending(threshold, status=UNDECIDED, words="neither run has a value")
+                yield self._pending(threshold, status=UNDECIDED, words="a run has no value")
             else:
                 yield self._change(threshold, threshold.metric, difference)
         if self.is_compared and not self.same:

@@ -141,13 +141,12 @@ class LogClock:
         """Read a timestamp with no year, choosing the year that is closest to the previous line."""
         month, day = self._months.number(_text(match[1])), int(match[2])
         before = self._before or self._until
-        years = range(before.year - 4, before.year + 2)  # The range must include a leap year.
-        times = [_parsed(b"%d-%02d-%02dT%s" % (year, month, day, match[3])) for year in years]
-        known = [datetime.fromtimestamp(time.at_s, UTC) for time in times if time]
+        if not (in_leap_year := _parsed(b"2000-%02d-%02dT%s" % (month, day, match[3]))):
+            return None
+        date = datetime.fromtimestamp(in_leap_year.at_s, UTC)
+        known = [_in_year(date, year) for year in range(before.year - 1, before.year + 2)]
         if self._before is None:
             known = [time for time in known if time <= self._until]
-        if not known:
-            return None
         time = min(known, key=lambda time: abs(time - before))
         self._before = time
         self._latest = max(time, self._latest or time)

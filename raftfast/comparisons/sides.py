@@ -100,7 +100,8 @@ class TwoSides:
     def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
         """Yield the name and difference of each chosen metric: times, then counts, then rates.
 
-        By default, all standard metrics are chosen.
+        By default, all standard metrics are chosen. The hazard ratio is omitted unless some trials
+        were censored.
         """
         extra = chosen.extra if isinstance(chosen, Named) else ()
         for metric in (*names(), *extra):
@@ -108,6 +109,8 @@ class TwoSides:
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
             if chosen is None and column == "lost_leases":
                 is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
+            if is_chosen and metric == "election_ms.hazard_ratio":
+                is_chosen = any(x.limited for x in self._columns(column))
             if not is_chosen or (
                 column == "unavailable_ms" and metric not in extra and self._repeats_elections
             ):
@@ -118,9 +121,9 @@ class TwoSides:
     def find(self, metric: str) -> Difference | None:
         """Return the difference in one metric.
 
-        This also works for metrics that `metrics` omits, such as other quantiles.
-        The names "mean" and "restricted_mean" both select whichever of the two the
-        sides have. Return None if the sides lack the metric or neither side has a value.
+        This also works for metrics that `metrics` omits, such as other quantiles. The names "mean"
+        and "restricted_mean" both select whichever of the two the sides have. Return None if the
+        sides lack the metric or neither side has a value.
         """
         difference = self._difference(plain(metric))
         if difference is None and metric.endswith("mean"):
@@ -220,14 +223,11 @@ class TwoSides:
         return None
 
     def _faster(self, both: list[SideColumn], statistic: str) -> Difference | None:
-        """Test which side elects faster, by comparing trials or by the hazard ratio.
-
-        The hazard ratio is computed only if some trials were censored.
-        """
+        """Test which side elects faster, by comparing trials or by the hazard ratio."""
         last = (np.where(np.isnan(x.values), np.inf, x.values) for x in both)
         if statistic == "faster":
             return superiority(*last, **self._how)
-        if any(x.limited for x in both) and all(x.watched for x in both):
+        if all(x.watched for x in both):
             first, second = ((np.minimum(x, self.horizon_ms), np.isfinite(x)) for x in last)
             return log_rank(*first, *second, **self._how)
         return None

@@ -21,6 +21,7 @@ Tables = Mapping[str, Any]
 DECIDING_KEYS = (
     *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")),
     "timeouts.election_ms",
+    "timeouts.scale",
 )
 """The scenario keys on which the result of `tables` depends."""
 

@@ -60,6 +60,7 @@ def run_of(*parts, baseline=None):
     [(P50, 200, (9, (-1, 40), None, 10), "a rise of 12 %"),
      (P50, 0, (9, (-1, 40), None, 10), "a rise of 24 ms"),
      (P50, 200, (-9, (-40, 11), -10, None), "a fall of 19 %"),
+     (P50, 200, (-9, (-40, 0.0), -10, None), "a fall of 11 %"),
      ("rate.censored", 0.5, (0, (-0.1, 0.2), None, 0), "a rise of 14 points"),
      (P50, 200, (9, (None, 40), None, 10), "too few to show a rise")],
 )  # fmt: skip
@@ -70,11 +71,11 @@ def test_an_undecided_result_says_which_change_it_would_have_shown(
     assert pending.settled(1.0).words.endswith(said)
 
 
+@pytest.mark.parametrize("limit_ms", [280, 60_000])
 @pytest.mark.parametrize(("name", "most"), [("faster", 0.4), ("hazard_ratio", 0.9)])
-def test_a_metric_of_both_sides_is_limited_by_its_value(lan, name, most):
+def test_a_metric_of_both_sides_is_limited_by_its_value(lan, name, most, limit_ms):
     metric, texts = f"election_ms.{name}", [f"<= {most}", "<= 0.01"]
-    keys = {"timeouts.election_ms": [200, 400]}
-    keys |= {"stop.limit_ms": 280} if name == "hazard_ratio" else {}  # It needs censored trials.
+    keys = {"timeouts.election_ms": [200, 400], "stop.limit_ms": limit_ms}
     slower = raftfast.run(lan[0].scenario.replace(**keys), 60, jobs=1)
     for run, statuses in ((slower, ["ok", "breached"]), (lan[0], ["breached"] * 2)):
         entry = ChecklistEntry("lan", run.scenario, read({metric: texts}, None)[metric])

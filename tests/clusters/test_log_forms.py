@@ -290,6 +290,15 @@ def test_the_year_is_that_of_the_last_winter(tmp_path: Path) -> None:
     assert datetime.fromtimestamp(data.stalls[0].end_s, UTC).year == 2026
 
 
+@pytest.mark.parametrize("year", [2024, 2025, 2026, 2027])
+def test_a_leap_day_leaves_all_lines_in_one_year(year: int, tmp_path: Path) -> None:
+    late = "failed to send out heartbeat on time (exceeded the 100ms timeout for 700ms, to b2)"
+    days = ("Feb 28", "Feb 29", "Mar  9")
+    log = write(tmp_path / "log", "".join(f"{day} 10:00:00 a etcd[1]: {late}\n" for day in days))
+    os.utime(log, (datetime(year, 3, 12).timestamp(),) * 2)
+    assert read_cluster([log]).days == (10 if year == 2024 else 9)
+
+
 @pytest.mark.parametrize("own", ["a1", "1"])
 def test_removed_members_do_not_count(own: str, tmp_path: Path) -> None:
     """Since etcd 3.7, ids of members are in hexadecimal."""

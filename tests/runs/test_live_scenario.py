@@ -170,3 +170,17 @@ def test_candidates_repeat_their_requests(engine, clock):
     scenario = Scenario.from_dict({**keys, "protocol.repoll_ms": 5})
     terms = [run(scenario, engine, 3, seed=seed)[0]["leaders"][0][0] for seed in range(10)]
     assert terms.count(1) >= 8
+
+
+def test_a_link_has_its_own_latency_and_duplicates_in_one_direction():
+    link = "network.link=[{from=0, to=1, one_way=true, latency_ms=7, duplicate=1}]"
+    links = Links(engine_config(quick("network.latency_ms=2", link)), 1, None)
+    assert (links.arrivals(0, 1, 5), links.arrivals(1, 0, 5)) == ([7_000_005] * 2, [2_000_005])
+
+
+def test_the_first_timeout_applies_after_a_restart_but_not_to_old_followers(clock):
+    _, lines = run(quick("cluster.nodes=1", "timeouts.first_ms=7"), None, 0.2, 0.01)
+    starts_ms = at_ms(lines[0]), when(lines, ": restarts")[0]
+    assert when(lines, "timed out") == [start_ms + 7 for start_ms in starts_ms]
+    _, lines = run(quick("scenario.kind=leader-crash", "timeouts.first_ms=900"), None, 0.13)
+    assert said(lines, "timed out")

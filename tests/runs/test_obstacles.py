@@ -13,6 +13,7 @@ from raftfast.runs import obstacles
 from raftfast.runs.obstacles import Obstacle, obstacle_of
 
 STEADY = {"scenario.kind": "steady"}
+LINK = {"from": 0, "to": 1}
 LONG_TAIL = {"network.latency_ms": {"lognormal": [2, 0.4]}}
 
 
@@ -47,6 +48,11 @@ def test_every_condition_of_lanes_has_keys():
         ({**STEADY, "network.idle_timeout_ms": 900}, "network.idle_timeout_ms"),
         ({**STEADY, "network.duplicate": 0.1}, "network.duplicate"),
         ({**STEADY, "network.latency_ms": {"exponential": 9}}, "latency of network.latency_ms"),
+        ({**STEADY, "network.latency_ms": 99}, None),
+        ({**STEADY, "network.latency_ms": 101}, "latency of network.latency_ms"),
+        ({**STEADY, "network.link": [{**LINK, "latency_ms": 101}]}, "latency of network.link"),
+        ({**STEADY, "network.link": [{**LINK, "duplicate": 0.1}]}, "network.link"),
+        ({**STEADY, "network.latency_ms": 26, "network.loss": 0.01}, "network.loss together with"),
         ({**STEADY, **LONG_TAIL}, None),
         ({**STEADY, **LONG_TAIL, "network.loss": 0.01}, "network.loss together with"),
     ],
@@ -59,6 +65,13 @@ def test_the_obstacle_is_named(keys, setting):
     else:
         assert setting in obstacle.setting
         assert not obstacle.is_partial
+
+
+def test_a_lossy_link_and_a_pause_only_interrupt_quiet_time():
+    pause = {"do": "pause", "who": 0, "at_ms": 9}
+    for key, entry in (("network.link", {**LINK, "loss": 0.1}), ("scenario.event", pause)):
+        obstacle = obstacle_of(Scenario.from_dict({**STEADY, key: [entry]}))
+        assert obstacle.is_partial and obstacle.setting.startswith(key)
 
 
 def test_loss_only_interrupts_quiet_time():

@@ -91,3 +91,9 @@ def test_all_runs_together_must_fit_into_memory(monkeypatch):
     check_memory(10**9, runs=3)
     with pytest.raises(InputError, match=r"need 32 GB of memory \(32 bytes per trial\).* 24 GB"):
         check_memory(10**9, runs=4)
+
+
+def test_the_five_slowest_trials_are_listed_from_the_slowest_on():
+    for trials in (3, 20):
+        result = run(trials=trials)
+        assert result.slowest_trials == np.argsort(-result["election_ms"])[:5].tolist()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import raftfast
-from raftfast.runs.traces.timeline import server_states, timeline
+from raftfast.runs.traces.timeline import ServerState, server_states, timeline
 from raftfast.runs.traces.trace import trace
 
 
@@ -33,3 +33,9 @@ def test_a_vote_lasts_for_a_term() -> None:
             assert event.server is not None
             state = states[event.server]
             assert (state.term, state.vote) == (event.term, event.peer)
+
+
+def test_a_row_shows_a_vote_for_server_0_and_the_time_that_is_left() -> None:
+    state = ServerState("follower", 3, 0, 1500)
+    assert state.cells(2, 300) == ["S2", "follower", "3", "S0", "1,200 ms"]
+    assert state.cells(2, 1600)[-1] == "0 ms"

@@ -189,3 +189,13 @@ def test_the_longest_election_is_shown_from_the_fault_that_caused_it():
     assert "S0 steps down: no quorum responds" in [one.text for one in shown.captions]
     shown = steady(alone[0], {"do": "crash", "who": [0, 1, 2], "at_ms": 1200})
     assert (shown.from_ms, shown.finding[:23]) == (1200, "No leader within 800 ms")
+
+
+def test_an_isolated_server_that_takes_itself_for_the_leader_has_not_led_all_the_time():
+    faults = [
+        {"do": "isolate", "who": 0, "at_ms": 100},
+        {"do": "crash", "who": [1, 2], "at_ms": 1200},
+    ]
+    keys = {"cluster.nodes": 3, "cluster.leader": 0, "stop.duration_ms": 2000}
+    scenario = Scenario.from_dict({**keys, "scenario": {"kind": "steady", "event": faults}})
+    assert timeline(trace(scenario, 0)).finding.startswith("No leader within 800 ms")

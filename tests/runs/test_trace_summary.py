@@ -9,7 +9,7 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.runs.traces import api
-from raftfast.runs.traces.campaigns import Campaign, campaigns
+from raftfast.runs.traces.campaigns import Answer, Campaign, campaigns
 from raftfast.runs.traces.term_summary import Term, finding
 from raftfast.runs.traces.trace import trace
 
@@ -186,9 +186,10 @@ def test_the_worst_trial_of_a_fixed_duration_has_the_longest_time_without_a_lead
 
 
 def term(number, end, at_ms=300, end_ms=None, votes=([0],)):
-    """A term that needs three votes. `end` is that of the first campaign."""
+    """A term that needs three votes. The first candidate has no answer from server 4."""
     tried = [Campaign(x[0], number, at_ms, False, x) for x in votes]
-    tried[0].end, tried[0].end_ms = end, end_ms
+    tried[0].end, tried[0].end_ms, tried[0].overtaken_by = end, end_ms, 9
+    tried[0].answers = {4: Answer()}
     return Term(number, 3, tried)
 
 
@@ -208,6 +209,12 @@ def term(number, end, at_ms=300, end_ms=None, votes=([0],)):
 )  # fmt: skip
 def test_the_finding_says_how_long_an_election_took_and_why(terms, leader, ending):
     assert finding(terms, leader, 100, 1000).endswith(ending)
+
+
+def test_a_missing_answer_is_explained_by_the_end_of_the_campaign():
+    ends = {"crashed": "crashed", "overtaken": "heard of term 9", "repeated": "campaigned again"}
+    for end, words in (ends | {"stopped": "gave up"}).items():
+        assert term(2, end).words().endswith(f"; it {words} before S4 answered")
 
 
 def test_the_summary_as_data_has_the_winner_and_the_missing_votes():

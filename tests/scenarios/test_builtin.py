@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftfast import Scenario
+from raftfast import InputError, Scenario
 
 # Six servers, so that a half is no majority. The longest timeout is 100 ms.
 SIX = Scenario.from_dict({"cluster.nodes": 6, "timeouts.election_ms": [60, 100]})
@@ -55,3 +55,10 @@ def test_the_leader_is_upgraded_last_and_hands_over_to_a_server_that_can_lead():
 def test_the_lost_site_is_that_of_a_given_leader():
     scenario = SIX.replace(**{"cluster.leader": 5}).under("site-loss")
     assert (scenario.cluster.leader, scenario.scenario.event[0].who) == (5, (5, 0))
+
+
+def test_only_a_leader_crash_suits_two_servers():
+    two = Scenario.from_dict({"cluster.nodes": 2})
+    assert two.under("leader-crash").scenario.kind == "leader-crash"
+    with pytest.raises(InputError, match="3 or more, not 2"):
+        two.under("rejoin")

@@ -12,6 +12,7 @@ from hypothesis import given, settings, strategies as st
 
 import raftfast
 from raftfast.errors import InputError
+from raftfast.scenarios import builtin
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
@@ -377,3 +378,17 @@ def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -
     assert listed[: len(expected)] == expected
     assert spec.size == len(listed) == len(expected) + points
     assert [point.index for point in spec.points()] == list(range(spec.size))
+
+
+@pytest.mark.parametrize("name", builtin.names())
+def test_a_built_in_scenario_has_the_faults_of_a_run_whatever_changes_the_timeouts(name):
+    changes = [
+        {"timeouts.scale": 4}, {"timeouts.election_ms.high": 2500}, {"election-timeout": 700},
+        {"strategy": "slots"}, {"cluster.nodes": 7},
+    ]  # fmt: skip
+    base = {"preset": "etcd-3.5", "under": name, "node.persist_ms": 1}
+    spec = Spec.from_dict({"base": base, "point": changes})
+    for index, keys in enumerate(changes):
+        point = spec.scenario(index)
+        alone = Scenario.preset("etcd-3.5").replace(**keys).under(name)
+        assert (point.scenario, point.stop) == (alone.scenario, alone.stop), keys

@@ -252,8 +252,8 @@ def caption(term: Term) -> str:
 def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float) -> str:
     """Return one or two sentences on how long an election took, and why.
 
-    `terms` are the terms between `from_ms` and `to_ms`. `leader` is the server that leads when the
-    trial ends, or None.
+    `terms` are the terms between `from_ms` and `to_ms`. `leader` is the server that has led since
+    `from_ms`, or None.
     """
     winner = next((term.winner for term in reversed(terms) if term.winner is not None), None)
     took_ms = to_ms - from_ms

@@ -112,7 +112,8 @@ def timeline(transcript: Transcript) -> Timeline:
         Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
     ]
     captions += [Caption(at_ms, "", text) for at_ms, text in faults(transcript.events)]
-    leader = None if transcript.final_leader is None else transcript.final_leader[0]
+    # After a failure, a server that still takes itself for the leader has not led all the time.
+    leader = transcript.final_leader[0] if transcript.final_leader and not failed_ms else None
     return Timeline(
         finding(shown, leader, failed_ms, to_ms),
         transcript.scenario.cluster.nodes,

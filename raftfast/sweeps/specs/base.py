@@ -180,10 +180,12 @@ class Base:
 
     def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
         """Return a built-in scenario's layer, which depends on the cluster and its timeouts."""
-        own = {key.partition(".")[2]: values[key] for key in values if key.startswith("cluster.")}
-        longest_ms = values.get("timeouts.election_ms", Timeouts().election_ms)[1]
+        cluster, timeouts = (
+            {key.removeprefix(table): values[key] for key in values if key.startswith(table)}
+            for table in ("cluster.", "timeouts.")
+        )
         with Origin("under", self.source).blamed():
-            tables = builtin.tables(name, Cluster(**own), longest_ms)
+            tables = builtin.tables(name, Cluster(**cluster), Timeouts(**timeouts).scaled_ms[1])
         (layer,) = table_layers(tables, f"scenario {name}", Path())
         return layer
 

@@ -200,6 +200,13 @@ def test_the_notebook_has_the_outputs_of_its_cells():
         assert PNG.sub("", renewed) == PNG.sub("", text)
 
 
+def test_no_guide_shows_an_error_in_place_of_an_output():
+    """Renewing the outputs would otherwise accept an example that has lost its input file."""
+    for document in [ROOT / "README.md", *ROOT.glob("docs/guides/*.md")]:
+        errors = re.findall(r"^(?:raftfast: |/bin/sh: ).*", document.read_text("utf-8"), re.M)
+        assert errors == [], document.name
+
+
 def test_a_file_has_the_same_contents_in_all_documents():
     texts: dict[str, set[str]] = {}
     for document in DOCUMENTS:

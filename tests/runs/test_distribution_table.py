@@ -47,6 +47,9 @@ def test_shares_and_medians_follow_the_definitions(spec, ms, share, median_ms):
 
 def test_a_cut_keeps_the_longer_samples_and_weights_the_parts_of_a_mixture_anew():
     table = DistributionTable()
+    table.add(SAMPLES, 4.5)
+    assert table.pool == [9e6, 4e6, 7e6]
+    table = DistributionTable()
     table.add(SAMPLES, 5)
     assert (table.pool, share_above(SAMPLES, 5)) == ([9e6, 7e6], 0.4)
     mixture = {"mixture": [[0.5, 1], [0.1, 9], [0.4, {"uniform": [0, 8]}]], "plus": 1}

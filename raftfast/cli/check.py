@@ -108,7 +108,7 @@ def command(
     "election_ms.p99.9" = "<= 800"  at most 800 ms; needs no baseline
     throughput = ">= -25%"          the engine is at most 25 % slower
     digest = "equal"                no change at all
-    "*" = "+-1%"                    all other metrics; "off" ignores them
+    "*" = "+-1%"                    other standard metrics; "off" ignores them
 
     Only thresholds can fail the check. If none of a scenario's thresholds is relative to the
     baseline, the default threshold "*" = "+-1%" applies. Throughput is measured relative to a fixed

@@ -61,7 +61,7 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 def command(name: str | None, verbose: bool) -> None:
     """List the timeout strategies, or show the definition and the source of the strategy NAME.
 
-    You can pass a named strategy to the --strategy option of run, compare, sweep, trace and check.
+    Choose a named strategy with --strategy in run, compare, rank, sweep, trace, check or tune.
 
     NAME can also be a timer or a voting rule used by real systems. Give a key such as
     timeouts.timer, a value such as poll, or both, as in timeouts.timer=poll. The output then shows

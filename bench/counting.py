@@ -11,10 +11,10 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from bench.baseline import Count
-from bench.workloads import NOTHING, WORKLOADS
+from bench.workloads import WORKLOADS
 
 BENCH = Path(__file__).resolve().parent
 COUNTER = ("valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null")
@@ -22,7 +22,7 @@ COUNTER = ("valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-
 # -S skips the module site, which imports more in some development installations.
 PYTHON = (sys.executable, "-S")
 
-_PYTHON = "python"
+_WORKLOADS = (*PYTHON, str(BENCH / "workloads.py"))
 _COUNTED = re.compile(r"^==\d+== I\s+refs:\s+([\d,]+)\s*$", re.MULTILINE)
 _COMPILER = re.compile(rb"(?:GCC: \([^)]*\)|clang version) [0-9][^\0\n(]*")
 _CYTHON = re.compile(rb"_cython_(\d+(?:_\w+?)*)[.\0]")
@@ -60,13 +60,6 @@ class CountError(Exception):
     """A workload could not be counted. The message is one line."""
 
 
-class Finished(NamedTuple):
-    """The number of instructions of a process, and its output."""
-
-    instructions: int
-    output: str
-
-
 def environment(path: Path | None = None) -> dict[str, str]:
     """What the counts depend on: machine, Python, compiler, Cython, and packages.
 
@@ -102,39 +95,52 @@ def count(names: Sequence[str], jobs: int, path: Path | None = None) -> dict[str
     `path` is as for `environment`. Raises CountError if a workload or valgrind fails.
     """
     variables = _variables(os.pathsep.join(_environment_facts(path)["path"]))
-    commands = {name: _command(name) for name in (NOTHING, _PYTHON, *names)}
-    for name, command in commands.items():
-        # Run once without counting, which writes missing .pyc files.
-        if name == NOTHING or "-m" in command:
-            _succeed(command, variables)
+    starts = [name for name in names if WORKLOADS[name].arguments]
+    forked = [name for name in names if name not in starts]
+    # Run once without counting, which writes missing .pyc files.
+    for command in (_WORKLOADS, *map(_command, starts)):
+        _succeed(command, variables)
     with ThreadPoolExecutor(jobs) as pool:
-        counted = pool.map(lambda command: _under_valgrind(command, variables), commands.values())
-        finished = dict(zip(commands, counted, strict=True))
-    return {name: _per_unit(name, finished) for name in names}
+        shares = [forked[job::jobs] for job in range(min(jobs, len(forked)))]
+        futures = [pool.submit(_count_forked, share, variables) for share in shares]
+        futures += [pool.submit(_count_start, name, variables) for name in starts]
+        counts = {name: one for future in futures for name, one in future.result().items()}
+    return {name: counts[name] for name in names}
 
 
 def _command(name: str) -> list[str]:
-    if name == _PYTHON:
-        return [*PYTHON, "-c", "pass"]
-    if name != NOTHING and WORKLOADS[name].arguments:
-        return [*PYTHON, "-m", "raftfast", *WORKLOADS[name].arguments]
-    return [*PYTHON, str(BENCH / "workloads.py"), name]
+    return [*PYTHON, "-m", "raftfast", *WORKLOADS[name].arguments]
 
 
-def _per_unit(name: str, finished: Mapping[str, Finished]) -> Count:
-    workload = WORKLOADS[name]
-    instructions, output = finished[name]
-    if workload.arguments:
-        return Count(float(instructions - finished[_PYTHON].instructions))
-    per_unit = (instructions - finished[NOTHING].instructions) / workload.size
-    return Count(per_unit, json.loads(output)["events"])
+def _count_start(name: str, variables: Mapping[str, str]) -> dict[str, Count]:
+    whole, bare = (
+        max(_under_valgrind(command, variables)[0].values())
+        for command in (_command(name), [*PYTHON, "-c", "pass"])
+    )
+    return {name: Count(float(whole - bare))}
 
 
-def _under_valgrind(command: Sequence[str], variables: Mapping[str, str]) -> Finished:
+def _count_forked(names: Sequence[str], variables: Mapping[str, str]) -> dict[str, Count]:
+    """A forked process inherits its parent's count, so the slow warm-up is needed only once."""
+    instructions, output = _under_valgrind([*_WORKLOADS, *names], variables)
+    lines = list(map(json.loads, output.splitlines()))
+    counts = {}
+    for name, (idle, _), (busy, events) in zip(names, lines[::2], lines[1::2], strict=True):
+        size = WORKLOADS[name].size
+        counts[name] = Count((instructions[busy] - instructions[idle]) / size, events / size)
+    return counts
+
+
+def _under_valgrind(
+    command: Sequence[str], variables: Mapping[str, str]
+) -> tuple[dict[int, int], str]:
+    """Return the instructions by the id of each process, and the output."""
     with tempfile.TemporaryDirectory() as folder:
-        log = Path(folder) / "log"
-        done = _succeed([*COUNTER, f"--log-file={log}", *command], variables)
-        return Finished(instructions_of(log.read_text(encoding="utf-8")), done.stdout)
+        done = _succeed([*COUNTER, f"--log-file={folder}/%p", *command], variables)
+        logs = {int(log.name): log.read_text(encoding="utf-8") for log in Path(folder).iterdir()}
+    # A process that goes on to run another program is not counted.
+    counted = {pid: log for pid, log in logs.items() if _COUNTED.search(log)} or logs
+    return {pid: instructions_of(log) for pid, log in counted.items()}, done.stdout
 
 
 def instructions_of(log: str) -> int:

@@ -121,13 +121,13 @@ def _rebuilt(
 
 def _show(rows: Sequence[Row]) -> None:
     """Print a line for each workload: instructions and events per unit, and the change."""
-    print(f"{'workload':26}{'instructions':>16}{'baseline':>14}{'change':>10}{'events':>11}")
+    print(f"{'workload':26}{'instructions':>16}{'baseline':>14}{'change':>10}{'events':>17}")
     for row in rows:
         now = f"{row.now.instructions:,.0f}" if row.now else ""
         before = f"{row.before.instructions:,.0f}" if row.before else ""
         change = f"{row.percent:+.2f} %" if row.before and not row.why else ""
         events = f"{row.now.events:,.1f}" if row.now and row.now.events is not None else ""
-        cells = f"{row.name:26}{now:>16}{before:>14}{change:>10}{events:>11}"
+        cells = f"{row.name:26}{now:>16}{before:>14}{change:>10}{events:>17}"
         print(f"{cells}  {row.why.partition(':')[0]}".rstrip())
 
 

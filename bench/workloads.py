@@ -1,20 +1,19 @@
 """The fixed workloads of the instruction gate (instructions.py).
 
-`python bench/workloads.py NAME` runs a few units of every workload as a warm-up, and then all units
-of NAME. With NOTHING it only warms up. The difference between the two is the cost of NAME's units
-without the start of the interpreter, imports and first calls.
+`python bench/workloads.py NAME...` runs a few units of every workload as a warm-up. For each NAME,
+it then forks one process that does nothing and one that runs all units. The difference between the
+two is the cost of these units without the start of the interpreter, imports and first calls.
 """
 
 from __future__ import annotations
 
 import gc
 import json
+import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from itertools import combinations
 from typing import Any, NamedTuple
-
-NOTHING = "nothing"
 
 ENGINE = ("machine", "python", "compiler", "cython")
 INTERPRETER = ("machine", "python")
@@ -233,16 +232,21 @@ WORKLOADS: Mapping[str, Workload] = {
 }
 
 
-def main(name: str) -> None:
-    """Warm up, run the workload, and print the events per unit as JSON."""
+def main(names: Sequence[str]) -> None:
+    """Warm up, and print a line of JSON for each forked process: its id and its events."""
     gc.disable()  # A collection that falls into only one of two runs would count as a change.
     # All workloads, in a fixed order, so that imports and memory are the same whatever runs.
     ready = {key: load.prepare() for key, load in WORKLOADS.items() if load.prepare is not None}
     for run in ready.values():
         run(_WARM)
-    size = 0 if name == NOTHING else WORKLOADS[name].size
-    print(json.dumps({"events": ready[name](size) / size if size else None}))
+    for name in names:
+        for size in (0, WORKLOADS[name].size):
+            if os.fork() == 0:
+                print(json.dumps([os.getpid(), ready[name](size) if size else 0]), flush=True)
+                os._exit(0)
+            if os.wait()[1] != 0:
+                sys.exit(1)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(sys.argv[1:])

@@ -56,6 +56,7 @@ elif os.environ.get("RAFTFAST_SANITIZE") == "1":
     CHECKS = ["-fsanitize=address,undefined", "-O1", "-g1"]
 else:
     CHECKS = []
+IS_REQUIRED = os.environ.get("RAFTFAST_REQUIRE_COMPILED") == "1"
 DIRECTIVES = {
     "language_level": 3,
     "infer_types": True,
@@ -73,13 +74,19 @@ DIRECTIVES = {
 }
 
 
+def predefined_macros() -> str | None:
+    """Return the macros that the C compiler defines, or None if the compiler cannot be run."""
+    compiler = os.environ.get("CC") or sysconfig.get_config_var("CC")
+    status, macros = subprocess.getstatusoutput(f"{compiler} -dM -E -x c /dev/null")
+    return macros if status == 0 else None
+
+
 def is_clang() -> bool:
     """Return whether the C compiler is clang, even if it is installed as `gcc`, as on macOS.
 
     Clang rejects GCC_FLAGS, and the installation would then continue without the compiled backend.
     """
-    compiler = os.environ.get("CC") or sysconfig.get_config_var("CC")
-    return "__clang__" in subprocess.getoutput(f"{compiler} -dM -E -x c /dev/null")
+    return "__clang__" in (predefined_macros() or "")
 
 
 def translate(name: str, modules: dict[str, str], flags: list[str]) -> Extension:
@@ -112,12 +119,19 @@ def translate(name: str, modules: dict[str, str], flags: list[str]) -> Extension
         sys.stderr.write(with_real_lines(messages.getvalue(), begins))
     # Without a C compiler, the installation succeeds and uses the Python backend, unless
     # RAFTFAST_REQUIRE_COMPILED is 1. Set `optional` only now, because cythonize() drops it.
-    extension.optional = os.environ.get("RAFTFAST_REQUIRE_COMPILED") != "1"
+    extension.optional = not IS_REQUIRED
     return extension
 
 
 def extensions() -> list[Extension]:
     """Translate the core to C, and return the extensions for this platform."""
+    # The translation takes about a minute, which would be wasted. MSVC cannot be asked in this way.
+    if sys.platform != "win32" and predefined_macros() is None:
+        if IS_REQUIRED:
+            sys.exit(
+                "RAFTFAST_REQUIRE_COMPILED is 1, but no C compiler works; install one or set CC"
+            )
+        return []
     simulator = translate("simulator", MODULES | VECTOR_MODULES, [])
     # Build no vector extensions on Windows, because MSVC has no vector types with operators. The
     # debug build has none either, because its checks cannot return early from a function that

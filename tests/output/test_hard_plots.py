@@ -1,5 +1,7 @@
 """Every command's plot, with inputs that make texts collide."""
 
+import shutil
+
 import numpy as np
 import pytest
 
@@ -44,17 +46,23 @@ COMMANDS = {
 }
 
 
+@pytest.fixture(scope="module")
+def grid(tmp_path_factory):
+    path = tmp_path_factory.mktemp("grid") / "grid.db"
+    words = f"sweep -L {DECADES} -P cluster.nodes=3..14 {FAST} -n 10 -j 1 -o"
+    assert raftfast(*words.split(), str(path)).returncode == 0
+    return path
+
+
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
-def test_texts_stay_apart(words, tmp_path, monkeypatch):
+def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
     figures = []
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     for i, name in enumerate(FILES.split()):
         times = 10.0 ** (i // 3) * np.random.default_rng(i // 2).uniform(100, 101, 30)
         (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)))
-    if "grid.db" in words:
-        grid = f"sweep -L {DECADES} -P cluster.nodes=3..14 {FAST} -n 10 -j 1 -o grid.db"
-        assert raftfast(*grid.split(), cwd=tmp_path).returncode == 0
+    shutil.copy(grid, tmp_path)
     if "b.json" in words:
         raftfast("check", "--measured", FILES.split()[0], "--save", "b.json", cwd=tmp_path)
     done = raftfast(*words.split(), "--plot", "plot.svg", cwd=tmp_path)

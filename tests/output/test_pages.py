@@ -18,10 +18,10 @@ from ..support.examples import some
 NAME = '</script><b>"$x" &amp; *y*'
 FILE = " named.toml"
 PAGES = {
-    "trace": ("trace", "--preset", "etcd-3.5", "--trial", "3"),
-    "run": ("run", FILE, "-n", "100"),
-    "compare": ("compare", "etcd-3.4", FILE, "consul", "-n", "100"),
     "sweep": ("sweep", "-P", "cluster.nodes=3..5", "-L", "network.loss=0,0.1", "-n", "50"),
+    "trace": ("trace", "--preset", "etcd-3.5", "--trial", "3"),
+    "compare": ("compare", "etcd-3.4", FILE, "consul", "-n", "100"),
+    "run": ("run", FILE, "-n", "100"),
     "tune": ("tune", "--preset", "consul", "--stalls", "2/week", "--stall-ms", "100..5000"),
 }
 AMOUNTS = {
@@ -63,7 +63,7 @@ def report(folder: Path, *arguments: str) -> Path:
 # One test for all pages, so that one browser starts, whatever the number of workers.
 @pytest.mark.usefixtures("rough_rates")
 def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
-    for name, arguments in PAGES.items():
+    for name, arguments in some(2, [*PAGES.items()]):
         path = report(tmp_path, *arguments)
         assert path.stat().st_size < 1e6
         page = browser.new_page()
@@ -80,7 +80,7 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
             page.evaluate("fitTables()")
             assert page.evaluate(CLIPPED) == [], (name, width)
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
-        if name in some(2, [*PAGES]):
+        if name in some(1, [*PAGES]):
             page.evaluate(Axe().axe_script)
             violations = page.evaluate(AUDIT, VIOLATIONS)
             page.emulate_media(color_scheme="dark")

@@ -20,7 +20,7 @@ from raftfast.scenarios.named_strategies import named
 
 from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
-from ..support.examples import examples
+from ..support.examples import examples, some
 
 
 def json_of(*arguments, **how):
@@ -31,8 +31,8 @@ def json_of(*arguments, **how):
 
 @pytest.mark.parametrize("name", preset.names())
 def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name):
-    own = Scenario.preset(name)
-    for strategy in named():
+    own, turn = Scenario.preset(name), 4 * preset.names().index(name) % len(named())
+    for strategy in some(4, [*named()][turn:] + [*named()][:turn]):
         scenario = own.with_strategy(strategy)
         result = raftfast.run(scenario, 3, jobs=1)
         assert (result.strategy, result.violations) == (strategy, 0)

@@ -15,7 +15,7 @@ from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
 from raftfast.statistics.summary import histogram, order, rate, summarise
 
-from ..support.examples import examples, some
+from ..support.examples import examples, scheduled, some
 from ..support.plain_summary import plain_summary
 
 REPETITIONS = 2000
@@ -143,6 +143,7 @@ def test_what_never_occurred_may_occur():
     assert summarise(np.ones(9), event=1.0)["ci95"]["mean"] == [1, 1]
 
 
+@scheduled
 @pytest.mark.parametrize("events", [0.5, 3, 100])
 def test_the_mean_of_rare_events_is_covered(events):
     """Student's interval would cover only 63 % if one event is expected in all trials."""

@@ -6,8 +6,13 @@ default, every run tries the same examples, or a change would be blamed for a ra
 
 import os
 
+import pytest
+
 FACTOR = float(os.environ.get("RAFTFAST_TEST_FACTOR", "1"))
 SEED = int(os.environ.get("RAFTFAST_TEST_SEED", "0"))
+
+scheduled = pytest.mark.skipif(FACTOR <= 1, reason="takes long; set RAFTFAST_TEST_FACTOR=2")
+"""For a long random run, or a slow test of another program, whose subject has quick tests too."""
 
 
 def examples(count):

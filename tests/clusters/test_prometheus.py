@@ -154,10 +154,15 @@ def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, mo
 
 
 @pytest.mark.usefixtures("few_points")
-def test_since(prometheus: str) -> None:
+def test_since(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(2, rel=0.02)
     assert len(data.stalls) == pytest.approx(2 * STALLS / DAYS, abs=3)
+    monkeypatch.setattr(
+        time, "time", lambda: END_S + 86_400
+    )  # The cluster has been down for a day.
+    data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
+    assert data.leader_days == pytest.approx(1, rel=0.02)
 
 
 @pytest.mark.usefixtures("few_points")

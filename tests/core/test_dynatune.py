@@ -276,6 +276,17 @@ def test_a_leader_crash_starts_in_the_state_of_a_steady_cluster() -> None:
     assert max(at_once.max(), later.max()) < 50
 
 
+def test_followers_start_untuned_if_all_their_responses_were_lost() -> None:
+    """Only heartbeats that were answered give round trips, whichever direction loses messages."""
+    for one in range(2):
+        link = {"from": one, "to": 1 - one, "one_way": True, "loss": 0.999}
+        keys = {"cluster.nodes": 2, "network.link": [link], "stop.limit_ms": 5000}
+        detect_ms = raftfast.run(scenario(1, scenario=CRASH).replace(**keys), 50).samples[
+            "detect_ms"
+        ]
+        assert np.median(detect_ms) > 900
+
+
 def test_the_lease_of_a_leader_is_as_short_as_the_timeout() -> None:
     """With the configured lease, no pre-vote would be granted for a second after a heartbeat."""
     of = scenario(1, scenario=CRASH, protocol={"pre_vote": "on", "sticky": "min"})

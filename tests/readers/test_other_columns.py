@@ -118,6 +118,7 @@ def test_a_row_that_another_column_marks_as_failed_has_no_leader(tmp_path, headi
 @pytest.mark.parametrize(
     ("text", "times_ms"),
     [
+        ("ms,status,error\n400,failed,\n500,ok,refused\n600,ok,\n", [math.inf, math.inf, 600]),
         ("took_min,took_s\n1,30\n0,45\n", [90_000, 45_000]),
         ('[{"t": {"seconds": 2}}, {"t": {"seconds": 1, "nanos": 5000000}}]', [2000, 1005]),
         ("failover_ms,failover_s\n400,0\n900,1\n", [400, 900]),

@@ -150,3 +150,10 @@ def test_stalls_too_short_to_simulate_still_count_as_time_without_a_leader():
     expected = LongTrials(scenario, of_scenario(scenario), 0).expectation(240)
     assert expected.needless_per_month == 0
     assert expected.outage_ms_per_month == pytest.approx(10 * 30.4375 * 300, rel=0.05)
+
+
+def test_elections_without_a_fault_add_to_those_of_stalls():
+    lossy = PAPER.replace(**{"network.loss": 0.05})
+    alone = figures(lossy, (1e-3, (500, 600))).needless_per_month
+    both = figures(lossy, (alone / MONTH_DAYS, (500, 600))).needless_per_month
+    assert both == pytest.approx(2 * alone, rel=0.25)

@@ -94,7 +94,8 @@ def percent(rate: dict[str, Any], least: int = 2) -> tuple[str, str]:
     if rate["value"] is None:
         return "-", ""
     ends = [100 * end for end in rate["ci95"]]
-    places = max(least, decimals([ends], least=least))
+    most = 10 if ends[1] < 1e-5 else 6  # Billions of trials must not give "0 to 0".
+    places = max(least, decimals([ends], least=least, most=most))
     return f"{100 * rate['value']:.{places}f} %", between(ends, places, " %")
 
 

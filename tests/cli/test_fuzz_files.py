@@ -162,6 +162,7 @@ def test_files_of_a_scenario(
     fuzz(tmp_path / name, content, *arguments, *SHORT)
 
 
+@scheduled
 def test_specs(tmp_path: Path) -> None:
     fuzz(tmp_path / "spec.toml", SPEC, "sweep", "{}", "--dry-run", "-q")
 

@@ -18,6 +18,7 @@ from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 
 from ..support.command import environment
+from ..support.examples import some
 from ..support.sweeps import SPEC, contents
 from ..support.time_limits import PATIENCE_S
 
@@ -45,7 +46,7 @@ def script(folder, **parts):
     )
 
 
-@pytest.mark.parametrize("method", ["spawn", "forkserver"])
+@pytest.mark.parametrize("method", some(1, ["spawn", "forkserver"]))
 def test_workers_need_not_be_forked(tmp_path, method):
     path = tmp_path / "other.db"
     done = script(tmp_path, guard='if __name__ == "__main__"', method=method, path=str(path))

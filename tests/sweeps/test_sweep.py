@@ -20,6 +20,7 @@ from raftfast.sweeps.storage.opening import merge, open_for
 from raftfast.sweeps.storage.store import Store
 
 from ..support.command import raftfast as run
+from ..support.examples import some
 from ..support.sweeps import SPEC, TOML, contents
 
 
@@ -201,7 +202,9 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
     assert len(contents(path)) >= calls[0]
 
 
-@pytest.mark.parametrize("function", [_Sweep._finish, _Sweep._save, Store.writing.__wrapped__])
+@pytest.mark.parametrize(
+    "function", some(2, [_Sweep._finish, _Sweep._save, Store.writing.__wrapped__])
+)
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):
     monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)

@@ -106,6 +106,7 @@ def check_table(advice):
         assert needless(best) <= limit
 
 
+@scheduled
 @pytest.mark.parametrize("seed", [FIRST_SEED + seed for seed in seeds(4)])
 def test_the_advice_for_a_random_cluster_is_consistent(tmp_path, seed):
     files, arguments, round_trip_ms = random_arguments(seed, tmp_path)

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -72,9 +72,18 @@ class Outcome:
     failures: list[tuple[Piece, str]] = field(default_factory=list)
     begun: dict[int, Begun] = field(default_factory=dict)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Plain tuples are pickled several times as fast as named tuples.
+        others = self.rows, self.samples, self.failures, self.begun
+        return _unpickled, ([*map(tuple, self.parts)], *others)
+
     def fail(self, piece: Piece, error: Exception) -> None:
         problem = "out of memory" if isinstance(error, MemoryError) else str(error)
         self.failures.append((piece, problem))
+
+
+def _unpickled(parts: Sequence[Sequence[Any]], *others: Any) -> Outcome:
+    return Outcome([*map(Part._make, parts)], *others)
 
 
 class _Counted(NamedTuple):

@@ -332,7 +332,14 @@ class _Sweep:
             self._retry(task)
             return
         self._take(outcome)
-        # A worker returns only some pieces if it was asked to stop or its task is overdue.
+        parts = outcome.parts
+        trials = sum(x.trials for x in parts)
+        if trials < sum(x.trials for x in task.pieces):
+            self._submit_rest(task, outcome)
+        self.plan.update_rate(trials, sum(x.elapsed_s for x in parts))
+
+    def _submit_rest(self, task: _Task, outcome: Outcome) -> None:
+        """A worker returns only some pieces if it was asked to stop or its task is overdue."""
         received = {part[:2]: part.trials for part in outcome.parts}
         received |= {piece[:2]: piece.trials for piece, _ in outcome.failures}
         left = [
@@ -342,8 +349,6 @@ class _Sweep:
         ]
         for half in filter(None, (left[::2], left[1::2])):
             self._submit(replace(task, pieces=half))
-        parts = outcome.parts
-        self.plan.update_rate(sum(x.trials for x in parts), sum(x.elapsed_s for x in parts))
 
     def _retry(self, task: _Task) -> None:
         """Resubmit a task whose worker died. After ATTEMPTS_MAX attempts, run each piece alone."""

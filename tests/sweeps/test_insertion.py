@@ -31,8 +31,8 @@ def test_rows_are_read_back_with_their_values_and_checksums(count, parameters_ma
     with closing(sqlite3.connect(":memory:")) as db:
         db.setlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER, parameters_max)
         db.execute(sql_schema.result_table(rows.header(["key"])))
-        insert_results(db, heads[:1], [np.ones(statistics.shape[1])])  # This row is replaced.
-        insert_results(db, heads, [*statistics])
+        insert_results(db, heads[:1], np.ones_like(statistics[:1]))  # This row is replaced.
+        insert_results(db, heads, sql_schema.as_stored(statistics))
         stored = db.execute("SELECT * FROM result ORDER BY point").fetchall()
     for row, head, numbers in zip(stored, heads, statistics.tolist(), strict=True):
         cells = row[len(head) : -1]

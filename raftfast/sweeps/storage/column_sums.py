@@ -20,12 +20,15 @@ Sums = NDArray[np.uint64]
 _GOLDEN = np.uint64(0x9E3779B97F4A7C15)
 
 
-def of_rows(heads: Sequence[Sequence[Any]], statistics: Any) -> Sums:
-    """Return what some rows add to the sum of each column. The first column is the point."""
+def of_rows(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sums:
+    """Return what some rows add to the sum of each column. The first column is the point.
+
+    `stored` holds the statistics as `as_stored` returns them.
+    """
     cells = [*zip(*heads, strict=True)]
     weights = weights_of(cells[0])
     first = np.array([of_column(weights, column) for column in cells], dtype=np.uint64)
-    return np.append(first, weights @ _mixed(as_stored(statistics)))
+    return np.append(first, np.einsum("i,ij->j", weights, _mixed(stored)))
 
 
 def weights_of(points: Sequence[int]) -> Sums:
@@ -42,5 +45,6 @@ def of_column(weights: Sums, cells: Sequence[Any]) -> int:
 def _mixed(numbers: NDArray[np.float64]) -> Sums:
     """Return the bits of some numbers. Changes of the high bits alone could cancel each other."""
     bits = numbers.view(np.uint64)
-    bits ^= bits >> np.uint64(32)
-    return bits
+    mixed = bits >> np.uint64(32)
+    mixed ^= bits
+    return mixed

@@ -10,20 +10,18 @@ from typing import Any
 import numpy as np
 
 from ..._util.array_types import Floats
-from .sql_schema import as_stored, row_checksum
+from .sql_schema import row_checksum
 
 # One statement inserts up to this many rows. Larger statements take too long to prepare.
 _ROWS_AT_ONCE = 8
 
 
-def insert_results(
-    db: sqlite3.Connection, heads: Sequence[Sequence[Any]], statistics: Sequence[Floats]
-) -> None:
+def insert_results(db: sqlite3.Connection, heads: Sequence[Sequence[Any]], stored: Floats) -> None:
     """Insert or replace the rows of one or more points, and add their checksums.
 
-    A row consists of a point's entry in `heads`, followed by its entry in `statistics`.
+    A row consists of a point's entry in `heads`, followed by its statistics in `stored`, as
+    `as_stored` returns them.
     """
-    stored = as_stored(statistics)
     head_size = len(heads[0])
     cells, needed = _expressions(stored, head_size)
     bound = stored.take(needed, axis=1)

@@ -544,9 +544,13 @@ class Store:
             self._finish_block(points[start : start + _WRITTEN_BLOCK])
 
     def _finish_block(self, points: Sequence[Finished]) -> None:
-        heads, statistics = [x.head for x in points], [x.statistics for x in points]
+        heads = [x.head for x in points]
+        statistics = sql_schema.as_stored([x.statistics for x in points])
         sums = self._sums() + column_sums.of_rows(heads, statistics)
-        for replaced in self.blocks(head[0] for head in heads):
+        numbers = [head[0] for head in heads]
+        query = "SELECT 1 FROM result WHERE point BETWEEN ? AND ? LIMIT 1"
+        may_replace = self._db.execute(query, (min(numbers), max(numbers))).fetchone()
+        for replaced in self.blocks(numbers) if may_replace else ():
             sums -= column_sums.of_rows(replaced.heads, replaced.statistics)
         self._set_meta(_SUMS, sums.astype("<u8").tobytes().hex())
         insert_results(self._db, heads, statistics)
@@ -561,8 +565,7 @@ class Store:
         self._db.executemany(insert, wholes)
         for table in ("part", "failure"):
             if self._db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone():
-                numbers = ((point.whole.point,) for point in points)
-                self._db.executemany(f"DELETE FROM {table} WHERE point = ?", numbers)
+                self._db.executemany(f"DELETE FROM {table} WHERE point = ?", zip(numbers))
 
     def keep_parts(self, parts: Iterable[Part]) -> None:
         """Store parts of unfinished points. Each replaces any stored parts that it contains."""

@@ -183,13 +183,15 @@ class Plan:
     def _open_next(self) -> PointProgress | None:
         for index in self._next:
             self._unopened -= 1
-            self._unopened_trials -= self._lacking(index)
             if index in self.done:
                 self.already_done.append(index)
                 continue
             done = self._trials.get(index, 0)
             if not done and index not in self._begun:
-                return self._opened(PointProgress(index, self.spec.trials), [])
+                self._unopened_trials -= (trials := self.spec.trials)
+                point = self.open[index] = PointProgress(index, trials)
+                return point
+            self._unopened_trials -= self._lacking(index)
             parts = self.store.parts(index) if index in self._begun else []
             whole = self.store.whole(index) if done else None
             parts = self._reproducer.usable(index, whole, parts)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import math
+import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
@@ -107,7 +108,7 @@ class Runner:
         self._worker: Worker | None = None
         self._trials = 0
         self._builder = new_builder(self.engine)
-        self._sums = np.empty(BLOCK, dtype=np.uint64)
+        self._sums = np.empty(BLOCK, dtype=np.uint64).data
 
     def stop(self) -> None:
         """Make `run` return soon with the finished pieces. Safe to call from another thread."""
@@ -239,11 +240,14 @@ class Runner:
         """Count a block's trials, omitting the first `skipped` trials, and return its digest."""
         count_block(self._builder, values, self._sums, skipped)
         if skipped:
-            self._sums[:skipped] = weighted_sums(values[:, :skipped])
+            np.asarray(self._sums)[:skipped] = weighted_sums(values[:, :skipped])
         # Compute the same result as `block_digest`, but without its numpy calls, which take as long
         # as fifty trials.
-        size = self._builder.fold(self._sums.data, values.shape[1], TRIAL_WEIGHT)
-        return hashlib.sha256(self._sums[:size].astype("<u8", copy=False).data).digest()
+        size = self._builder.fold(self._sums, values.shape[1], TRIAL_WEIGHT)
+        folded = self._sums[:size]
+        if sys.byteorder == "big":
+            folded = np.asarray(folded).byteswap().data
+        return hashlib.sha256(folded).digest()
 
 
 def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:

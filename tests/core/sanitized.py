@@ -50,7 +50,7 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
                 0, first, 77
             )
             builder = new_builder("compiled")
-            count_block(builder, values, np.empty(77, dtype=np.uint64))
+            count_block(builder, values, np.empty(77, dtype=np.uint64).data)
             Histograms.from_builder(builder)
             builder.clear()
 
@@ -66,7 +66,7 @@ def test_clusters_that_run_for_long(seed: int) -> None:
 @given(columns(most=100))
 def test_histograms_are_summarised_and_packed(values: np.ndarray) -> None:
     builder = new_builder("compiled")
-    count_block(builder, values, np.empty(values.shape[1], dtype=np.uint64))
+    count_block(builder, values, np.empty(values.shape[1], dtype=np.uint64).data)
     histograms = Histograms.from_builder(builder)
     histograms.summary(limit_ms=1e9)
     histograms.to_bytes()

@@ -56,7 +56,7 @@ class CountedTrials:
             if window not in self._windows:
                 self._windows[window] = np.empty(CHUNK_MAX, dtype=np.uint64), {}
             sums, chunks = self._windows[window]
-        count_block(builder, block, sums[at:])
+        count_block(builder, block, sums[at:].data)
         slowest = self._slowest_in(first, block)
         unsafe = (
             (first + block[_VIOLATIONS].nonzero()[0][:UNSAFE_MAX]).tolist()

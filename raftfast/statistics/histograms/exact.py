@@ -169,7 +169,7 @@ class ExactSummary:
             sums = np.empty(len(trials), dtype=np.uint64)
             for first in trials[::CHUNK_MAX]:
                 block = self._columns.cut(first, min(first + CHUNK_MAX, trials.stop), buffer)
-                count_block(builder, block, sums[first - trials.start :])
+                count_block(builder, block, sums[first - trials.start :].data)
             histograms = Histograms.from_builder(builder)
             builder.clear()
             spare.append((builder, buffer))

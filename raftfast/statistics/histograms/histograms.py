@@ -14,7 +14,6 @@ from functools import cached_property
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ... import engine as engines
 from ..._util.array_types import Floats, Ints
@@ -39,15 +38,13 @@ def new_builder(engine: str) -> Any:
     return make(len(COLUMNS), _CENSORED, weights().copy().data, counts.data)
 
 
-def count_block(
-    builder: Any, block: Ints, sums: NDArray[np.uint64] | memoryview, first: int = 0
-) -> None:
+def count_block(builder: Any, block: Ints, sums: memoryview, first: int = 0) -> None:
     """Count the trials of a block (int64, columns x count), starting at trial `first`.
 
     Their `columns.weighted_sums` are written to sums[first:count].
     """
     count = block.shape[1]
-    builder.add(block.ravel().data, count, first, count, memoryview(sums))
+    builder.add(block.ravel().data, count, first, count, sums)
 
 
 @dataclass(frozen=True, eq=False)

@@ -188,9 +188,8 @@ class Plan:
                 continue
             done = self._trials.get(index, 0)
             if not done and index not in self._begun:
-                self._unopened_trials -= (trials := self.spec.trials)
-                point = self.open[index] = PointProgress(index, trials)
-                return point
+                self._unopened_trials -= self.spec.trials
+                return self._opened(PointProgress(index, self.spec.trials), [])
             self._unopened_trials -= self._lacking(index)
             parts = self.store.parts(index) if index in self._begun else []
             whole = self.store.whole(index) if done else None

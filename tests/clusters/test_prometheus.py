@@ -158,9 +158,8 @@ def test_since(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(2, rel=0.02)
     assert len(data.stalls) == pytest.approx(2 * STALLS / DAYS, abs=3)
-    monkeypatch.setattr(
-        time, "time", lambda: END_S + 86_400
-    )  # The cluster has been down for a day.
+    # The cluster has been down for a day.
+    monkeypatch.setattr(time, "time", lambda: END_S + 86_400)
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(1, rel=0.02)
 

@@ -17,7 +17,6 @@ from .sql_schema import as_stored
 
 Sums = NDArray[np.uint64]
 
-_CACHED_ROWS = 64  # So many rows stay in the processor's cache.
 _GOLDEN = np.uint64(0x9E3779B97F4A7C15)
 
 
@@ -29,11 +28,7 @@ def of_rows(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sums
     cells = [*zip(*heads, strict=True)]
     weights = weights_of(cells[0])
     first = np.array([of_column(weights, column) for column in cells], dtype=np.uint64)
-    rest = np.zeros(stored.shape[1], dtype=np.uint64)
-    for start in range(0, len(stored), _CACHED_ROWS):
-        rows = slice(start, start + _CACHED_ROWS)
-        rest += np.einsum("i,ij->j", weights[rows], _mixed(stored[rows]))
-    return np.append(first, rest)
+    return np.append(first, np.einsum("i,ij->j", weights, _mixed(stored)))
 
 
 def weights_of(points: Sequence[int]) -> Sums:

@@ -14,6 +14,7 @@ from typing import BinaryIO
 
 from ..errors import InputError
 from .aliases import FilePath
+from .outputs import check_input
 
 _NONBLOCK = getattr(os, "O_NONBLOCK", 0)
 _PIPE_TIMEOUT_S = 15
@@ -21,13 +22,21 @@ _READ_BYTES = 2**20
 
 
 def read_text(
-    path: FilePath, what: str, *, most_mib: int, pipes: bool = True, any_encoding: bool = False
+    path: FilePath,
+    what: str,
+    *,
+    most_mib: int,
+    pipes: bool = True,
+    any_encoding: bool = False,
+    renewed_by: str | None = None,
 ) -> str:
     """Return a file in UTF-8, or in UTF-16 with a byte order mark (as written by PowerShell).
 
     `what` describes the expected file in errors, such as "a baseline". With `any_encoding`, invalid
-    UTF-8 is read as Windows-1252, which at worst garbles names in other alphabets.
+    UTF-8 is read as Windows-1252, which at worst garbles names in other alphabets. The file must
+    not be an output of the command, except of the option `renewed_by`.
     """
+    check_input(path, renewed_by)
     refused = partial(InputError, source=os.fspath(path))
     try:
         # Without O_NONBLOCK, opening a named pipe blocks until someone writes to it.

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._util.aliases import FilePath
+from .._util.outputs import declared_output
 from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
 from ..comparisons.failovers import Failovers
-from ..errors import InputError
+from ..errors import InputError, Notice
 from . import runner
 from .baseline import Baseline
 from .checklist import Checklist
@@ -90,6 +92,7 @@ def check(
     trials: int | None = None,
     jobs: int | None = None,
     allow_missing: bool = False,
+    failed_if: str | Sequence[str] | None = None,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
@@ -102,13 +105,16 @@ def check(
             election that produced no leader.
         thresholds: The thresholds for the measured elections, in the same form as the
             [measured.thresholds] table.
-        save: The path to which the results are written as a new baseline.
+        save: The path to which the results are written as a new baseline. A failed check does not
+            replace the baseline that it was compared with.
         allow_changed: Whether to compare a scenario even if it has changed since the baseline was
             saved.
         trials: The number of trials for every scenario. This overrides the numbers in the file.
         jobs: The number of workers. The default is one for each core.
         allow_missing: Whether the check may pass although `measured` lacks a benchmark of the
             baseline.
+        failed_if: One or more rules that mark failed elections in the file `measured`, such as
+            "status!=ok", or "none". The default is the rules that the baseline was saved with.
 
     Returns:
         A verdict, which is truthy if the check passed.
@@ -124,9 +130,12 @@ def check(
     """
     if checks is None and measured is None:
         raise InputError("pass a file of scenarios, measured times, or both", key="check")
+    if failed_if and not isinstance(measured, str | os.PathLike):
+        raise InputError("applies only to a file of measured times", key="failed_if")
     checklist = Checklist("", ())
-    if checks is not None:
-        checklist = Checklist.load(checks, trials=trials, is_measured=measured is not None)
+    with declared_output("--save", save):
+        if checks is not None:
+            checklist = Checklist.load(checks, trials=trials, is_measured=measured is not None)
     if thresholds is not None:
         if measured is None:
             raise InputError("apply only to measured times; pass `measured`, too", key="thresholds")
@@ -138,27 +147,30 @@ def check(
         baseline: Baseline | None = Baseline.of(_elections(against), against.name)
     else:
         baseline = None if against is None else Baseline.load(against)
+    with declared_output("--save", save):
+        elections = {} if measured is None else _elections(measured, baseline, failed_if)
     report = runner.check(
         checklist,
         baseline,
-        elections={} if measured is None else _elections(measured, baseline),
+        elections=elections,
         allow_changed=allow_changed,
         allow_missing=allow_missing,
         jobs=jobs,
     )
-    if save is not None:
-        report.save(os.fspath(save))
-    else:
+    if save is None:
         report.check_not_empty()
+    elif not report.save(os.fspath(save)):
+        warnings.warn(runner.NOT_REPLACED.format(path=os.fspath(save)), Notice, 2)
     return Verdict(report)
 
 
-def _elections(measured: Any, baseline: Baseline | None = None) -> dict[str, Elections]:
+def _elections(
+    measured: Any, baseline: Baseline | None = None, failed_if: str | Sequence[str] | None = None
+) -> dict[str, Elections]:
     if isinstance(measured, str | os.PathLike):
         earlier = baseline.methods if baseline else ()
-        return joined_elections(
-            read_files([os.fspath(measured)], "measured", earlier=earlier).values()
-        )
+        files = read_files([os.fspath(measured)], "measured", failed_if=failed_if, earlier=earlier)
+        return joined_elections(files.values())
     if isinstance(measured, Failovers):
         return {measured.benchmark: measured.elections}
     named = measured if isinstance(measured, Mapping) else {"": measured}

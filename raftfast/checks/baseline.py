@@ -261,7 +261,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)
-        return cls.parse(read_text(path, "a baseline", most_mib=_MIB_MAX), source)
+        text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
+        return cls.parse(text, source)
 
     @classmethod
     def of(cls, measured: Mapping[str, Elections], source: str) -> Baseline:

@@ -8,6 +8,7 @@ import re
 from collections.abc import Sequence
 
 from .._util.aliases import FilePath
+from .._util.outputs import check_input
 from .._util.units import TIMES_MS
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
@@ -25,6 +26,7 @@ def history(
     column: str | None = None,
     unit: str | None = None,
     per: str | None = None,
+    failed_if: str | Sequence[str] | None = None,
 ) -> History:
     """Show how results changed over time, and find the steps, as `raftfast history` does.
 
@@ -36,6 +38,7 @@ def history(
         column: The column of the measured times, as for --column.
         unit: The unit of measured times if their files state none, such as "us".
         per: The columns by which to group measured times, as for --per.
+        failed_if: The rules that mark failed elections in measured files, as for --failed-if.
 
     Returns:
         The `versions`, and the `trends` of each scenario and metric with their `steps`.
@@ -60,7 +63,7 @@ def history(
     def version(path: str, name: str) -> Version:
         if git.is_revision(path) or (os.path.isfile(path) and _is_baseline(path)):
             return of_file(path, name)
-        files = read_files([path], "history", column, TIMES_MS.get(unit or ""), per)
+        files = read_files([path], "history", column, TIMES_MS.get(unit or ""), per, failed_if)
         return Version(name, measured=joined_elections(files.values()))
 
     notes: list[str] = []
@@ -78,7 +81,8 @@ def history(
         raise InputError(f"is not a baseline; {remedy}", source=names[0])
     else:
         versions, notes = versions_in_git(names[0])
-    for option, value in {"--column": column, "--unit": unit, "--per": per}.items():
+    options = {"--column": column, "--unit": unit, "--per": per, "--failed-if": failed_if or None}
+    for option, value in options.items():
         if value is not None and all(x.whole for x in versions):
             raise InputError("needs files of measured times", key=option)
     if checks is None and versions[-1].whole:
@@ -93,6 +97,7 @@ def history(
 
 
 def _is_baseline(path: str) -> bool:
+    check_input(path)
     with open(path, "rb") as file:
         start = file.read(2**24).replace(b"\0", b"")
     return all(key in start for key in (b'"format"', b'"raftfast"', b'"scenarios"'))

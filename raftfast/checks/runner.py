@@ -12,6 +12,7 @@ import msgspec
 from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
+from .._util.outputs import is_same_file
 from ..comparisons.elections import Elections, applies_to
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..runs.result import need_samples, run
@@ -34,6 +35,10 @@ from .throughput import Meter
 
 SPEED_ATTEMPTS = 3
 """The number of consecutive times a throughput threshold must be breached to fail the check."""
+NOT_REPLACED = (
+    "{path} was not replaced, because the check against it failed; to accept the new results, use "
+    "--save alone, without --against"
+)
 
 
 @dataclass
@@ -195,8 +200,13 @@ class CheckRun:
             reason = "; ".join(reasons) or 'there are no elections, or every threshold is "off"'
             raise InputError(f"nothing can be checked: {reason}", key="check")
 
-    def save(self, path: str) -> None:
-        """Save these results as a baseline. Raises InputError if the file cannot be written."""
+    def save(self, path: str) -> bool:
+        """Save these results as a baseline. Raises InputError if the file cannot be written.
+
+        Returns False instead if the check failed against that very file, as a retry would pass.
+        """
+        if self.exit_code and self.baseline and is_same_file(path, self.baseline.source):
+            return False
         for name, failures, size in self.leaderless:
             problem = f"{name}: {failures:,} of {size:,} had no leader"
             warnings.warn(
@@ -204,6 +214,7 @@ class CheckRun:
             )
         records = {checked.name: checked.record for checked in self.checked}
         save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
+        return True
 
 
 def check(

@@ -12,6 +12,7 @@ import click
 
 from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
+from .option_types import OUTPUT
 from .options import (
     FILE,
     RunOptions,
@@ -53,7 +54,7 @@ _SHOWN = 3
     ),
 )
 @click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}]")
-@click.option("--save", metavar="FILE", help="Save the results as a baseline.")
+@click.option("--save", type=OUTPUT, metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
     help="Compare with this baseline. To read it from git, write REVISION:FILE.",
@@ -75,7 +76,9 @@ _SHOWN = 3
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
 )  # fmt: skip
-@click.option("--junit", metavar="FILE", help="Write JUnit XML, one test case per threshold.")
+@click.option(
+    "--junit", type=OUTPUT, metavar="FILE", help="Write JUnit XML, one test case per threshold."
+)
 @click.option(
     "-v", "--verbose", is_flag=True,
     help="Also show the throughput, and the changed metrics that have no threshold.",
@@ -138,9 +141,8 @@ def command(
             raise InputError("needs --measured and --against", key="--allow-missing")
         if not measured:
             refuse_column_options("needs --measured")
-        _check_output("--save", save, {checklist: "the check file"})
-        others = {checklist: "the check file", against: "the baseline"}
-        _check_output("--junit", junit, {**others, save: "the file given to --save"})
+        _check_folder("--save", save)
+        _check_folder("--junit", junit)
         wanted = _checklist(checklist, settings, is_measured=bool(measured))
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
@@ -165,14 +167,13 @@ def command(
             )  # fmt: skip
         if save is None:
             report.check_not_empty()
-    if save is not None:
-        report.save(save)
+    is_saved = save is not None and report.save(save)
     if junit is not None:
         from ..checks.junit import document
 
         with whole_file(junit, "--junit") as file:
             file.write(document(report))
-    shown = CheckReport(report, save, verbose)
+    shown = CheckReport(report, save if is_saved else None, verbose)
     show(shown)
     if github:
         from ..output.reports import annotations
@@ -180,6 +181,8 @@ def command(
         _write_summary(shown)
         _annotate(annotations.of_report(report))
     _report_exit_code(report, against)
+    if save is not None and not is_saved:
+        tell(runner.NOT_REPLACED.format(path=save))
     if report.exit_code:
         raise click.exceptions.Exit(report.exit_code)
 
@@ -224,21 +227,10 @@ def _elections(paths: Sequence[str], baseline: Baseline | None) -> dict[str, Ele
     return joined_elections(files.values())
 
 
-def _check_output(option: str, path: str | None, others: dict[str | None, str]) -> None:
-    """Check before the run that an output file can be written, and raise InputError if not.
-
-    `others` describes the other files that the command reads or writes, which must not be
-    overwritten.
-    """
-    if path is None:
-        return
-    if not os.path.isdir(os.path.dirname(os.path.abspath(path))):
+def _check_folder(option: str, path: str | None) -> None:
+    """Raise InputError before the run if the folder of an output file is missing."""
+    if path is not None and not os.path.isdir(os.path.dirname(os.path.abspath(path))):
         raise InputError("its directory does not exist", source=path, key=option)
-    if os.path.isdir(path):
-        raise InputError("is a directory", source=path, key=option)
-    for other, what in others.items():
-        if other is not None and os.path.realpath(path) == os.path.realpath(other):
-            raise InputError(f"is {what}; must be another file", source=path, key=option)
 
 
 def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:

@@ -12,6 +12,7 @@ from .._util import cores
 from .._util.limits import INT64_MAX
 from ..errors import InputError
 from .options import (
+    COLUMN_OPTIONS,
     FILE,
     RunOptions,
     ScenarioSource,
@@ -46,17 +47,8 @@ _SCENARIO = {"file", "preset", "builtin", "strategy", "overrides"}
 _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
-    "--measured": {"measured", "column", "unit", "per", *_SIMULATION},
-    "files of measured times": {
-        "measured",
-        "column",
-        "unit",
-        "per",
-        "band",
-        "metrics",
-        "plot",
-        "report",
-    },
+    "--measured": {"measured", *COLUMN_OPTIONS, *_SIMULATION},
+    "files of measured times": {"measured", *COLUMN_OPTIONS, "band", "metrics", "plot", "report"},
 }
 """The parameters that each special mode allows. The modes compare the points of a sweep (--by),
 measured times with a scenario (--measured), and files of measured times with each other."""

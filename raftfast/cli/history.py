@@ -45,5 +45,5 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
 
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
     unit = asked("unit") and time_symbol(asked("unit"))
-    reading = {"column": asked("column"), "unit": unit, "per": asked("per")}
-    show(HistoryReport(history(*paths, metrics=names, checks=checks, **reading)))
+    reading = {name: asked(name) for name in ("column", "per", "failed_if")}
+    show(HistoryReport(history(*paths, metrics=names, checks=checks, unit=unit, **reading)))

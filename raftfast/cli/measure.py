@@ -8,9 +8,8 @@ import click
 
 from ..errors import InputError
 from ..output.formats import FORMATS
-from .option_types import lengths_ms
+from .option_types import OUTPUT, lengths_ms
 from .options import (
-    FILE,
     band_option,
     examples,
     format_option,
@@ -71,7 +70,7 @@ from .output import picture_options, show
 )  # fmt: skip
 @band_option
 @click.option(
-    "-o", "--output", type=FILE, metavar="FILE.csv",
+    "-o", "--output", type=OUTPUT, metavar="FILE.csv",
     help="Write each failover to this file, for `compare`, `check` and `history`.",
 )  # fmt: skip
 @click.option(

@@ -64,9 +64,9 @@ def is_measured(word: str) -> bool:
 def read_series(
     paths: Sequence[str], key: str, earlier: Sequence[Method] = ()
 ) -> dict[str, dict[str, ElectionTimes]]:
-    """Read the times in each file by benchmark, using --column, --unit and --per. Raises
-    InputError."""
-    return read_files(paths, key, asked("column"), asked("unit"), asked("per"), earlier)
+    """Read the times in each file by benchmark, using `column_options`. Raises InputError."""
+    options = asked("column"), asked("unit"), asked("per"), asked("failed_if")
+    return read_files(paths, key, *options, earlier)
 
 
 def has_variants(path: str) -> bool:

@@ -1,4 +1,4 @@
-"""Parsers for option values that have units."""
+"""Parsers for option values that have units, and for the names of output files."""
 
 from __future__ import annotations
 
@@ -9,12 +9,25 @@ from typing import Any
 
 import click
 
+from .._util.outputs import declared_output
 from .._util.units import DAY_MS, TIMES_MS, ambiguous, parse, split, split_rate
 from ..errors import InputError
 
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
 _LIKE_A_STALL = "node.process_ms"
 """A key whose value is a distribution of times, so that -p's notation for units can be used."""
+
+
+class _OutputFile(click.Path):
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        if param is not None and ctx is not None and not ctx.resilient_parsing:
+            # Use the root context, because it is closed even if a later option is invalid.
+            ctx.find_root().with_resource(declared_output(param.opts[-1], value))
+        return super().convert(value, param, ctx)
+
+
+OUTPUT = _OutputFile(dir_okay=False, readable=False)
+"""The type of an option that names a file to write. The command then refuses to read that file."""
 
 
 def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:

@@ -30,7 +30,8 @@ MODES = ("auto", "bar", "plain", "none")
 
 _QUIET = "Write only errors to stderr, without progress or advice."
 _WITHOUT_EFFECT = (
-    "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "quiet", "mode",
+    "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "output", "quiet",
+    "mode",
 )  # fmt: skip
 """The parameters that `repeat` skips, because they do not affect the result or are always added."""
 
@@ -513,12 +514,18 @@ column_options = together(
         "--per", metavar="COLUMN",
         help="Group the measured times by the values in this column. Use 'none' to pool all rows.",
     ),
+    kept_option(
+        "--failed-if", metavar="COLUMN=VALUE", multiple=True,
+        help="Count the rows with this value (with !=, any other value) as elections without a "
+        "leader. Use 'none' if no column marks failures. Repeatable.  [default: the baseline's "
+        "rules, or columns such as status and exit_code]",
+    ),
 )  # fmt: skip
-"""The options --column, --unit and --per, which control how measured times are read."""
+"""The options that control how measured times are read."""
+COLUMN_OPTIONS = ("column", "unit", "per", "failed_if")
 
 
 def refuse_column_options(problem: str) -> None:
     """Raise InputError if one of `column_options` was given."""
-    for name in ("column", "unit", "per"):
-        if asked(name) is not None:
-            raise InputError(problem, key=f"--{name}")
+    for name in filter(is_given, COLUMN_OPTIONS):
+        raise InputError(problem, key=f"--{name.replace('_', '-')}")

@@ -11,6 +11,7 @@ from .._util import extras
 from .._util.files import check_name
 from ..errors import InputError, RunError
 from ..output import formats
+from .option_types import OUTPUT
 from .options import advise_readings, asked, keep, kept_option, repeat, together
 
 if TYPE_CHECKING:
@@ -91,11 +92,11 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
 
 picture_options = together(
     kept_option(
-        "--plot", metavar="FILE", callback=_can_write,
+        "--plot", type=OUTPUT, metavar="FILE", callback=_can_write,
         help="Also save a plot of the result as a .svg, .png or .pdf file.",
     ),
     kept_option(
-        "--report", metavar="FILE", callback=_can_write,
+        "--report", type=OUTPUT, metavar="FILE", callback=_can_write,
         help="Also save a self-contained HTML report.",
     ),
 )  # fmt: skip

@@ -10,9 +10,8 @@ import click
 
 from .._util.files import check_name, whole_file
 from ..errors import InputError
-from .option_types import rate
+from .option_types import OUTPUT, rate
 from .options import (
-    FILE,
     RunOptions,
     ScenarioSource,
     advise,
@@ -86,7 +85,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 @preset_option("Start from this preset, instead of the one that the file names.")
 @keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
 @click.option(
-    "--save", type=FILE, metavar="FILE.toml",
+    "--save", type=OUTPUT, metavar="FILE.toml",
     help="Save the winner as a scenario file, for the first environment.",
 )  # fmt: skip
 @picture_options

@@ -14,6 +14,7 @@ from ..output import formats
 from ..output.reports.document import Item, Lines, Listing, Table
 from ..output.reports.words import shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
+from .option_types import OUTPUT
 from .options import as_argument, examples, format_option, is_given, where_option, whole
 from .output import axes_options, layout, picture_options, show
 
@@ -155,7 +156,7 @@ def top(
     "--format", "form", type=click.Choice(EXPORT_FORMATS),
     help="Output format.  [default: from the suffix of --out, or csv]",
 )  # fmt: skip
-@click.option("-o", "--out", metavar="FILE", help="Output file.  [default: stdout]")
+@click.option("-o", "--out", type=OUTPUT, metavar="FILE", help="Output file.  [default: stdout]")
 @click.option(
     "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
     help="Write only these columns, such as election_ms.p99.",
@@ -166,8 +167,9 @@ def top(
     help="Instead of the points, write the trials of point K to the file that --samples names.",
 )  # fmt: skip
 @click.option(
-    "--samples", metavar="FILE", help="The .csv, .npz or .parquet file to which --point writes."
-)
+    "--samples", type=OUTPUT, metavar="FILE",
+    help="The .csv, .npz or .parquet file to which --point writes.",
+)  # fmt: skip
 def export(
     results: str,
     form: str | None,

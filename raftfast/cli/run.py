@@ -12,8 +12,8 @@ import click
 from .._util import extras
 from .._util.files import check_name
 from ..scenarios import builtin
+from .option_types import OUTPUT
 from .options import (
-    FILE,
     RunOptions,
     ScenarioSource,
     advise,
@@ -58,7 +58,7 @@ class _WithScenarios(click.Command):
 @scenario_options
 @run_options
 @click.option(
-    "--samples", type=FILE, metavar="FILE",
+    "--samples", type=OUTPUT, metavar="FILE",
     help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
 @click.option(

@@ -12,9 +12,8 @@ from .._util.printable import in_line
 from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
 from ..tuning.places import PLACES
-from .option_types import rate, rate_or_zero
+from .option_types import OUTPUT, rate, rate_or_zero
 from .options import (
-    FILE,
     as_argument,
     clients_option,
     divert_prints,
@@ -85,7 +84,7 @@ from .output import picture_options, show
 )  # fmt: skip
 @stall_ms_option
 @click.option(
-    "--save", type=FILE, metavar="FILE",
+    "--save", type=OUTPUT, metavar="FILE",
     help="Save the cluster as a scenario file, for `raftfast run` and other commands.",
 )  # fmt: skip
 @click.option(

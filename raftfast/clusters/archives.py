@@ -52,6 +52,8 @@ class InputFile:
     is_named: bool
     """Whether the user named this file directly. A file that was found in a folder or an archive
     may be unrelated to the cluster."""
+    path: str
+    """The path on disk of the file, or of the archive that contains it."""
 
 
 def read_sources(path: str | os.PathLike[str]) -> Iterator[InputFile]:
@@ -131,7 +133,7 @@ class _File:
                 yield from self._zipped(buffered, name, depth)
                 return
         blocks = self._read(whole_lines(buffered, start, name), name, depth > 0)
-        yield InputFile(name, written_s, blocks, self.is_named and name == self.path)
+        yield InputFile(name, written_s, blocks, self.is_named and name == self.path, self.path)
 
     def _read(self, blocks: Iterator[bytes], name: str, is_unpacked: bool) -> Iterator[bytes]:
         with _one_line(name):

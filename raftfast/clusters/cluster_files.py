@@ -13,6 +13,7 @@ from statistics import median
 
 from .._util.aliases import FilePath
 from .._util.error_messages import Origin
+from .._util.outputs import check_input
 from .._util.printable import in_line
 from .._util.units import DAY_S
 from .._util.wording import counted
@@ -123,6 +124,7 @@ class Files:
         for source in read_sources(path):
             try:
                 used += self._read(source)
+                check_input(source.path)
             except _OtherFileError:
                 if source.is_named:
                     raise

@@ -18,6 +18,7 @@ from ..errors import InputError
 from ..readers.elections import ElectionTimes, read_elections
 from ..readers.headings import ELECTIONS, Wanted
 from ..readers.method import Method
+from ..readers.outcomes import checked_rules
 from ..statistics.differences import (
     ALPHA,
     UNKNOWN,
@@ -74,6 +75,7 @@ def read_files(
     column: str | None = None,
     unit_ms: float | None = None,
     per: str | None = None,
+    failed_if: str | Sequence[str] | None = None,
     earlier: Iterable[Method] = (),
 ) -> dict[str, dict[str, ElectionTimes]]:
     """Return the elections in each file, keyed by path and then by benchmark or group name.
@@ -84,7 +86,9 @@ def read_files(
     for path in paths:
         if paths.count(path) > 1:
             raise InputError(f"{path} is given twice", key=key)
-    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms, (*earlier,))
+    methods = (*earlier,)
+    rules = checked_rules(failed_if or (methods[0].failed_if if methods else ()))
+    wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms, methods, rules)
     return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
 
 

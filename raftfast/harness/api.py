@@ -13,6 +13,7 @@ from typing import Any, Literal, overload
 
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
+from .._util.outputs import declared_output
 from ..comparisons.api import looks
 from ..comparisons.elections import compare_benchmarks, is_clear
 from ..comparisons.failovers import Failover, Failovers
@@ -82,7 +83,8 @@ def measure(  # type: ignore[misc]
         max_trials: The largest number of failovers of each variant with `until`. The default is
             1,000.
         band: The largest difference that counts as no difference for `until`, as a fraction.
-        output: The path of a CSV file, to which each row is written as it arrives.
+        output: The path of a CSV file, to which each row is written as it arrives. An existing
+            file is replaced only when the first row arrives.
         logs: A folder in which to keep the servers' logs.
         progress: A function that is called periodically with the number of finished failovers and
             their total number.
@@ -105,15 +107,14 @@ def measure(  # type: ignore[misc]
     if os.name != "posix":
         raise InputError("needs Linux or macOS; Windows is not supported", key="measure")
     check_options(band, "holm", until)
-    named = _variants(systems, variables or {}, vary or {})
+    with declared_output("--output", output):
+        named = _variants(systems, variables or {}, vary or {})
     sizes = _sizes(trials, until, max_trials, len(named))
     method = _method(servers, fault, stall_ms, len(sizes))
     clusters = min(_whole(clusters, "--clusters", 1), sizes[-1])
     if (count := servers * clusters * len(named)) > _PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {_PROCESSES_MAX}"
         raise InputError(problem, key="--clusters")
-    if output is not None and os.path.realpath(output) in map(os.path.realpath, systems):
-        raise InputError("is a system file; must be another file", key="--output")
     if logs is not None:
         os.makedirs(logs, exist_ok=True)
 

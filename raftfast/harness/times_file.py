@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 
 from .._util.aliases import FilePath
 from .._util.csv_text import csv_text
@@ -18,24 +19,37 @@ from ..readers.method import VARIANT, comments_of
 def writing(
     path: FilePath | None, variants: Sequence[Failovers]
 ) -> Iterator[Callable[[int, Failover], None]]:
-    """Write the heading, and yield a function that appends a row of the variant with an index."""
+    """Yield a function that appends a row of the variant with an index.
+
+    An existing file keeps its contents until the first row arrives.
+    """
     method = variants[0].method
     names = [[x.name] if len(variants) > 1 else [] for x in variants]
     systems = " | ".join(dict.fromkeys(variant.system for variant in variants))
     lines = comments_of(systems, method, [variant.name for variant in variants])
     comments = "".join(f"# {line}\n" for line in lines)
     heading = [*Failover(0.0).cells(method), *([VARIANT] if len(variants) > 1 else [])]
+    start = comments + csv_text([heading])
+    path = os.devnull if path is None else path
+    is_new = not os.path.lexists(path)
     try:
         # Without a buffer, each row reaches the file whole, even if raftfast is killed next.
-        file = open(os.devnull if path is None else path, "wb", buffering=0)  # noqa: SIM115
+        file = open(path, "ab", buffering=0)  # noqa: SIM115
     except OSError as error:
         problem = f"cannot be written: {error.strerror}"
         raise InputError(problem, source=str(path), key="--output") from None
 
     def record(variant: int, row: Failover) -> None:
+        nonlocal start
+        if start and os.path.isfile(path):
+            file.truncate(0)
         cells = [*row.cells(method).values(), *map(in_line, names[variant])]
-        file.write(csv_text([cells]).encode())
+        file.write((start + csv_text([cells])).encode())
+        start = ""
 
-    with file:
-        file.write((comments + csv_text([heading])).encode())
-        yield record
+    try:
+        with file:
+            yield record
+    finally:
+        if start and is_new:
+            Path(path).unlink(missing_ok=True)

@@ -114,6 +114,7 @@ def read_elections(
         column=reading.column or "",
         unit=reading.unit or "",
         is_unit_given=samples.is_unit_given,
+        failed_if=wanted.failed_if,
         stall_ms=None,
     )
     return {

@@ -53,12 +53,14 @@ class Wanted(NamedTuple):
         column: The heading or the 1-based number of the column to read.
         unit_ms: The unit to use if the file names none, expressed in ms.
         earlier: How the times of a baseline were read. Without `column`, the same column is read.
+        failed_if: The user's rules for failed elections, which replace the documented ones.
     """
 
     names: tuple[str, ...]
     column: str | None = None
     unit_ms: float | None = None
     earlier: tuple[Method, ...] = ()
+    failed_if: tuple[str, ...] = ()
 
     @property
     def is_latency(self) -> bool:

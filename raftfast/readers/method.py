@@ -33,6 +33,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         column: The heading or the benchmark metric from which the times were read.
         unit: The unit in which the times were written.
         is_unit_given: Whether only --unit said what the unit is.
+        failed_if: The values of --failed-if.
         tool: The benchmark tool that wrote the file.
         servers: The number of servers.
         fault: One of FAULTS.
@@ -43,6 +44,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     column: str = ""
     unit: str = ""
     is_unit_given: bool = False
+    failed_if: tuple[str, ...] = ()
     tool: str = ""
     servers: int | None = None
     fault: str = ""

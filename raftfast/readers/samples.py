@@ -18,6 +18,7 @@ from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, is_unit,
 from .headings import ChosenColumn, Wanted, find_column, why_no_time
 from .method import methods_in
 from .other_columns import check_individual, check_no_clock, check_tallies, failed_rows, unit_column
+from .outcomes import failed_by_rules
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .summary_rows import sample_rows
@@ -144,7 +145,10 @@ def _cells(
 ) -> list[tuple[Row, str]]:
     """Return each sample's row and cell, with the unit and the outcome from other columns."""
     units = unit_column(table, names, rows, column.at)
-    failed = failed_rows(table, names, rows, column.at)
+    if wanted.failed_if:
+        failed = failed_by_rules(table, names, rows, wanted.failed_if)
+    else:
+        failed = failed_rows(table, names, rows, column.at)
     cells = []
     for index, row in enumerate(rows):
         if index in failed:

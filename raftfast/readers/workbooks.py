@@ -11,6 +11,7 @@ from typing import Any
 from xml.parsers.expat import ExpatError
 
 from .._util import extras
+from .._util.outputs import check_input
 from ..errors import InputError
 from .cells import has_unit, is_number
 from .json_tables import cell_of
@@ -31,6 +32,7 @@ def sheets(file: TextFile) -> list[TextTable]:
 
     Raises InputError if python-calamine is not installed, or if the file is damaged or too large.
     """
+    check_input(file.name)
     marks = _scan(file)
     try:
         library = extras.load("python_calamine")

@@ -12,6 +12,7 @@ from typing import Any
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.files import whole_file
+from .._util.outputs import declared_output
 from .._util.units import MONTH_DAYS
 from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
@@ -117,7 +118,8 @@ def tune(
             problem = "no input; give the logs and metrics of a cluster, a scenario, or a preset"
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
         paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
-        cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
+        with declared_output("save", save):
+            cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
     if overrides != given and cluster.scenario.clients.lease != "pd":
         raise InputError("is a setting of PD; add --preset pd", key="lease")
     cluster = _adjusted(cluster, seed, strategy, needs_lease=lost_leases_per_month is not None)

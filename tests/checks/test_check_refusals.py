@@ -104,14 +104,10 @@ def test_an_unused_baseline_is_reported(here: Folder, capsys: pytest.CaptureFixt
 BAD_OPTIONS: dict[str, tuple[tuple[str, ...], str]] = {
     "allow": (("--allow-changed", "--save", "b.json"), "--allow-changed: needs --against"),
     "save": (("--save", "no/b.json"), "no/b.json: --save: its directory does not exist"),
-    "save to a folder": (("--save", "."), ".: --save: is a directory"),
+    "save to a folder": (("--save", "."), "is a directory"),
     "junit": (("--save", "b.json", "--junit", "no/j.xml"), "no/j.xml: --junit: its directory does"),
-    "save over the scenarios": (("--save", "./raftfast.toml"), "--save: is the check file"),
-    "junit over them": (("--junit", "raftfast.toml"), "--junit: is the check file; must be"),
-    "junit over the baseline": (
-        ("--against", "b.json", "--junit", "./b.json"),
-        "./b.json: --junit: is the baseline; must be another file",
-    ),
+    "save over the scenarios": (("--save", "./raftfast.toml"), "--save would overwrite this input"),
+    "junit over them": (("--junit", "raftfast.toml"), "--junit would overwrite this input"),
     "two in one": (
         ("--save", "b.json", "--junit", "b.json"),
         "--junit: is the file given to --save",

@@ -54,7 +54,7 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
         ("--band 2", "needs two variants"), ("--max-trials 9", "needs --until decided"),
         ("--stall-ms 1..2 --fault kill", "needs --fault pause"), ("-L habit=a", "at least two"),
         ("-p habit=a -L habit=a,b", "both set and varied"), ("-p habit", "must be NAME=VALUE"),
-        ("-o fake.toml", "is a system file"), ("-o no/t.csv", "cannot be written"),
+        ("-o fake.toml", "would overwrite"), ("-o no/t.csv", "cannot be written"),
         ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
     ],
 )  # fmt: skip

@@ -8,6 +8,7 @@ import sqlite3
 from pathlib import Path, PurePath
 
 from ..._util.files import is_special
+from ..._util.outputs import check_input
 from ...errors import InputError, RunError
 
 MEMORY = ":memory:"
@@ -94,6 +95,7 @@ def connect(path: str, how: str) -> sqlite3.Connection:
     try:
         if path == MEMORY:
             return sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+        check_input(path)
         uri = f"{uri_of(Path(os.path.abspath(path)))}?{how}"
         connection = sqlite3.connect(
             uri, uri=True, isolation_level=None, timeout=BUSY_S, check_same_thread=False

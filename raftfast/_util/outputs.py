@@ -1,0 +1,51 @@
+"""Keeps a command from writing over a file that it reads.
+
+A command declares its outputs first, and whatever opens a user's file calls `check_input`. This
+also protects the inputs that only another file names, and it fails before the work starts.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from ..errors import InputError
+from .aliases import FilePath
+
+_outputs: ContextVar[tuple[tuple[str, FilePath], ...]] = ContextVar("outputs", default=())
+
+
+@contextmanager
+def declared_output(option: str, path: FilePath | None) -> Iterator[None]:
+    """Declare that `option` writes to `path`. Raises InputError if another option does too."""
+    if path and (other := _option_for(path, but=option)):
+        problem = f"is the file given to {other}; must be another file"
+        raise InputError(problem, source=os.fspath(path), key=option)
+    token = _outputs.set((*_outputs.get(), (option, path)) if path else _outputs.get())
+    try:
+        yield
+    finally:
+        _outputs.reset(token)
+
+
+def check_input(path: FilePath, renewed_by: str | None = None) -> None:
+    """Raise InputError if `path` is a declared output, except of the option `renewed_by`."""
+    if option := _option_for(path, but=renewed_by):
+        problem = f"{option} would overwrite this input; give {option} another file"
+        raise InputError(problem, source=os.fspath(path))
+
+
+def is_same_file(first: FilePath, second: FilePath) -> bool:
+    """Return whether two paths lead to one regular file, which need not exist yet."""
+    try:
+        return os.path.samefile(first, second) and os.path.isfile(first)
+    except OSError:
+        return os.path.realpath(first) == os.path.realpath(second)
+    except ValueError:  # A path contains a NUL.
+        return False
+
+
+def _option_for(path: FilePath, but: str | None) -> str | None:
+    return next((x for x, own in _outputs.get() if x != but and is_same_file(path, own)), None)

@@ -21,6 +21,13 @@ NEVER = re.compile(
     re.IGNORECASE,
 )
 """Matches the words used for an election that produced no leader."""
+FAILURE = re.compile(
+    r"\b(?:fail(?:ed|ure)?|err(?:or)?|exception|panic(?:ked)?|time[d_ -]{0,2}out|censored"
+    r"|abort(?:ed)?|cancell?ed|stuck|hung|dnf|ko|nok|invalid|incomplete|unsuccessful|leaderless"
+    r"|gave[ _]up|not?[ _-]?(?:leader|quorum|ok|elected|converged))\b|[✗✘❌].?",
+    re.IGNORECASE,
+)
+"""Matches the words with which a heading, a status or a remark reports a failure."""
 STATISTIC = re.compile(
     r"(?:grand |column )?(?:totals?|totale|sum|average|avg|mean|median|geomean|count|variance|var"
     r"|s\.?d|st(?:d|andard)?\.?[ _]?(?:dev\w*|err\w*)|stdev\.[ps]|std|sem?|iqr|summe|mittelwert"
@@ -68,6 +75,8 @@ _IN_BRACKETS = re.compile(r"[(\[{](?:[^()\[\]]*[, ])?\s*([^\W\d_]+)\.?\s*[)\]}]"
 _AFTER_IN = re.compile(r"(?<![^\W_])(?:in|en|unit:?)[ _]([^\W\d_]+)(?![^\W_]|-|[ _](?:east|west))")
 _AT_END = re.compile(r"(?:^|(?<!\d)[\s_/,.-])([^\W\d_]+)[.:*]?$")
 _IN_TITLES = re.compile(r"(?:^|_)([^\W\d_]+)$")
+_OF_NUMBER = re.compile(r"(\b\d+|\b(?:per|every|each|a)) [^\W\d_]+\.?(?=\s*[)\]}])")
+"""Matches a unit in a title that is not the table's, as in "(one ping per 10 s)"."""
 _NO_UNITS = {"m", "h", "d", "w", "y", "day", "days", "week", "weeks", "month", "months", "year",
              "years", "hour", "minute", "mins"}  # fmt: skip
 """The unit names that are ignored in headings, where they usually refer to dates or are
@@ -110,7 +119,11 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
     elsewhere counts only if there is none in these positions. A title is a sentence, so its last
     word counts only if it stands alone or follows an underscore, as in "time_s".
     """
-    text = _CAMEL_CASE.sub("_", heading.strip()) if not is_title else heading.strip()
+    text = (
+        _OF_NUMBER.sub(r"\1", heading.strip())
+        if is_title
+        else _CAMEL_CASE.sub("_", heading.strip())
+    )
     places = (_IN_BRACKETS, _AFTER_IN, _IN_TITLES if is_title else _AT_END)
     lowered = re.sub(r"(?i)(?<![^\W_])(in|unit)(?![^\W_])", lambda match: match[0].lower(), text)
     for place in places:
@@ -194,6 +207,15 @@ def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
         value = units.value_of(number, mark)
         parsed.append(None if value is None else (value, len(number.partition(mark)[2])))
     return parsed
+
+
+def rough_times_ms(cells: Sequence[str], unit: Unit | None) -> dict[int, float]:
+    """Return the numbers among the cells in ms, by their index, without refusing any cell."""
+    return {
+        i: number[0] * TIMES_MS.get(_parts(cells[i])[1].lower(), unit.ms if unit else 1.0)
+        for i, number in enumerate(numbers_in(cells))
+        if number
+    }
 
 
 def truth_of(cell: str) -> bool | None:

@@ -28,6 +28,7 @@ from .method import (
     is_reference,
     methods_in,
 )
+from .outcomes import NONE, column_named
 from .reading import Reading, announce
 from .recognition import contents_of
 from .samples import Samples, samples_in
@@ -84,19 +85,25 @@ def read_elections(
     if isinstance(contents, Output):
         if per not in (None, POOLED):
             raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")
+        if {*wanted.failed_if} - {NONE}:
+            problem = f"is output of {contents.tool}, which has no column for a rule"
+            raise contents.file.fail(f"{problem}; use --failed-if none")
         return _of_benchmarks(contents, wanted)
     method = _method(contents[0])
     has_stalls = wanted.column is None and any(map(_has_stalls, contents))
-    samples = samples_in(contents, wanted._replace(column=STALL_MS) if has_stalls else wanted)
-    # The other columns of `raftfast measure` are known to be no settings.
-    if per is None and (method.fault or has_stalls):
-        per = VARIANT if VARIANT in samples.names else POOLED
+    # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
+    is_own = bool(method.fault or has_stalls)
+    rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
+    column = STALL_MS if has_stalls else wanted.column
+    samples = samples_in(contents, wanted._replace(column=column, failed_if=rules))
+    if per is None and is_own:
+        per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
     groups = _groups(samples, per)
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
     reading = samples.reading._replace(notes=(*samples.reading.notes, *notes))
     if method.fault:
-        groups = {name.removeprefix(f"{VARIANT}="): rows for name, rows in groups.items()}
+        groups = {re.sub(f"(?i)^{VARIANT}=", "", name): rows for name, rows in groups.items()}
         # The rows are in the order of their arrival, so a faster variant may come first.
         comments = "\n".join([*contents[0].left_out["comment"], *contents[0].titles]) + "\n"
         groups = dict(sorted(groups.items(), key=lambda x: not is_reference(x[0], comments)))
@@ -139,13 +146,15 @@ def _method(table: TextTable) -> Method:
 
 
 def _has_stalls(table: TextTable) -> bool:
-    return any({STALL_MS, LEADER_CHANGED} <= {*row.cells} for row in table.rows[:20])
+    return any(
+        {STALL_MS, LEADER_CHANGED} <= {*map(str.lower, row.cells)} for row in table.rows[:20]
+    )
 
 
 def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> ElectionTimes:
     outcomes, lengths_ms = [], [samples.times_ms[i] for i in indices]
     for i, length_ms in zip(indices, lengths_ms, strict=True):
-        cells = dict(zip(samples.names, samples.rows[i].cells, strict=False))
+        cells = dict(zip(map(str.lower, samples.names), samples.rows[i].cells, strict=False))
         changed = truth_of(cells.get(LEADER_CHANGED, ""))
         if changed is None or not math.isfinite(length_ms):
             problem = f"must have a time in {STALL_MS}, and 0 or 1 in {LEADER_CHANGED}"
@@ -167,14 +176,12 @@ def default_name(names: Sequence[str]) -> str | None:
 def _groups(samples: Samples, per: str | None) -> Mapping[str, Sequence[int]]:
     if per is None or per == POOLED:
         return {"": range(len(samples.rows))}
-    names = [name.lower() for name in samples.names]
     columns = []
     for heading in map(str.strip, per.split(",")):
-        known = [*names, *(str(i + 1) for i in range(len(names)))]
-        if heading.lower() not in known:
+        if (column := column_named(heading, samples.names)) is None:
             problem = f"has no column {heading} for --per, only {', '.join(samples.names)[:80]}"
             raise samples.file.fail(problem)
-        columns.append(known.index(heading.lower()) % len(names))
+        columns.append(column)
     groups = defaultdict(list)
     for index, row in enumerate(samples.rows):
         groups[", ".join(f"{samples.names[i]}={row.cell(i)}" for i in columns)].append(index)
@@ -246,9 +253,10 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
         if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
-        if 0 in times_ms:
+        if 0 in times_ms and not wanted.trusts_rows:
             problem = f"{benchmark.name} has a run of 0 {name}, but an election takes time"
-            raise output.file.fail(f"{problem}; make the benchmark fail if no leader is elected")
+            remedy = "make the benchmark fail if no leader is elected, or add --failed-if none"
+            raise output.file.fail(f"{problem}; {remedy}")
         method = Method(column=name, unit=time_symbol(unit_ms), tool=output.tool)
         series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means, method)
         columns[name] = None

@@ -12,6 +12,7 @@ from .._util.wording import joined
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
 from .method import Method
 from .other_columns import join_halves
+from .outcomes import NONE
 from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
@@ -66,6 +67,11 @@ class Wanted(NamedTuple):
     def is_latency(self) -> bool:
         """Whether the samples are latencies for a scenario rather than election times."""
         return self.names is LATENCIES
+
+    @property
+    def trusts_rows(self) -> bool:
+        """Whether the user has said that the rows with a time are the elections."""
+        return NONE in self.failed_if
 
     def option(self, name: str) -> str:
         """Return the option or scenario key that lets the user choose the column or the unit."""

@@ -22,9 +22,11 @@ from .cells import (
     is_number,
     is_unit,
     named_unit,
+    rough_times_ms,
     unit_words,
 )
-from .other_columns import failed_rows, unit_column
+from .other_columns import with_units
+from .outcomes import Outcomes
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .tables import Row, TextTable, counts_up
@@ -107,7 +109,7 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     if len(rows) != width:
         raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
     remedy = "name the unit in the first cell, such as RTT (ms)"
-    unit = named_unit(file, corner, [*table.titles, *table.comments], remedy)
+    unit = named_unit(file, corner, table.captions, remedy)
     cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
     times = TimeReader(file, cells, unit=unit, is_latency=True)
 
@@ -190,10 +192,10 @@ def _arrange_pairs(table: TextTable) -> bool:
     width = len(heading or pairs[0].cells)
     column = _latency_column(table, heading, [i for i in range(width) if i not in ends], pairs)
     headings = heading or [""] * width
-    units, failed = (
-        unit_column(table, headings, pairs, column),
-        failed_rows(table, headings, pairs, column),
-    )
+    texts = with_units(table, headings, pairs, column)
+    times_ms = rough_times_ms(texts, None)
+    failed = Outcomes(table, headings, pairs, column, times_ms, is_latency=True).failed()
+    table.warn()
     latencies: dict[tuple[str, str], str] = {}
     for index, row in enumerate(pairs):
         between = (row.cell(ends[0]), row.cell(ends[1]))
@@ -203,10 +205,7 @@ def _arrange_pairs(table: TextTable) -> bool:
         if between in latencies:
             problem = "has several latencies from {} to {}; must have one, such as the median"
             raise table.file.fail(problem.format(*between), row.line)
-        cell = "" if index in failed else row.cell(column)
-        if units is not None and cell[-1:].isdigit() and is_unit(row.cell(units)):
-            cell += f" {row.cell(units)}"
-        latencies[between] = cell
+        cell = latencies[between] = "" if index in failed else texts[index]
         if cell.lower() not in EMPTY and not is_number(cell):
             raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
     names = [*dict.fromkeys(name for between in latencies for name in between)]

@@ -1,17 +1,49 @@
-"""Decides which rows of a table are failed elections."""
+"""Decides which rows of a table are failed elections. docs/reference/scenarios.md has the rules."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from statistics import median
 
-from .._util.error_messages import Origin
-from .cells import is_number, numbers_in, truth_of
+from .._util.error_messages import Origin, show
+from .._util.wording import counted
+from .cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, truth_of, words_of
 from .tables import Row, TextTable
 
 NONE = "none"
 """The value of --failed-if that makes every row with a time a successful election."""
-_RULE = re.compile(r"([^=<>]+?)\s*(!=|==?)\s*(.*)")
+_OTHERWISE = "if these rows are ordinary elections, add --failed-if none"
+_RULE = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
+_SUCCESS = re.compile(
+    r"ok|success(?:ful)?|succeeded|pass(?:ed)?|elected|converged|recovered|completed?|finished|done"
+    r"|valid|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
+    re.IGNORECASE,
+)
+_AFFIXES = re.compile(
+    r"^(?:(?:is|was|has|had|got|(?:leader )?election|failover|run|trial|test|result) )+"
+    r"| (?:message|msg|text|reason|flag|occurred|election|run|trial)$"
+)
+_STATUS = re.compile(r"status|outcome|result|verdict|state|status code")
+_EXIT_CODE = re.compile(r"(?:exit|return) ?(?:code|status)|exit|rc|errno|err(?:or)? code")
+_ERROR = re.compile(r"errors?|err|exception")
+_QUANTITY = re.compile(r"[±+-]?\d\S*(?: m?s)?")
+_LEADER = re.compile(r"(?:new |elected |found )?leader(?: id)?|winner|elected")
+_REMARK = re.compile(r"(?:note|comment|remark|detail|message)s?|msg|info|reason")
+_HINTS = {"good", "healthy", "stable", "won", "found"}
+"""Words for a success that may also describe something other than the election."""
+_NOBODY = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
+_NOTHING = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
+_KILLED = {"137", "143", "-9", "-15"}
+"""The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
+_SHORTER, _LONGER = 5, 2
+"""The factors by which times must differ from all other times to confirm a doubt."""
+_LIMIT_SPREAD = 1.02
+"""Runs that end at a harness's time limit differ by less than this factor."""
+_AT_ONCE_MS = 50
+"""Runs that fail at once, as on a refused connection, are shorter than this."""
 
 
 def checked_rules(rules: str | Sequence[str] | None) -> tuple[str, ...]:
@@ -23,23 +55,189 @@ def checked_rules(rules: str | Sequence[str] | None) -> tuple[str, ...]:
     return tuple(NONE if text.lower() == NONE else text for text in texts)
 
 
-def failed_by_rules(
-    table: TextTable, names: Sequence[str], rows: Sequence[Row], rules: Sequence[str]
-) -> set[int]:
-    """Return the indices of the rows that meet one of the rules of --failed-if."""
-    failed = set()
-    for rule in filter(None, map(_RULE.fullmatch, rules)):
+@dataclass
+class Outcomes:
+    """The rows of a table. `times_ms` holds the numbers in `column`, by the index of their row."""
+
+    table: TextTable
+    names: Sequence[str]
+    rows: Sequence[Row]
+    column: int
+    times_ms: Mapping[int, float]
+    is_latency: bool = False
+
+    def failed(self, rules: Sequence[str] = ()) -> set[int]:
+        """Return the indices of the failed rows, by `rules` or else by the documented rules."""
+        matches = filter(None, map(_RULE.fullmatch, rules))
+        named = [rows for rows in map(self._by_rule, matches) if rows is not None]
+        failed: set[int] = set().union(*named)
+        is_named = bool(named) or NONE in rules
+        for name, cells in self._columns():
+            marks = _documented_marks(name, {*cells})
+            if not marks or self._is_setting(name, cells, marks):
+                continue
+            if not is_named:
+                failed |= self._marked(f"column {name}", cells, marks)
+            elif others := {cells[i] for i in self.times_ms.keys() - failed} & marks:
+                self.table.notes.append(f"--failed-if overrules {name}={min(others)[:30]}")
+        for name, cells in () if is_named else self._columns():
+            failed |= self._suspected(name, cells, failed)
+        return failed
+
+    def _columns(self) -> Iterator[tuple[str, list[str]]]:
+        for i, name in enumerate(self.names):
+            if i != self.column:
+                yield name, [row.cell(i) for row in self.rows]
+
+    def _marked(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
+        rows = {i for i, cell in enumerate(cells) if cell in marks}
+        self.table.notes.append(f"{source} marks {len(rows):,} as failed")
+        return rows
+
+    def _by_rule(self, rule: re.Match[str]) -> set[int] | None:
         heading, operator, value = rule.groups()
-        if heading not in names:
-            raise table.file.fail(f"has no column {heading} for --failed-if")
-        cells = [row.cell(names.index(heading)) for row in rows]
+        if (column := column_named(heading, self.names)) is None:
+            # JSON records may have a field only if they failed, and a plain list has no fields.
+            is_needed = len(self.names) > 1 and self.table.file.counts != "item"
+            problem = f"has no column {heading} for the rule {rule[0]}"
+            remedy = f"give --failed-if none, or a rule for one of {', '.join(self.names)[:80]}"
+            self.table.doubt(f"{problem}; {remedy}", is_confirmed=is_needed)
+            return None
+        cells = [row.cell(column) for row in self.rows]
         marks = {x for x in {*cells} if (_value(x) == _value(value)) != (operator == "!=")}
-        failed |= {i for i, cell in enumerate(cells) if cell in marks}
-    return failed
+        return self._marked(f"the rule {rule[0]}", cells, marks)
+
+    def _is_setting(self, name: str, cells: Sequence[str], marks: set[str]) -> bool:
+        """Return whether a column such as timeout=1 marks every row, despite ordinary times."""
+        times_ms = self.times_ms.values()
+        if not times_ms or any(cells[i] not in marks for i in self.times_ms):
+            return False
+        is_ambiguous = bool(FAILURE.fullmatch(_topic(name))) or marks <= _KILLED
+        vary = max(times_ms) > _LIMIT_SPREAD * min(times_ms)
+        return is_ambiguous and vary and median(times_ms) > _AT_ONCE_MS
+
+    def _suspected(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
+        """Report a column that may mark failures. Return the rows whose times prove it."""
+        timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
+        values, topic = {cell for cell, _ in timed}, _topic(name)
+        if marks := _documented_marks(name, values) & _documented_marks(name, {*cells}):
+            self._doubt(name, min(marks), "all rows")
+            return set()
+        likely = _likely_marks(name, values)
+        is_worded = bool(
+            likely or _STATUS.fullmatch(topic) or _LEADER.fullmatch(topic.removesuffix(" changed"))
+        )
+        remarks = {x for x in values if _REMARK.fullmatch(topic) and FAILURE.search(x)}
+        doubts = []
+        for marks in [likely or remarks] if likely or remarks else _possible_marks(name, values):
+            own = [ms for cell, ms in timed if cell in marks]
+            rest = [ms for cell, ms in timed if cell not in marks]
+            if likely and rest and _stand_out(own, rest, 1, 1):
+                problem = f"column {name} seems to mark failures, and their times confirm it"
+                self.table.doubt(problem if self.is_latency else f"{problem}; {_OTHERWISE}")
+                return self._marked(f"column {name}", cells, marks)
+            # A few slow elections do not make all the others failures.
+            is_confirmed = len(rest) > (len(own) / 4 if is_worded else len(own))
+            is_confirmed = is_confirmed and _stand_out(own, rest, _SHORTER, _LONGER)
+            if is_confirmed or (rest and (is_worded or remarks) and not failed):
+                doubts.append((not is_confirmed, len(own), min(marks)))
+        if doubts:
+            is_open, count, value = min(doubts)
+            evidence = "" if is_open else ", whose times are far from all others"
+            self._doubt(name, value, counted(count, "row") + evidence, not is_open)
+        return set()
+
+    def _doubt(self, name: str, value: str, where: str, is_confirmed: bool = False) -> None:
+        problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
+        rule = shlex.quote(f"{name}={value[:80]}")
+        remedy = f"if so, add --failed-if {rule}; {_OTHERWISE}"
+        if self.is_latency:
+            remedy, is_confirmed = "if so, delete these rows", False
+        self.table.doubt(f"{problem} may mark a failure in {where}; {remedy}", is_confirmed)
+
+
+def column_named(heading: str, names: Sequence[str]) -> int | None:
+    """Return the index of the column with a heading, or with a number that counts from 1."""
+    known = [*map(str.lower, names), *(str(i + 1) for i in range(len(names)))]
+    return known.index(heading.lower()) % len(names) if heading.lower() in known else None
+
+
+def _topic(heading: str) -> str:
+    return _AFFIXES.sub("", " ".join(words_of(heading)))
+
+
+def _documented_marks(heading: str, values: set[str]) -> set[str]:
+    """Return the values that mark a failure under a documented heading."""
+    topic = _topic(heading)
+    filled = {x for x in values if x.lower() not in _NOTHING}
+    false = {x for x in filled if truth_of(x) is False}
+    is_flag = all(truth_of(x) is not None for x in filled)
+    if _EXIT_CODE.fullmatch(topic):
+        http_ok = {"200"} if topic.startswith("err") else set()
+        return {x for x in filled - false - http_ok if not _SUCCESS.fullmatch(x)}
+    if FAILURE.fullmatch(topic) and is_flag:
+        return filled - false
+    # A column "failure" that is never empty names the fault that was injected.
+    if _ERROR.fullmatch(topic) or (
+        FAILURE.fullmatch(topic) and (filled != values or all(map(_is_failure, filled)))
+    ):
+        messages = (x for x in filled - false if not _QUANTITY.fullmatch(x))
+        return {x for x in messages if not _SUCCESS.fullmatch(x)}
+    if _SUCCESS.fullmatch(topic) and is_flag:
+        return false
+    # Under the remaining headings, 0 may be the id of a server or the code of a success.
+    denials = {x for x in false if x.isalpha()} if is_flag else set()
+    if _LEADER.fullmatch(topic) and filled:
+        return denials | {x for x in values if x.lower() in _NOBODY}
+    is_status = _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic)
+    return denials | _failed_statuses(filled) if is_status else set()
+
+
+def _failed_statuses(values: set[str]) -> set[str]:
+    if all(re.fullmatch(r"20\d|[45][0-2]\d", x) for x in values):  # These are the codes of HTTP.
+        return {x for x in values if x[0] != "2"}
+    return {*filter(_is_failure, values)}
+
+
+def _is_failure(cell: str) -> bool:
+    return bool(FAILURE.fullmatch(re.split("[:(]", cell)[0].strip()) or NEVER.fullmatch(cell))
+
+
+def _likely_marks(heading: str, values: set[str]) -> set[str]:
+    """Return the marks of a column that resembles a documented one, such as leader_error."""
+    for word in words_of(heading):
+        if _SUCCESS.fullmatch(word) or word in _HINTS:
+            return _documented_marks("success", values)
+        if FAILURE.fullmatch(word.removesuffix("s")):
+            return _documented_marks("failure", values)
+    has_successes = any(_SUCCESS.fullmatch(x) or x.lower() in _HINTS for x in values)
+    return _failed_statuses(values) if has_successes else set()
+
+
+def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
+    """Return each value of a flag or of a status, and otherwise the values that mean nobody."""
+    is_flag = all(truth_of(x) is not None or not x for x in values)
+    if {*words_of(heading)} & {"split", "round", "rounds", "retries"}:
+        return []  # These columns explain why some elections take a multiple of the timeout.
+    if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
+        return [{x} for x in values if not _SUCCESS.fullmatch(x)]
+    return [{x} for x in values if x.lower() in _NOTHING or x.lower() in _NOBODY]
+
+
+def _stand_out(own: Sequence[float], rest: Sequence[float], shorter: float, longer: float) -> bool:
+    """Return whether times are what a harness writes if it gives up: very short, or its limit."""
+    short_ms = min(rest) / shorter
+    if not (late := [ms for ms in own if ms >= short_ms]):
+        return True
+    # One or two times show a limit only if they are near a multiple of 5 s.
+    limit_ms = min(late) if len(late) > 2 else min(late) // 5000 * 5000
+    return min(late) > longer * max(rest) and max(late) < _LIMIT_SPREAD * limit_ms
 
 
 def _value(cell: str) -> object:
     """Return a value that is equal for different spellings, such as 1, 1.0 and True."""
     if is_number(cell) and cell[-1].isdigit() and (number := numbers_in([cell])[0]):
         return number[0]
+    if cell.lower() == "null":  # The null of JSON is read as an empty cell.
+        return ""
     return cell.lower() if truth_of(cell) is None else truth_of(cell)

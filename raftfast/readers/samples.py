@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import shlex
 from collections.abc import Sequence
 from pathlib import PurePath
 from statistics import median
@@ -14,11 +15,21 @@ from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
 from ..errors import InputError
 from . import fio
-from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, is_unit, named_unit
+from .cells import (
+    EMPTY,
+    NEVER,
+    ONE_WAY,
+    ROUND_TRIP,
+    TimeReader,
+    Unit,
+    named_unit,
+    rough_times_ms,
+)
 from .headings import ChosenColumn, Wanted, find_column, why_no_time
 from .method import methods_in
-from .other_columns import check_individual, check_no_clock, check_tallies, failed_rows, unit_column
-from .outcomes import failed_by_rules
+from .missing_rows import check_remarks, with_empty_lines
+from .other_columns import check_individual, check_no_clock, with_units
+from .outcomes import Outcomes
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .summary_rows import sample_rows
@@ -76,17 +87,22 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
     table, column = _choose(tables, wanted)
-    rows = sample_rows(table, column)
+    rows = sample_rows(table, column, wanted)
     if not rows:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
     names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
-    check_individual(table, names, rows, column.at)
-    cells = _cells(table, names, rows, column, wanted)
+    check_individual(
+        table, names, rows, column.at, None if wanted.column else wanted.option("column")
+    )
+    may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
+    if may_lack_rows and width == 1 and table.file.counts != "item":
+        rows = with_empty_lines(table, rows)
+    unit = _unit(table, column, wanted)
+    cells = _cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the latency is missing", rows[0].line)
-    unit = _unit(table, column, wanted)
     every = (row.cell(column.at) for row in table.rows)
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
@@ -98,14 +114,20 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
             values_ms = [0.5 * value_ms for value_ms in values_ms]
     else:
         if values_ms:
-            _check_elections(table, column, times, values_ms, [row for row, _ in timed])
+            _check_unit(table, times, values_ms)
+        if 0 in values_ms and not wanted.trusts_rows:
+            _check_zero(table, column, values_ms, timed[values_ms.index(0)][0])
         if wanted.column is None:
             check_no_clock(table, names, [row for row, _ in timed], column.at, values_ms)
             if not column.is_named and (reason := why_no_time(table, column.name)):
                 remedy = f"rename it to failover_ms, or confirm it with --column {column.name}"
                 raise table.file.fail(f"{reason}; {remedy}")
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
-        check_tallies(table, len(cells) - len(timed), len(cells))
+    if may_lack_rows:
+        check_remarks(table, rows, len(cells) - len(timed))
+    if earlier := {x for method in wanted.earlier for x in method.failed_if} - {*wanted.failed_if}:
+        table.doubt(f"is read without --failed-if {min(earlier)}, unlike the baseline")
+    table.warn()
     others = [name for i, name in enumerate(names) if i != column.at]
     name = names[column.at] if others or column.name else None
     notes, left_out = (*times.notes, *table.notes), {**table.left_out, "other column": others}
@@ -140,32 +162,27 @@ def _cells(
     table: TextTable,
     names: Sequence[str],
     rows: Sequence[Row],
-    column: ChosenColumn,
+    column: int,
     wanted: Wanted,
+    unit: Unit | None,
 ) -> list[tuple[Row, str]]:
     """Return each sample's row and cell, with the unit and the outcome from other columns."""
-    units = unit_column(table, names, rows, column.at)
-    if wanted.failed_if:
-        failed = failed_by_rules(table, names, rows, wanted.failed_if)
-    else:
-        failed = failed_rows(table, names, rows, column.at)
-    cells = []
-    for index, row in enumerate(rows):
-        if index in failed:
-            if wanted.is_latency:
-                table.left_out["failed measurement"].append("")
-            else:
-                cells.append((row, "failed"))
-            continue
-        if len(row.cells) <= column.at:
+    texts = with_units(table, names, rows, column)
+    times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
+    outcomes = Outcomes(table, names, rows, column, times_ms, wanted.is_latency)
+    failed, cells = outcomes.failed(wanted.failed_if), []
+    for index, (row, cell) in enumerate(zip(rows, texts, strict=True)):
+        if index in failed and wanted.is_latency:
+            table.left_out["failed measurement"].append("")
+        elif index in failed:
+            cells.append((row, "failed"))
+        elif len(row.cells) <= column:
             problem = f"must have {len(names)} column(s), not {len(row.cells)}"
             raise table.file.fail(problem, row.line)
-        cell = row.cells[column.at]
-        if wanted.is_latency and cell.lower() in EMPTY and (len(row.cells) > 1 or cell == "-"):
+        elif wanted.is_latency and cell.lower() in EMPTY and (len(row.cells) > 1 or cell == "-"):
             table.left_out["empty cell"].append("")
-            continue
-        unit = row.cell(units) if units is not None and cell[-1:].isdigit() else ""
-        cells.append((row, f"{cell} {unit}" if is_unit(unit) else cell))
+        else:
+            cells.append((row, cell))
     return cells
 
 
@@ -178,7 +195,7 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
-        unit = named_unit(table.file, column.name, [*table.titles, *table.comments], remedy)
+        unit = named_unit(table.file, column.name, table.captions, remedy)
         given = [x.unit for x in wanted.earlier if x.is_unit_given and x.unit in TIMES_MS]
         return unit or (Unit(TIMES_MS[given[0]], _BASELINE) if given else None)
     try:
@@ -196,32 +213,32 @@ def _is_round_trip(table: TextTable, column: ChosenColumn) -> bool:
     return any(map(ROUND_TRIP.search, (column.name, *table.titles)))
 
 
-def _check_elections(
-    table: TextTable,
-    column: ChosenColumn,
-    times: TimeReader,
-    values_ms: list[float],
-    rows: Sequence[Row],
-) -> None:
+def _check_unit(table: TextTable, times: TimeReader, values_ms: list[float]) -> None:
     """Raise InputError if the numbers are probably not election times in ms."""
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
         problem = "the times look like seconds; name their unit in a heading, as in failover_s or"
         raise table.file.fail(f"{problem} failover_ms, or with --unit")
-    is_first_zero = len(values_ms) > 2 and values_ms[0] == 0 < min(values_ms[1:])
-    if is_first_zero and column.heading is None and table.file.counts == "line":
-        problem = "0 could be a time, or the heading that pandas writes"
-        raise table.file.fail(f"{problem}; begin the file with the heading failover_ms", 1)
-    # A cluster can have no outage at all, but it cannot elect a leader in no time.
-    if 0 in values_ms and not _OF_OUTAGES.search(column.name) and not methods_in(table.comments):
-        remedy = 'write "timeout" if no leader was elected, or call the column unavailable_ms'
-        raise table.file.fail(
-            f"an election cannot take 0 ms; {remedy}", rows[values_ms.index(0)].line
-        )
     if times.unit_source in ("", "the title") and median(values_ms) > _MS_MAX:
         problem = f"the median would be {duration(median(values_ms) / 1000)}, which is implausible"
         raise table.file.fail(
             f"{problem}; name the unit in a heading, as in failover_us, or with --unit"
         )
+
+
+def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], row: Row) -> None:
+    """Raise InputError if a time of 0, which first occurs in `row`, is probably no time."""
+    remedy = "to count 0 as a time, add --failed-if none"
+    is_first = len(values_ms) > 2 and min(values_ms[1:]) > 0
+    if is_first and column.heading is None and table.file.counts == "line":
+        problem = "0 could be a time, or the heading that pandas writes"
+        raise table.file.fail(
+            f"{problem}; begin the file with the heading failover_ms, or {remedy}", 1
+        )
+    # A cluster can have no outage at all, but it cannot elect a leader in no time.
+    if not _OF_OUTAGES.search(column.name) and not methods_in(table.comments):
+        rule = shlex.quote(f"{column.name or column.at + 1}=0")
+        problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {rule}"
+        raise table.file.fail(f"{problem}; {remedy}", row.line)
 
 
 def _with_failures(

@@ -12,7 +12,7 @@ from statistics import median, pstdev, stdev
 from .._util.error_messages import show
 from .._util.wording import counted
 from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in, unit_words
-from .headings import ChosenColumn
+from .headings import ChosenColumn, Wanted
 from .tables import Row, TextTable, counts_up
 
 _SUMMARY_MAX = 30
@@ -22,7 +22,7 @@ _WARM_UP = re.compile(r"warm.?up", re.IGNORECASE)
 _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 
 
-def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
+def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[Row]:
     """Return the rows that contain samples, and report the other rows as left out.
 
     A row with more cells than headings is refused, and so is an unlabelled final sum or mean.
@@ -34,16 +34,26 @@ def sample_rows(table: TextTable, column: ChosenColumn) -> list[Row]:
         rows = [row for row in rows if row.cell(column.at) != column.name or not column.name]
     _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
     if table.width == 1:
-        return _without_labelled_lines(table, rows)
+        return _without_labelled_lines(table, rows, wanted)
     labelled = _Rows(rows, column.at)
-    summaries = sorted(labelled.summaries())
-    if labelled.doubtful is not None:
-        row = rows[labelled.doubtful]
-        problem = f"{show(row.text, 40)} could be a measurement or a summary"
-        raise table.file.fail(f"{problem}; give the row a number, or delete it", row.line)
+    found = labelled.summaries()
+    for i in () if wanted.trusts_rows else labelled.doubtful:
+        problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
+        if i < labelled.last_numbered:
+            raise table.file.fail(f"{problem}; {_remedy(wanted, 'number it')}", rows[i].line)
+        table.doubt(f"{problem}, and is left out; {_remedy(wanted, 'number it')}")
+        found.add(i)
+    summaries = sorted(found)
+    untimed = (i for i in summaries if not is_number(rows[i].cell(column.at)))
+    table.strays += (rows[i].text for i in untimed if i < labelled.last_numbered)
     table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
-    table.fields += (rows[i].text for i in summaries)
+    table.fields += (rows[i].text for i in summaries if rows[i].filled > 1)
     return [rows[i] for i in sorted({*range(len(rows))}.difference(summaries))]
+
+
+def _remedy(wanted: Wanted, edit: str) -> str:
+    option = "" if wanted.is_latency else " or add --failed-if none"
+    return f"to count the row, {edit}{option}, and otherwise delete it"
 
 
 def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
@@ -60,16 +70,17 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
             raise table.file.fail(f"{problem}; {remedy}", row.line)
 
 
-def _without_labelled_lines(table: TextTable, rows: list[Row]) -> list[Row]:
+def _without_labelled_lines(table: TextTable, rows: list[Row], wanted: Wanted) -> list[Row]:
     """Drop remarks below a single column, such as "Mean: 1281" or "Source: our own"."""
     end = len(rows)
     while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):
         end -= 1
     table.left_out["row"] += [row.text for row in rows[end:]]
     rows = rows[:end]
-    if end > _SAMPLES_MIN + 1 and (what := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
+    is_checked = end > _SAMPLES_MIN + 1 and not wanted.trusts_rows
+    if is_checked and (what := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
         problem = f"{rows[-1].text} could be a sample or the {what} of those above it"
-        raise table.file.fail(f"{problem}; delete the line, or move it up", rows[-1].line)
+        raise table.file.fail(f"{problem}; {_remedy(wanted, 'move it up')}", rows[-1].line)
     return rows
 
 
@@ -93,8 +104,9 @@ class _Rows:
         self._counts = Counter(self._labels)
         self._counters = [row.cell(0 if column else 1) for row in rows]
         self._texts = [row.text for row in rows]
-        self.doubtful: int | None = None
-        """A row that `summaries` found to be neither a sample nor a known kind of summary."""
+        self.last_numbered = 0
+        self.doubtful: list[int] = []
+        """The rows that `summaries` found to be neither samples nor a known kind of summary."""
 
     @cached_property
     def _numbers(self) -> list[tuple[float, int] | None]:
@@ -138,7 +150,7 @@ class _Rows:
             numbers = [cell for cell in cells if _DATE.match(cell)]
             if 2 * len(numbers) <= len(cells):
                 return None
-        last = len(cells) - 1 - cells[::-1].index(numbers[-1])
+        last = self.last_numbered = len(cells) - 1 - cells[::-1].index(numbers[-1])
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
 
     def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
@@ -180,8 +192,8 @@ class _Rows:
                 or (matches and (has_label or i - 1 == samples[-1] or i - 1 in found))
             ):
                 found.add(i)
-            elif has_label and self.doubtful is None and not any(map(str.isdigit, label)):
-                self.doubtful = i
+            elif has_label and not any(map(str.isdigit, label)):
+                self.doubtful.append(i)
         return found
 
     def _last_block(self, labelled: set[int]) -> set[int]:

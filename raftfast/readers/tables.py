@@ -4,17 +4,25 @@ from __future__ import annotations
 
 import csv
 import re
+import warnings
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 
+from ..errors import Notice
 from .cells import NEVER, is_number, is_unit
 from .text_files import TextFile
 
 _SEPARATORS = "|;\t,"
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?:[^"]|"")*+"')
+_STATES_UNIT = re.compile(
+    r"^\W*(?:all |in |units?\b)|\b(?:times?|values|numbers|figures|latenc\w+|rtts?|trips?)"
+    r"(?: are| is)?(?: \w+e[dn]| shown)? (?:in |[(\[])",
+    re.IGNORECASE,
+)
 _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
 """Matches a header row whose first column is called "#", which must not be read as a comment."""
 _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
@@ -72,6 +80,8 @@ class TextTable:
         notes: Remarks for the `Reading` of the file.
         left_out: The labels of unused parts, for the `Reading` of the file.
         fields: The other fields of a JSON document, each as "key: value".
+        strays: The rows that were left out, although they are not summaries.
+        doubts: The warnings to give if the table is used.
         is_hidden: Whether the table is a hidden sheet.
     """
 
@@ -83,11 +93,29 @@ class TextTable:
     notes: list[str] = field(default_factory=list)
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     fields: list[str] = field(default_factory=list)
+    strays: list[str] = field(default_factory=list)
+    doubts: list[str] = field(default_factory=list)
     is_hidden: bool = False
 
     @property
     def width(self) -> int:
         return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
+
+    @property
+    def captions(self) -> list[str]:
+        """The text above the table, and any line below it that states the unit of the values."""
+        below = (x for kind in ("note", "row", "comment") for x in self.left_out.get(kind, ()))
+        return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
+
+    def doubt(self, problem: str, is_confirmed: bool = False, line: int | None = None) -> None:
+        """Raise InputError if the data confirm a doubt, and otherwise keep it for `warn`."""
+        if is_confirmed:
+            raise self.file.fail(problem, line)
+        self.doubts.append(problem)
+
+    def warn(self) -> None:
+        for problem in self.doubts:
+            warnings.warn(f"warning: {self.file.name}: {problem}", Notice, 2)
 
     def take_titles(self, count: int) -> None:
         texts = [row.text for row in self.rows[:count]]
@@ -175,11 +203,11 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
         if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
             separators = match[1] if match[1] not in '"\r\n' else separators
             continue
-        if "#" in line and (match := _COMMENT.search(line)) and not _NUMBER_HEADING.match(line):
-            comment = match[0].strip("# \t,;")
+        if "#" in line and (start := _start_of_comment(line)) is not None:
+            comment = line[start:].strip("# \t,;")
             table.left_out["comment"].append(comment)
             table.comments += [] if lines else [comment]
-            line = line[: match.start()]  # noqa: PLW2901
+            line = line[:start]  # noqa: PLW2901
         if line.strip() and not _is_rule(line):
             lines.append((number, line))
     if not lines:
@@ -195,6 +223,12 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     table.rows = [Row(lines[i][0], [*map(plain, row)]) for i, row in cells]
     _keep_missing_values(table.rows)
     return table.trim()
+
+
+def _start_of_comment(line: str) -> int | None:
+    """Return where the comment in a line starts. A # within quotes is data (RFC 4180)."""
+    match = _COMMENT.search(_QUOTED.sub(lambda quoted: quoted[0].replace("#", "_"), line))
+    return match.start() if match and not _NUMBER_HEADING.match(line) else None
 
 
 def _keep_missing_values(rows: Sequence[Row]) -> None:

@@ -1,4 +1,4 @@
-"""Every part of a file is accounted for before its numbers are believed."""
+"""Units, summaries and the other parts of a file that change what its numbers mean."""
 
 from __future__ import annotations
 
@@ -52,6 +52,13 @@ def rows(heading, form, times=TIMES):
         rows("failover_ms,cause,errors", "{ms},timeout,{rest}"),
         rows("took.secs,took.nanos", "{whole},{rest}000000"),
         rows("run,failover_ms", "{i},{ms}") + "Failed: 0\n",
+        rows("failover", "{s:.4f}") + "Note: all times are in seconds\n",
+        rows("run,failover", "{i},{s:.4f}") + "\nTimes in seconds\n",
+        rows("Failovers (one kill per 10 s)\nrun,failover", "{i},{ms}"),
+        rows('"failover_ms","build"', '{ms},"PR #412"'),
+        rows("build;failover_ms", '"a ""b"" # {i}";{ms} # a "comment"'),
+        rows("failure_detection_ms,failover_ms", "{ms},{ms}.0001"),
+        rows("failover_ms,election_count", "{ms},{rest}", TIMES),
         rows("# 17 failed\nfailover_ms", "{ms}"),
     ],
 )
@@ -69,26 +76,19 @@ def test_a_sorted_list_is_ordinary(tmp_path, form):
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (rows("failover_ms,count", "{ms},{rest}"), "counts or percentiles"),
+        (rows("failover_ms,count", "{ms},{rest}", sorted(TIMES)), "counts or percentiles"),
         (rows("failover_ms,Häufigkeit", "{i}00,{rest}"), "counts or percentiles"),
         ("percentile,failover_ms\n50,1100\n90,1500\n99,2100\n", "counts or percentiles"),
         ("failover_ms,cdf\n1100,0.2\n1500,0.9\n2100,1\n", "counts or percentiles"),
         ("name,failover_ms\np50,1100\np90,1500\np99,2100\n", "counts or percentiles"),
         (rows("failover,unit", "{ms},ticks"), "must be a unit of time"),
         (rows("run,failover_ms", "{i},{ms}") + rows("run,failover_s", "{i},{s}"), "line 10"),
-        (rows("run,failover_ms", "{i},{ms}") + "Target,1500\n", "a measurement or a summary"),
-        (rows("run,failover_ms", "{i},{ms}") + "Failed: 3\n", "counts failed elections"),
         (rows("run,killed_ms,elected_ms", "{i},{at},{end}"), "two readings of a clock"),
         (rows("run,elected_ms", "{i},{end}"), "like the readings of a clock"),
         (rows("killed_s,elected_ms", "{i}0,{end}"), "two readings of a clock"),
-        (rows("# 2 of 9 runs failed\nfailover_ms", "{ms}") + "timeout\n", "the times show 1"),
-        (json.dumps({"failures": 1, "times_ms": TIMES}), "counts failed elections"),
-        (rows("failover_ms,status", "{ms},0") + "900,1\n", "may say that an election failed"),
-        (rows("failover_ms,note", "{ms},") + "900,it hung\n", "may say that an election failed"),
         (rows("# in s\nfailover", "{ms}"), "implausible; name the unit"),
         (rows("run,failover", "{i},{ms}000"), "implausible; name the unit"),
         (rows("failover_ms", "{ms}", [*TIMES, 0]), "line 10: an election cannot take 0 ms"),
-        (rows("failover_ms,x", "{ms},no") + "9000,yes\n" * 3, "may say that an election failed"),
         (json.dumps({"outage": 6, "series": TIMES}), "nothing names series as times"),
         (json.dumps({"throughput": TIMES}), "seems to count something"),
         (rows("failover_ms,election_ms", "{ms},{rest}"), "choose failover_ms or election_ms"),
@@ -99,20 +99,6 @@ def test_what_may_be_misread_is_refused(tmp_path, text, said):
     (tmp_path / "t.csv").write_text(text)
     with pytest.raises(InputError, match=said):
         read_measured(tmp_path / "t.csv")
-
-
-@pytest.mark.parametrize(
-    ("heading", "good", "bad"),
-    [
-        ("status", "ok", "timeout"), ("status", "true", "false"), ("status_code", "200", "503"),
-        ("exit_code", "0", "137"), ("timed_out", "false", "true"), ("success", "1", "0"),
-        ("error", "<nil>", "connection refused"), ("leader_found", "yes", "no"),
-        ("new_leader", "n2", "none"), ("how", "passed", "error: no quorum"),
-    ],
-)  # fmt: skip
-def test_a_row_that_another_column_marks_as_failed_has_no_leader(tmp_path, heading, good, bad):
-    (tmp_path / "t.csv").write_text(rows(f"failover_ms,{heading}\n900,{bad}", "{ms}," + good))
-    assert read_measured(tmp_path / "t.csv").tolist() == [math.inf, *TIMES]
 
 
 @pytest.mark.parametrize(
@@ -167,6 +153,20 @@ def test_pairs_of_places(tmp_path, text):
             read_latencies(*arguments, round_trip=True)
     else:
         assert read_latencies(*arguments, round_trip=True).matrix[0] == (0, 65, 61)
+
+
+@pytest.mark.parametrize(
+    ("above", "below", "rtt"),
+    [
+        ("", "All times in seconds", "0.03"), ("", "# unit: us", "30000"),
+        ("", "Source: a survey in US regions", "30"), ("", "Pings (every 10 s)", "30"),
+        ("Round trips (one ping per 10 s)", "", "30"), ("RTT [2 pings per second]", "", "30"),
+        ("Round trips in us (over 60 s)", "", "30000"), ("RTT (p50, s)", "", "0.03"),
+    ],
+)  # fmt: skip
+def test_only_the_unit_of_the_values_is_taken_from_around_a_matrix(tmp_path, above, below, rtt):
+    (tmp_path / "rtt.csv").write_text(f"{above}\nsite,a,b\na,0,{rtt}\nb,{rtt},0\n\n{below}\n")
+    assert read_latencies("rtt.csv", Origin("key"), tmp_path, round_trip=True).matrix[0] == (0, 15)
 
 
 def test_a_workbook_is_read_as_it_is_shown(tmp_path):

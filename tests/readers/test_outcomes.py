@@ -7,6 +7,7 @@ import math
 import random
 import re
 import shlex
+import warnings
 from pathlib import Path
 
 import pytest
@@ -171,10 +172,10 @@ NONE = {"failed_if": "none"}
     ],
     ids=range(11),
 )
-@pytest.mark.filterwarnings("ignore:.*counts or percentiles")
 def test_the_option_that_a_refusal_names_lifts_it(text, option, times_ms):
     with pytest.raises(InputError, match=f"--{next(iter(option)).replace('_', '-')}"):
         read(text)
+    warnings.filterwarnings("ignore", ".*counts or percentiles")
     assert read(text, **option) == times_ms
 
 

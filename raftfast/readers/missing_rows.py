@@ -15,7 +15,7 @@ _TALLY = re.compile(
     r"\b(?:failed(?: \w+s)?|failures|timeouts|timed out|errors|no leader)(?: count)?"
     r"[ :=]+(\d{1,6})(?! ?[-\d.%]| ?(?:m?s|to)\b)"
     r"|\b(?<!run )(?<!trial )(\d{1,6})(?: of \d+|/\d+)?(?: more)?(?: \w+s)? "
-    r"(?:failed|failures|timeouts|timed out)",
+    r"(?:failed|failures|timeouts|timed out)(?![ :=]+\d)",
     re.IGNORECASE,
 )
 _NO_LEADER = re.compile(
@@ -30,21 +30,21 @@ _EMPTY_MIN = 3
 """Empty lines in fewer places than this more likely separate sessions than replace times."""
 
 
-def with_empty_lines(table: TextTable, rows: list[Row]) -> list[Row]:
+def with_empty_lines(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
     """Add a row for each empty line within a single column, unless these lines are its layout."""
     gaps = {}
-    for i, (above, below) in enumerate(pairwise(rows), 1):
+    for i, (above, below) in enumerate(pairwise([heading or rows[0], *rows])):
         between = table.file.lines[above.line : below.line - 1]
         if below.line > above.line + 1 and not any(line.strip(" \t,;|") for line in between):
             gaps[i] = range(above.line + 1, below.line)
-    if not gaps or len(gaps) == len(rows) - 1:
+    places = [i for i in gaps if i]
+    if not gaps or len(places) == len(rows) - 1:
         return rows
-    *sizes, last = (end - start for start, end in pairwise([0, *gaps, len(rows)]))
+    *sizes, last = (end - start for start, end in pairwise([0, *places, len(rows)]))
     # Batches have one size. Blocks of 4 or 9 times are rather batches that each lack a time.
-    is_round = sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4)
-    are_batches = is_round and len({*sizes}) == 1
+    are_batches = len({*sizes}) == 1 and (sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4))
     empty = [Row(line, [""]) for gap in gaps.values() for line in gap]
-    what = f"{counted(len(empty), 'empty line')} between the times"
+    what = f"{counted(len(empty), 'empty line')} among the times"
     if are_batches or len(gaps) < _EMPTY_MIN:
         table.doubt(f"left out {what}; {_REMEDY}")
         return rows

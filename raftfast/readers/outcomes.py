@@ -19,11 +19,12 @@ _OTHERWISE = "if these rows are ordinary elections, add --failed-if none"
 _RULE = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
 _SUCCESS = re.compile(
     r"ok|success(?:ful)?|succeeded|pass(?:ed)?|elected|converged|recovered|completed?|finished|done"
-    r"|valid|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
+    r"|valid|good|healthy|stable|won|found|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
     re.IGNORECASE,
 )
 _AFFIXES = re.compile(
-    r"^(?:(?:is|was|has|had|got|(?:leader )?election|failover|run|trial|test|result) )+"
+    r"^(?:(?:is|was|has|had|did|got|election|failover|run|trial|test|result|final"
+    r"|(?:new )?leader(?= election| ok| status| error| timeout| stable)) )+"
     r"| (?:message|msg|text|reason|flag|occurred|election|run|trial)$"
 )
 _STATUS = re.compile(r"status|outcome|result|verdict|state|status code")
@@ -32,8 +33,6 @@ _ERROR = re.compile(r"errors?|err|exception")
 _QUANTITY = re.compile(r"[±+-]?\d\S*(?: m?s)?")
 _LEADER = re.compile(r"(?:new |elected |found )?leader(?: id)?|winner|elected")
 _REMARK = re.compile(r"(?:note|comment|remark|detail|message)s?|msg|info|reason")
-_HINTS = {"good", "healthy", "stable", "won", "found"}
-"""Words for a success that may also describe something other than the election."""
 _NOBODY = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
 _NOTHING = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
 _KILLED = {"137", "143", "-9", "-15"}
@@ -175,42 +174,46 @@ def _documented_marks(heading: str, values: set[str]) -> set[str]:
     if _EXIT_CODE.fullmatch(topic):
         http_ok = {"200"} if topic.startswith("err") else set()
         return {x for x in filled - false - http_ok if not _SUCCESS.fullmatch(x)}
-    if FAILURE.fullmatch(topic) and is_flag:
-        return filled - false
+    if is_flag and (FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
+        return false if _SUCCESS.fullmatch(topic) else filled - false
     # A column "failure" that is never empty names the fault that was injected.
     if _ERROR.fullmatch(topic) or (
         FAILURE.fullmatch(topic) and (filled != values or all(map(_is_failure, filled)))
     ):
         messages = (x for x in filled - false if not _QUANTITY.fullmatch(x))
         return {x for x in messages if not _SUCCESS.fullmatch(x)}
-    if _SUCCESS.fullmatch(topic) and is_flag:
-        return false
     # Under the remaining headings, 0 may be the id of a server or the code of a success.
     denials = {x for x in false if x.isalpha()} if is_flag else set()
     if _LEADER.fullmatch(topic) and filled:
         return denials | {x for x in values if x.lower() in _NOBODY}
-    is_status = _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic)
-    return denials | _failed_statuses(filled) if is_status else set()
+    if _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic):
+        return denials | _failed_statuses(filled)
+    # A longer heading, such as first_write, names the outcome of something else.
+    others = {x for x in filled if not _SUCCESS.fullmatch(x)}
+    is_status = " " not in topic and others != filled and all(map(_is_failure, others))
+    return others if is_status else set()
 
 
 def _failed_statuses(values: set[str]) -> set[str]:
-    if all(re.fullmatch(r"20\d|[45][0-2]\d", x) for x in values):  # These are the codes of HTTP.
-        return {x for x in values if x[0] != "2"}
-    return {*filter(_is_failure, values)}
+    is_http = all(re.fullmatch(r"20\d|[45]\d\d", x) for x in filter(is_number, values))
+    return {x for x in values if _is_failure(x) or (is_http and x.isdecimal() and x[0] != "2")}
 
 
 def _is_failure(cell: str) -> bool:
-    return bool(FAILURE.fullmatch(re.split("[:(]", cell)[0].strip()) or NEVER.fullmatch(cell))
+    """Return whether a cell begins with a word for failure, as failed_to_elect does."""
+    words = cell.lower().replace("_", " ").removesuffix("s")
+    is_word = FAILURE.match(words) or FAILURE.fullmatch(cell) or NEVER.fullmatch(cell)
+    return bool(is_word) and not words.startswith("failed over")
 
 
 def _likely_marks(heading: str, values: set[str]) -> set[str]:
     """Return the marks of a column that resembles a documented one, such as leader_error."""
     for word in words_of(heading):
-        if _SUCCESS.fullmatch(word) or word in _HINTS:
+        if _SUCCESS.fullmatch(word):
             return _documented_marks("success", values)
         if FAILURE.fullmatch(word.removesuffix("s")):
             return _documented_marks("failure", values)
-    has_successes = any(_SUCCESS.fullmatch(x) or x.lower() in _HINTS for x in values)
+    has_successes = any(map(_SUCCESS.fullmatch, values))
     return _failed_statuses(values) if has_successes else set()
 
 

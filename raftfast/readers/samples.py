@@ -97,7 +97,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     )
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
     if may_lack_rows and width == 1 and table.file.counts != "item":
-        rows = with_empty_lines(table, rows)
+        rows = with_empty_lines(table, column.heading, rows)
     unit = _unit(table, column, wanted)
     cells = _cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
@@ -176,6 +176,10 @@ def _cells(
             table.left_out["failed measurement"].append("")
         elif index in failed:
             cells.append((row, "failed"))
+        elif cell == "-1" and not wanted.is_latency:
+            rule = shlex.quote(f"{names[column]}=-1")
+            problem = f"-1 is no time; if it means no leader, add --failed-if {rule}"
+            raise table.file.fail(problem, row.line)
         elif len(row.cells) <= column:
             problem = f"must have {len(names)} column(s), not {len(row.cells)}"
             raise table.file.fail(problem, row.line)

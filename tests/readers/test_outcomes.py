@@ -58,7 +58,8 @@ def read(text, **options):
         "status_code,200,503", "exit_code,0,137", "exit_code,0,255", "returnCode,0,200",
         "timed_out,false,true", "error,<nil>,connection refused", "leader_found,1,0",
         "has_leader,yes,no", "new_leader,n2,none", "failure_reason,,lost quorum",
-        "election_failed,0,1", "outcome,split_vote,error: no quorum",
+        "election_failed,0,1", "outcome,split_vote,error: no quorum", "how,passed,timeout",
+        "status,failed_over,failed_to_elect", "leader_ok,1,0", "status,ok,500",
     ],
 )  # fmt: skip
 def test_a_documented_column_marks_failures_whatever_their_times(column):
@@ -113,7 +114,9 @@ def test_a_doubt_that_the_times_confirm_is_refused_with_a_rule_that_works(column
 
 
 @pytest.mark.parametrize("time", ["900", "2500"])
-@pytest.mark.parametrize("column", ["how,passed,error: no quorum", "leader_ok,1,0", "errors,0,1"])
+@pytest.mark.parametrize(
+    "column", ["how it went,passed,error: no quorum", "quorum_ok,1,0", "errors,0,1"]
+)
 def test_words_and_times_that_agree_mark_failures_under_any_heading(column, time):
     with pytest.warns(Notice, match="their times confirm it"):
         assert read(table(*column.split(","), time)) == FAILED
@@ -168,9 +171,10 @@ NONE = {"failed_if": "none"}
         (SINGLE + f"{sum(TIMES)}\n", NONE, [*TIMES, sum(TIMES)]),
         (SINGLE + "0\n", NONE, [*TIMES, 0]),
         (lines("failover_ms", "{ms}", "0"), {"failed_if": "failover_ms=0"}, FAILED),
+        (lines("failover_ms", "{ms}", "-1"), {"failed_if": "failover_ms=-1"}, FAILED),
         ("failover_ms,count\n200,3\n310,1\n", {"column": "failover_ms"}, [200, 310]),
     ],
-    ids=range(11),
+    ids=range(12),
 )
 def test_the_option_that_a_refusal_names_lifts_it(text, option, times_ms):
     with pytest.raises(InputError, match=f"--{next(iter(option)).replace('_', '-')}"):
@@ -183,17 +187,22 @@ def test_the_option_that_a_refusal_names_lifts_it(text, option, times_ms):
     "text",
     [
         "# 5 nodes, 1 failed, 40 trials\n" + NUMBERED,
+        SINGLE.replace("\n", "\n\n", 1),
         NUMBERED + "Failed: 3\n",
         NUMBERED + "Target,1555\n",
         lines("run,failover_ms", "{i},{ms}", "{i},{ms}\nrestarting the cluster"),
         re.sub(r"((?:\d+\n){10})", r"\1\n", SINGLE),
         SINGLE.replace(f"{TIMES[7]}\n", f"{TIMES[7]}\n\n"),
     ],
-    ids=range(6),
+    ids=range(7),
 )
 def test_a_line_that_is_left_out_causes_a_warning(text):
     with pytest.warns(Notice, match="--failed-if none"):
         assert read(text) == TIMES
+
+
+def test_a_tally_that_the_rows_show_is_no_doubt():
+    assert read(lines("# runs=40 failed=6", "{ms}", "timeout")) == FAILED
 
 
 def test_empty_lines_in_a_single_column_are_elections_unless_they_are_layout():

@@ -200,10 +200,13 @@ def _failed_statuses(values: set[str]) -> set[str]:
 
 
 def _is_failure(cell: str) -> bool:
-    """Return whether a cell begins with a word for failure, as failed_to_elect does."""
-    words = cell.lower().replace("_", " ").removesuffix("s")
-    is_word = FAILURE.match(words) or FAILURE.fullmatch(cell) or NEVER.fullmatch(cell)
-    return bool(is_word) and not words.startswith("failed over")
+    """Return whether a cell is a word for failure, possibly with a reason: failed_to_elect."""
+    word = re.split(r"[:(]|(?<=failed)[ _](?!over)", cell.lower())[0].strip()
+    return bool(
+        FAILURE.fullmatch(word.removesuffix("s"))
+        or FAILURE.fullmatch(word)
+        or NEVER.fullmatch(cell)
+    )
 
 
 def _likely_marks(heading: str, values: set[str]) -> set[str]:

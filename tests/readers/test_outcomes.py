@@ -84,6 +84,7 @@ def test_a_column_that_describes_the_experiment_is_no_outcome(column):
     [
         "errors,0,1", "notes,,split vote; second timeout", "outcome,clean,split_vote", "status,0,1",
         "first_write,ok,timeout", "new_leader,n2,", "timeout,1,1", "exit_code,137,143",
+        "status,ok,timeout_then_ok",
     ],
 )  # fmt: skip
 def test_a_doubt_about_ordinary_times_is_a_warning(column):

@@ -287,7 +287,7 @@ def _run(
 ) -> CheckedScenario:
     before = reference.record
     try:
-        need_samples(entry.scenario.trials)
+        need_samples(entry.scenario.trials, jobs)
         result = run(entry.scenario, jobs=jobs, progress=progress)
         meter = Meter(entry.scenario, None if before is None else before.throughput.trials)
     except RunError as error:

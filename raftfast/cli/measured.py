@@ -226,5 +226,5 @@ def _simulate(side: Variant, settings: RunOptions) -> Result:
     if scenario.stop.on == "duration":
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
         raise InputError(problem, key="--measured")
-    need_samples(settings.trials or scenario.trials)
+    need_samples(settings.trials or scenario.trials, settings.jobs)
     return simulate(scenario, settings)

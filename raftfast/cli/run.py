@@ -89,7 +89,7 @@ def command(
     scenario = source.load()
     if samples is not None:
         _check_samples(samples)
-        need_samples(settings.trials or scenario.trials)
+        need_samples(settings.trials or scenario.trials, settings.jobs)
     named = [*dict.fromkeys(filter(None, map(str.strip, (metrics or "").split(","))))]
     check_metrics(named, "--metrics")
     if warning := equal_timeouts(scenario.timeouts):

@@ -13,8 +13,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._util.aliases import Progress
+from .._util.processes import each_result
 from ..runs.long_run.expectation import Expectation
-from ..runs.long_run.pool import each_result, workers_for
 from ..runs.long_run.stalls import Stalls, of_scenario, with_stalls
 from ..runs.long_run.trials import LongTrials
 
@@ -63,7 +63,7 @@ def prices_of(
     report = progress or (lambda done, total: None)
     report(0, len(sides))
     work = partial(_expectation, scenarios, crashes_per_month)
-    for i, expectation in each_result(work, range(len(sides)), workers_for(scenarios, jobs)):
+    for i, expectation in each_result(work, range(len(sides)), jobs):
         found[i] = expectation
         report(len(found), len(sides))
     expected = {name: found[i] for i, name in enumerate(sides)}

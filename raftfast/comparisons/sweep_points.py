@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._util.aliases import Progress
 from .._util.array_types import Floats
-from .._util.cores import map_in_processes
 from .._util.error_messages import Origin, hint
+from .._util.processes import each_result
 from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios.layers import parse_value
@@ -134,9 +134,10 @@ def compare_points(
     work = partial(_compare_block, known.is_headline if is_reduced else chosen)
     sides: dict[int | None, Side] = {}
     unjudged: list[Unjudged] = []
-    blocks = map_in_processes(work, _blocks(result, comparable, first), jobs if is_many else 1)
+    tasks = _blocks(result, comparable, first)
+    blocks = each_result(work, tasks, jobs if is_many else 1, in_order=True)
     with closing(blocks):
-        for base, other, differences in chain.from_iterable(blocks):
+        for base, other, differences in chain.from_iterable(pairs for _, pairs in blocks):
             sides |= {base.point: base, other.point: other}
             unjudged.append((other.name, commons[len(unjudged)], differences))
             if progress is not None and len(unjudged) in ends:

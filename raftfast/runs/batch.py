@@ -6,12 +6,13 @@ import threading
 import time
 from contextlib import closing
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 
 from .. import engine as engines
 from .._util import cores
 from .._util.aliases import Progress
-from .._util.interrupts import in_threads
+from .._util.array_types import Ints
+from .._util.interrupts import in_threads, interruptible
 from ..core import constants
 from ..core.config import EngineConfig
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
@@ -31,6 +32,7 @@ class TrialsDone(int):
 
 CHUNK_SECONDS = 0.1
 _PROCESS_MIN_TRIALS = 2000
+_PROCESS_CHUNK_MAX = 1000
 
 
 @dataclass(frozen=True)
@@ -75,9 +77,7 @@ def run_batch(
         if workers == 1:
             chunks = _run_chunks(Chunks(trials, columns.trials), Worker(config, engine), seed)
         else:
-            from .processes import run_processes  # Most runs do not need its imports.
-
-            chunks = run_processes(config, engine, seed, range(columns.trials, trials), workers)
+            chunks = _run_processes(config, engine, seed, Chunks(trials, columns.trials), workers)
         events = done = 0
         with closing(chunks):
             for first, values, more in chunks:
@@ -93,11 +93,13 @@ def _suits_processes(config: EngineConfig) -> bool:
 
     A C function has the same address in another process only if that process was forked.
     """
-    return config.strategy.kind != constants.STRATEGY_C or cores.start_method() == "fork"
+    from .._util.processes import forks  # Most runs do not need its imports.
+
+    return config.strategy.kind != constants.STRATEGY_C or forks()
 
 
 class Chunks:
-    """Hands out trials from `first` onwards, in chunks that each take about CHUNK_SECONDS to run.
+    """Hands out trials from `first` onwards, in chunks.
 
     No chunk crosses a multiple of CHUNK_MAX, because the summary reads the trials in blocks of that
     size.
@@ -110,14 +112,14 @@ class Chunks:
         # Use small chunks in a short run, where allocating large chunks costs more than it saves.
         self.size_max = CHUNK_MAX if trials - first >= 100 * CHUNK_MAX else BLOCK
 
-    def take(self, rate: float) -> tuple[int, int]:
-        """Return the next (first, count) for a worker that runs `rate` trials per second.
+    def take(self, size: int) -> tuple[int, int]:
+        """Return the next (first, count) of about `size` trials.
 
         The count is 0 if no trials are left.
         """
         with self.lock:
             first = self.next
-            size = max(1, min(int(rate * CHUNK_SECONDS), self.size_max))
+            size = max(1, min(size, self.size_max))
             count = min(size, self.trials - first, CHUNK_MAX - first % CHUNK_MAX)
             self.next += count
             return first, count
@@ -129,7 +131,7 @@ def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
     lasts = worker.config.stop_on == constants.STOP_ON_DURATION
     rate = (1.0 if lasts else 160.0) / CHUNK_SECONDS
     while not worker.stopped:
-        first, count = chunks.take(rate)
+        first, count = chunks.take(int(rate * CHUNK_SECONDS))
         if count == 0:
             return
         began = time.perf_counter()
@@ -138,6 +140,35 @@ def _run_chunks(chunks: Chunks, worker: Worker, seed: int) -> ChunkResults:
             return
         rate = values.shape[1] / max(time.perf_counter() - began, 1e-6)
         yield first, values, events
+
+
+@dataclass
+class _ChunkRunner:
+    """Runs chunks on a simulator that it creates in the process where it is first called."""
+
+    config: EngineConfig
+    engine: str
+    seed: int
+
+    @cached_property
+    def _worker(self) -> Worker:
+        return Worker(self.config, self.engine)
+
+    def __call__(self, chunk: tuple[int, int]) -> tuple[Ints, int]:
+        return interruptible(partial(self._worker.run, self.seed, *chunk), self._worker.stop)
+
+
+def _run_processes(
+    config: EngineConfig, engine: str, seed: int, chunks: Chunks, jobs: int
+) -> ChunkResults:
+    """Run all chunks in processes, because threads that need the interpreter share one core."""
+    from .._util.processes import each_result
+
+    size = min(_PROCESS_CHUNK_MAX, (chunks.trials - chunks.next) // (4 * jobs))
+    tasks = iter(partial(chunks.take, size), (chunks.trials, 0))
+    with closing(each_result(_ChunkRunner(config, engine, seed), tasks, jobs)) as results:
+        for (first, _), (values, events) in results:
+            yield first, values, events
 
 
 def _run_threads(

@@ -14,6 +14,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from .. import engine as engines
+from .._util import cores, memory
 from .._util.aliases import Progress
 from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
@@ -49,6 +50,8 @@ _INVARIANTS = {
     constants.UNSAFE_NO_MAJORITY: "a leader without a majority of votes",
     constants.UNSAFE_ROLE: "an impossible change of role",
 }
+_ALWAYS_BYTES = 1 << 24
+"""Runs may always keep this many bytes, because histograms alone would need about as many."""
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
 """The peak memory use per trial in bytes, measured on runs of a million trials or more.
@@ -116,7 +119,8 @@ def run(
     config = engine_config(scenario)
     warn_if_unrepeatable(scenario)
     is_lasting, began = scenario.stop.lasting_ms is not None, time.perf_counter()
-    columns = Columns() if fits_memory(scenario.trials) else CountedTrials(engine, is_lasting)
+    keeps_samples = fits_memory(scenario.trials, jobs)
+    columns = Columns() if keeps_samples else CountedTrials(engine, is_lasting)
     try:
         batch = run_batch(
             config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
@@ -145,14 +149,14 @@ def _without_gaps(
     return columns
 
 
-def fits_memory(trials: int) -> bool:
+def fits_memory(trials: int, jobs: int | None = None) -> bool:
     """Return whether `run` keeps the measurements of this many trials, or only their histograms."""
-    return trials * _TRIAL_BYTES <= _memory_bytes()
+    return trials * _TRIAL_BYTES <= _memory_bytes(jobs)
 
 
-def need_samples(trials: int) -> None:
+def need_samples(trials: int, jobs: int | None = None) -> None:
     """Raise InputError unless `fits_memory`. Call this before a run whose samples are needed."""
-    check_memory(trials, trial_bytes=_TRIAL_BYTES)
+    check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(jobs))
 
 
 def check_metrics(names: Sequence[str], key: str) -> None:
@@ -176,35 +180,32 @@ class RunInterrupted(Interrupted):
         self.result = result
 
 
-def check_memory(trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES) -> None:
-    """Raise InputError if the results of `runs` runs do not fit into this machine's memory.
+def check_memory(
+    trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES, memory_bytes: float | None = None
+) -> None:
+    """Raise InputError if the results of `runs` runs do not fit into memory.
 
     Without this check, the operating system would kill the process late in the run. `trial_bytes`
     is the memory needed per trial, and defaults to the size of a single value in a column.
     """
-    memory_bytes = _memory_bytes()
+    # Ignore the tighter limits by default, because a comparison may end long before its last trial.
+    memory_bytes = memory_bytes or memory.physical_bytes()
     needed_bytes = runs * trials * trial_bytes
     if needed_bytes > memory_bytes:
         problem = (
-            f"value {trials}: must be fewer: they need {needed_bytes / 1e9:,.0f} GB of memory "
-            f"({runs * trial_bytes} bytes per trial), and this machine has "
-            f"{memory_bytes / 1e9:,.0f} GB"
+            f"value {trials}: must be fewer: they need {_size(needed_bytes)} of memory "
+            f"({runs * trial_bytes} bytes per trial), and the limit is "
+            f"{_size(memory_bytes)}"
         )
         raise InputError(problem, key="trials")
 
 
-def _memory_bytes() -> float:
-    """Return the machine's total memory in bytes, or infinity if it is unknown.
+def _size(size_bytes: float) -> str:
+    return f"{size_bytes / 1e9:,.0f} GB" if size_bytes >= 1e10 else f"{size_bytes / 1e6:,.0f} MB"
 
-    A limit based on free memory would be too strict, because most of the memory in use holds caches
-    that the system can release.
-    """
-    try:
-        pages = os.sysconf("SC_PHYS_PAGES")
-        page_bytes = os.sysconf("SC_PAGE_SIZE")
-    except (AttributeError, ValueError, OSError):  # Windows has no sysconf; others lack some names.
-        return math.inf
-    return pages * page_bytes if pages > 0 else math.inf
+
+def _memory_bytes(jobs: int | None) -> float:
+    return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_BYTES)
 
 
 class Result(Displayed):
@@ -344,7 +345,7 @@ class Result(Displayed):
         if trials < self.trials:
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
             raise InputError(problem, key="trials")
-        need_samples(trials)
+        need_samples(trials, jobs)
         config, engine, columns = self._config, self.backend, self._kept.copy()
         batch = run_batch(
             config, self.seed, trials, jobs=jobs, engine=engine, progress=progress, onto=columns

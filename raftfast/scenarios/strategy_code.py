@@ -11,7 +11,7 @@ import hashlib
 import inspect
 import os
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from types import ModuleType
@@ -86,6 +86,21 @@ class Code:
             return _unpickled_file, (self.version, *self.origin, self.imports)
         modules = {x.__name__: _hash(source_of(x) or "") for x in _modules(self.implementation)}
         return _unpickled_object, (self.name, self.version, self.implementation, modules)
+
+    def reduce_for_worker(self) -> tuple[Any, ...]:
+        """Pickle the code for a spawned worker, which must refuse it if it would act otherwise."""
+        if not self.is_python:
+            raise TypeError("the address of a compiled function is valid only in this process")
+        if self.origin is not None:
+            return self.__reduce__()
+        return _unchanged, (_of_object(self.implementation).version, *self.__reduce__())
+
+
+def _unchanged(version: str, load: Callable[..., Code], arguments: tuple[Any, ...]) -> Code:
+    code = load(*arguments)
+    if _of_object(code.implementation).version != version:
+        raise ValueError(f"the program has changed a value that {code.name} uses")
+    return code
 
 
 def _unpickled_file(version: str, *arguments: Any) -> Code:

@@ -99,8 +99,7 @@ def sweep(
     """Simulate every point of a sweep.
 
     Finished points are stored even if the call ends with an error, unless another program keeps the
-    file locked. Where workers cannot be forked, as on macOS, a script must call this function under
-    `if __name__ == "__main__":`.
+    file locked.
 
     Args:
         spec: A `Spec`, the path of a sweep file, or its tables as a dict.

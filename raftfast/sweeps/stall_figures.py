@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, Literal
 
 from .._util.aliases import Progress
+from .._util.processes import each_result
 from ..errors import Notice, RaftfastError
-from ..runs.long_run.pool import each_result, workers_for
 from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
 from ..runs.long_run.trials import LongTrials, check_crashes
 from .specs.spec import Spec
@@ -31,10 +31,9 @@ def complete(
     """Measure the finished points that have no figures yet, with the stored `settings`."""
     known = store.figures()
     points = [point for point in store.columns(["point"])[0] if point not in known]
-    workers = workers_for(map(spec.scenario, spec.strategy_points()), jobs)
     problems = []
     report(0, len(points))
-    with closing(each_result(partial(_figures, spec, settings), points, workers)) as results:
+    with closing(each_result(partial(_figures, spec, settings), points, jobs)) as results:
         for done, (point, figures) in enumerate(results, 1):
             if isinstance(figures, str):
                 problems.append((point, figures))

@@ -12,12 +12,12 @@ from typing import Any, Literal
 
 from .._util.aliases import Progress
 from .._util.displayed import Displayed
+from .._util.processes import each_result
 from .._util.toml import inline
 from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.long_run.expectation import Expectation
-from ..runs.long_run.pool import each_result, workers_for
 from ..runs.long_run.stalls import StallRate
 from ..runs.long_run.trials import ROUGH, LongTrials
 from ..scenarios import settings
@@ -351,7 +351,7 @@ class _Search:
         keys = [key for key in map(self._key, values) if key not in {*self._trials, *self._options}]
         scenarios = {key: self._scenario_of(key) for key in keys}
         work = partial(_expect, scenarios, self.cluster.stalls, self.objective.crashes_per_month)
-        for key, expectation in each_result(work, keys, workers_for([self._scenario], jobs)):
+        for key, expectation in each_result(work, keys, jobs):
             self._add(key, expectation)
 
     def _nearest_supported(self, value: int) -> int:

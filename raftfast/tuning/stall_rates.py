@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from functools import partial
 
 import numpy as np
 
@@ -53,14 +54,16 @@ def of_cluster(data: ClusterData) -> StallRate:
     # The average follows from a Gamma(1, 1) prior on the Pareto exponent.
     count, logarithms = max(1, len(longest)), 1 + float(np.log(np.divide(longest, start)).sum())
     all_lengths = np.sort([*lengths, *doubtful])
+    return StallRate("pause", partial(_per_day, all_lengths, days, start, count, logarithms))
 
-    def per_day(ms: float) -> float:
-        counted = all_lengths.size - int(np.searchsorted(all_lengths, ms, side="right"))
-        beyond = math.log(max(1.0, ms / start))
-        continued = count * (logarithms / (logarithms + beyond)) ** (count + 1)
-        return max(counted, continued) / days
 
-    return StallRate("pause", per_day)
+def _per_day(
+    lengths: Floats, days: float, start_ms: float, count: int, logarithms: float, ms: float
+) -> float:
+    counted = lengths.size - int(np.searchsorted(lengths, ms, side="right"))
+    beyond = math.log(max(1.0, ms / start_ms))
+    continued = count * (logarithms / (logarithms + beyond)) ** (count + 1)
+    return max(counted, continued) / days
 
 
 def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:

@@ -87,6 +87,7 @@ def test_the_progress_of_a_long_trial_is_reported(both):
 
 def test_all_runs_together_must_fit_into_memory(monkeypatch):
     monkeypatch.setattr(os, "sysconf", {"SC_PHYS_PAGES": 6 * 10**6, "SC_PAGE_SIZE": 4000}.get)
+    monkeypatch.setattr("raftfast._util.memory._left_by_cgroups", list)
     assert fits_memory(4 * 10**8) and not fits_memory(4 * 10**8 + 1)
     check_memory(10**9, runs=3)
     with pytest.raises(InputError, match=r"need 32 GB of memory \(32 bytes per trial\).* 24 GB"):

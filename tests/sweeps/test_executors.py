@@ -55,12 +55,6 @@ def test_workers_need_not_be_forked(tmp_path, method):
     assert contents(path) == contents(tmp_path / "forked.db")
 
 
-def test_a_script_that_workers_cannot_import_is_told_why(tmp_path):
-    done = script(tmp_path, guard="if True", method="spawn", path=None)
-    assert done.returncode == 1
-    assert "method 'spawn', call this under `if __name__ == \"__main__\":`" in done.stderr
-
-
 def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
     # However slow the machine, they do not end before they have answered.
     monkeypatch.setattr("raftfast._util.interrupts._GRACE_S", 60.0)
@@ -80,7 +74,7 @@ def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
 
 def test_a_suspended_worker_is_not_waited_for():
     workers = executors.make("processes", Spec.from_dict(SPEC), 1)
-    worker = workers._pool.submit(os.getpid).result()
+    worker = workers._pool._submit(os.getpid).result()
     os.kill(worker, signal.SIGSTOP)
     # Should it be waited for, the test ends all the same.
     resumed = threading.Timer(PATIENCE_S, os.kill, (worker, signal.SIGCONT))

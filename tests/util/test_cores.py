@@ -7,7 +7,7 @@ import threading
 import pytest
 
 import raftfast
-from raftfast._util import cores
+from raftfast._util import cores, processes
 from raftfast._util.interrupts import Background
 from raftfast.cli import main
 from raftfast.sweeps import executors
@@ -49,10 +49,10 @@ def test_windows_allows_61_workers(monkeypatch):
 
 @pytest.mark.parametrize(
     ("chosen", "platform", "method"),
-    [(None, "linux", "fork"), (None, "darwin", "spawn"), ("forkserver", "linux", "forkserver")],
+    [(None, "linux", "fork"), (None, "darwin", "spawn"), ("forkserver", "linux", "spawn")],
 )
 def test_workers_are_forked_where_that_is_safe(monkeypatch, chosen, platform, method):
     monkeypatch.setattr("multiprocessing.get_start_method", lambda allow_none: chosen)
     monkeypatch.setattr("multiprocessing.get_all_start_methods", lambda: ["spawn", "fork"])
     monkeypatch.setattr(sys, "platform", platform)
-    assert cores.start_method() == method
+    assert processes.context().get_start_method() == method

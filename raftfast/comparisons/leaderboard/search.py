@@ -10,9 +10,10 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
+from ..._util import cores
 from ..._util.aliases import Progress
 from ..._util.limits import SEED_MAX
-from ...runs.long_run.pool import submitter, workers_for
+from ..._util.processes import submitter
 from ...runs.long_run.trials import ROUGH
 from .entrants import Bounds, Entrant, Setting
 from .fit import Fitted, fit
@@ -140,13 +141,12 @@ class Contest:
         Earlier entrants go first, so that an interrupted ranking has some that are complete.
         `expected` holds the most fits that each computation needs.
         """
-        workers = workers_for((x.scenarios[0] for x in self.entrants), jobs)
-        workers = min(workers, max(1, sum(expected.values())))
+        workers = min(cores.workers(jobs), sum(expected.values()))
         waiting: list[tuple[int, int, Attempt]] = []
         results: dict[int, list[Fitted | None]] = {}
         running: dict[Future[Fitted], tuple[int, int]] = {}
         left, done, ready = dict(expected), 0, [*searches]
-        with submitter(self.run, workers) as submit:
+        with submitter(self.run, workers) as (submit, running_max):
             while ready or waiting or running:
                 while ready:
                     i = ready.pop(0)
@@ -162,7 +162,7 @@ class Contest:
                         heapq.heappush(waiting, (i, k, attempt))
                 if progress:
                     progress(done, done + sum(left.values()))
-                while waiting and len(running) < 2 * workers - 1:
+                while waiting and len(running) < running_max:
                     i, k, attempt = heapq.heappop(waiting)
                     running[submit(attempt)] = i, k
                 for future in wait(running, return_when=FIRST_COMPLETED).done:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from numbers import Real
 from pathlib import Path
 from typing import Any, Literal
@@ -101,7 +101,11 @@ class StallRate:
 
 @lru_cache(maxsize=16)  # Many scenarios share their stalls, and with them the table of lengths.
 def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
-    return StallRate(do, lambda ms: per_day * share_above(length, max(ms, _SOME_MS)))
+    return StallRate(do, partial(_longer_per_day, per_day, length))
+
+
+def _longer_per_day(per_day: float, length: Distribution, ms: float) -> float:
+    return per_day * share_above(length, max(ms, _SOME_MS))
 
 
 def is_stall(event: Event) -> bool:

@@ -1,0 +1,52 @@
+"""Keeps spawned workers from running the user's main script again."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+import sys
+import threading
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import ModuleType
+
+_lock = threading.Lock()
+_scripts: list[ModuleType] = []
+"""The real main module, once for each open `hidden` block."""
+
+
+@contextmanager
+def hidden() -> Iterator[None]:
+    """Within this block, `multiprocessing` starts processes that do not import the main script.
+
+    It has no option for that, but it imports no main module that lacks a file, as in a notebook.
+    """
+    with _lock:
+        _scripts.append(_scripts[0] if _scripts else sys.modules["__main__"])
+        copy = ModuleType("__main__")
+        vars(copy).update(vars(_scripts[0]), __file__=None, __spec__=None)
+        sys.modules["__main__"] = copy
+    try:
+        yield
+    finally:
+        with _lock:
+            script = _scripts.pop()
+            if not _scripts:
+                sys.modules["__main__"] = script
+
+
+def is_guarded() -> bool:
+    """Return whether the main script has made this call under `if __name__ == "__main__":`."""
+    script = vars(sys.modules["__main__"])
+    lines = [line for frame, line in traceback.walk_stack(None) if frame.f_globals is script]
+    try:
+        statements = ast.parse("".join(linecache.getlines(script.get("__file__") or ""))).body
+    except SyntaxError:  # The file has been edited since it started.
+        return False
+    return bool(lines) and any(
+        isinstance(statement, ast.If)
+        and ast.unparse(statement.test) == "__name__ == '__main__'"
+        and statement.lineno <= lines[-1] <= (statement.end_lineno or 0)
+        for statement in statements
+    )

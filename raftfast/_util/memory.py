@@ -1,0 +1,77 @@
+"""Finds out how much memory this process can use."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterator
+from pathlib import Path, PurePosixPath
+
+_PROCESS = Path("/proc/self")
+_CGROUPS = Path("/sys/fs/cgroup")
+_CGROUP_NAMES = {"": ("memory.max", "anon"), "memory": ("memory.limit_in_bytes", "total_rss")}
+"""For the controllers of cgroup versions 2 and 1: the file with the limit, and the entry of
+memory.stat with the memory that the system cannot release."""
+_STACK_BYTES = 8 << 20
+_THREAD_BYTES = _STACK_BYTES + (64 << 20)
+"""The address space that glibc reserves for the stack and the heap of a thread."""
+
+
+def usable_bytes(threads: int = 1) -> float:
+    """Return the machine's memory, or less if a container or `ulimit` leaves less.
+
+    `threads` is the number of threads that will be started. The result is infinite if nothing is
+    known.
+    """
+    return max(0, min([physical_bytes(), *_left_by_cgroups(), *_left_by_ulimit(threads)]))
+
+
+def physical_bytes() -> float:
+    # Free memory would be too strict a limit, because most memory in use only holds caches.
+    try:
+        pages = os.sysconf("SC_PHYS_PAGES")
+        page_bytes = os.sysconf("SC_PAGE_SIZE")
+    except (AttributeError, ValueError, OSError):  # Windows has no sysconf; others lack some names.
+        return math.inf
+    return pages * page_bytes if pages > 0 else math.inf
+
+
+def _left_by_cgroups() -> Iterator[int]:
+    for line in _text(_PROCESS / "cgroup").splitlines():
+        _, controller, path = line.split(":", 2)
+        if controller not in _CGROUP_NAMES:
+            continue
+        limit_file, used = _CGROUP_NAMES[controller]
+        own = PurePosixPath(path.lstrip("/"))
+        # The limits of all parents apply as well. A container sees its own group as the root.
+        for group in (own, *own.parents):
+            folder = _CGROUPS / controller / group
+            if (limit := _text(folder / limit_file).strip()).isdigit():
+                yield int(limit) - _entry(folder / "memory.stat", used)
+
+
+def _left_by_ulimit(threads: int) -> Iterator[int]:
+    try:
+        import resource
+    except ImportError:  # Windows has no such limits.
+        return
+    for kind, used, thread_bytes in (
+        (resource.RLIMIT_AS, "VmSize:", _THREAD_BYTES),
+        (resource.RLIMIT_DATA, "VmData:", _STACK_BYTES),
+    ):
+        limit, _ = resource.getrlimit(kind)
+        if limit != resource.RLIM_INFINITY:
+            yield limit - 1024 * _entry(_PROCESS / "status", used) - threads * thread_bytes
+
+
+def _entry(path: Path, name: str) -> int:
+    """Return the number that follows a name in one of the kernel's tables, or 0."""
+    words = _text(path).split()
+    return int(words[words.index(name) + 1]) if name in words else 0
+
+
+def _text(path: Path) -> str:
+    try:
+        return os.fsdecode(path.read_bytes())
+    except OSError:
+        return ""

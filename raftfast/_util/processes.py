@@ -1,0 +1,242 @@
+"""Starts all of raftfast's worker processes. Work that no process can take runs in this one.
+
+A forked worker inherits its work, and a spawned worker receives a pickle. An object that must be
+sent in a special way, or not at all, has a method `reduce_for_worker` that acts as `__reduce__`.
+"""
+
+from __future__ import annotations
+
+import gc
+import io
+import multiprocessing
+import pickle
+import sys
+import threading
+from collections.abc import Callable, Generator, Iterable, Iterator, Sized
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
+from contextlib import closing, contextmanager, nullcontext, suppress
+from functools import partial
+from itertools import islice
+from multiprocessing.context import BaseContext
+from multiprocessing.process import BaseProcess
+from typing import Any, Generic, TypeVar
+
+from ..errors import RunError
+from . import cores, main_script
+from .interrupts import end_with_parent
+
+Task = TypeVar("Task")
+Returned = TypeVar("Returned")
+
+_KILL_S = 0.15
+_PIPE_BYTES = 1 << 20  # By default, Linux allows no larger pipe.
+
+
+class NoProcessesError(RunError):
+    """Worker processes cannot start, or cannot load their work."""
+
+    def __init__(self) -> None:
+        super().__init__("worker processes could not be started, perhaps for lack of memory")
+
+
+def forks() -> bool:
+    """Return whether workers are forked. Otherwise they are spawned.
+
+    Forking is not safe on macOS, nor in a program that has chosen another start method. A fork
+    server is never used, because its workers would get the environment of the time when it started.
+    """
+    chosen = multiprocessing.get_start_method(allow_none=True)
+    if chosen is not None:
+        return chosen == "fork"
+    return "fork" in multiprocessing.get_all_start_methods() and sys.platform != "darwin"
+
+
+def context() -> BaseContext:
+    return multiprocessing.get_context("fork" if forks() else "spawn")
+
+
+class Pool(Generic[Task, Returned]):
+    """Worker processes that each call their own copy of `work`.
+
+    If `work` has a method `start`, each worker first calls it with the `shared` arguments, which
+    may hold shared memory and locks from `context`. If `work` has a method `stop`, `Pool.stop`
+    calls it in each worker. The constructor raises NoProcessesError.
+    """
+
+    def __init__(self, work: Callable[[Task], Returned], workers: int, *shared: object) -> None:
+        process = multiprocessing.current_process()
+        # A daemon may have no children, nor may a worker that is still importing the main script.
+        if process.daemon or getattr(process, "_inheriting", False):
+            raise NoProcessesError
+        sent, self._hides_script = (work, False) if forks() else _for_spawning(work)
+        try:
+            self._pool = ProcessPoolExecutor(workers, context(), _open, (sent, shared))
+        except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores.
+            raise NoProcessesError from error
+        self._results = self._pool._result_queue
+        self._widen_pipe()
+        try:
+            self._start(workers)
+        except BaseException:
+            self.close()
+            raise
+
+    def _start(self, workers: int) -> None:
+        try:
+            checks = [self._submit(_has_work) for _ in range(workers)]
+            if not forks() and not all(check.result() for check in checks):
+                raise NoProcessesError
+        except (OSError, BrokenProcessPool) as error:
+            raise NoProcessesError from error
+
+    def _widen_pipe(self) -> None:
+        """Enlarge the pipe for results, or a worker would wait after every 64 KiB."""
+        # Only Linux has this option, and it limits the total size of a user's pipes.
+        with suppress(ImportError, AttributeError, OSError):
+            import fcntl
+
+            fcntl.fcntl(self._results._reader, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)  # type: ignore[attr-defined]
+
+    def submit(self, task: Task) -> Future[Returned]:
+        """Start `work(task)`. If a worker dies, the futures and this method raise
+        BrokenProcessPool."""
+        return self._submit(_run, task)
+
+    def _submit(self, function: Callable[..., Any], *arguments: object) -> Future[Any]:
+        # Any submission may start a process.
+        with main_script.hidden() if self._hides_script else nullcontext():
+            return self._pool.submit(function, *arguments)
+
+    def finish(self) -> None:
+        """Wait until the workers have done all tasks and have exited."""
+        self._pool.shutdown()
+
+    def stop(self) -> None:
+        """Ask the workers to return what they have. They exit a second later."""
+        for process in self._processes():
+            process.terminate()
+
+    def close(self) -> None:
+        """End the workers, whatever they are doing."""
+        self.stop()
+        # Close our end, or the pool would wait for the rest of a killed worker's result for ever.
+        self._results._writer.close()  # type: ignore[attr-defined]
+        # Kill the workers after a short time, because a suspended worker cannot exit by itself.
+        killer = threading.Timer(_KILL_S, self._kill)
+        killer.start()
+        self._pool.shutdown(cancel_futures=True)
+        killer.cancel()
+
+    def _kill(self) -> None:
+        for process in self._processes():
+            process.kill()
+
+    def _processes(self) -> list[BaseProcess]:
+        return list((self._pool._processes or {}).values())
+
+
+@contextmanager
+def submitter(
+    work: Callable[[Task], Returned], workers: int
+) -> Iterator[tuple[Callable[[Task], Future[Returned]], int]]:
+    """Yield a function that starts `work(task)`, and the number of tasks to keep under way.
+
+    With one worker, or if processes cannot take the work, the function runs its task at once.
+    Raises RunError if a worker dies.
+    """
+    pool = None
+    if workers > 1:
+        with suppress(NoProcessesError):
+            pool = Pool(work, workers)
+    if pool is None:
+        yield partial(_run_here, work), 1
+        return
+    with closing(pool):
+        try:
+            yield pool.submit, 2 * workers - 1
+        except BrokenProcessPool:
+            raise RunError("a worker process died, perhaps for lack of memory") from None
+        pool.finish()
+
+
+def each_result(
+    work: Callable[[Task], Returned],
+    tasks: Iterable[Task],
+    jobs: int | None,
+    *,
+    in_order: bool = False,
+) -> Generator[tuple[Task, Returned], None, None]:
+    """Yield each task with its result, as soon as it is finished or else `in_order`.
+
+    Tasks are read only as they are needed. Closing the generator ends the processes.
+    """
+    workers = cores.workers(jobs)
+    if isinstance(tasks, Sized):
+        workers = min(workers, len(tasks))
+    waiting = iter(tasks)
+    running: dict[Future[Returned], Task] = {}
+    with submitter(work, workers) as (submit, running_max):
+        while True:
+            running |= {submit(x): x for x in islice(waiting, running_max - len(running))}
+            if not running:
+                return
+            awaited = [*islice(running, 1 if in_order else None)]
+            for future in wait(awaited, return_when=FIRST_COMPLETED).done:
+                yield running.pop(future), future.result()
+
+
+def _run_here(work: Callable[[Task], Returned], task: Task) -> Future[Returned]:
+    future: Future[Returned] = Future()
+    future.set_result(work(task))
+    return future
+
+
+class _Pickler(pickle.Pickler):
+    needs_script = False
+
+    def reducer_override(self, value: Any) -> Any:
+        self.needs_script |= getattr(value, "__module__", None) == "__main__"
+        reduce = getattr(type(value), "reduce_for_worker", None)
+        return NotImplemented if reduce is None else reduce(value)
+
+
+def _for_spawning(work: object) -> tuple[bytes, bool]:
+    """Return a pickle of the work, and whether workers can load it without the main script."""
+    pickler = _Pickler(file := io.BytesIO())
+    try:
+        pickler.dump(work)
+    except Exception as error:  # A user's object can fail in any way.
+        raise NoProcessesError from error
+    if pickler.needs_script and not main_script.is_guarded():
+        raise NoProcessesError
+    return file.getvalue(), not pickler.needs_script
+
+
+_work: Any = None
+"""The work of this process, if it is a worker."""
+
+
+def _open(sent: object, shared: tuple[object, ...]) -> None:
+    global _work  # noqa: PLW0603 - one kind of work for each process
+    gc.freeze()  # Keep the garbage collector from scanning the inherited objects.
+    with suppress(Exception):  # The parent asks `_has_work`.
+        _work = pickle.loads(sent) if isinstance(sent, bytes) else sent
+    started = threading.Event()
+
+    def stop() -> None:
+        if hasattr(_work, "stop") and started.wait():
+            _work.stop()
+
+    end_with_parent(stop)
+    if hasattr(_work, "start"):
+        _work.start(*shared)
+    started.set()
+
+
+def _has_work() -> bool:
+    return _work is not None
+
+
+def _run(task: object) -> Any:
+    return _work(task)

@@ -6,9 +6,10 @@ from typing import Any
 
 import click
 
+from .._util.units import SHARES, TIMES_MS
 from ..errors import InputError
 from ..output.formats import FORMATS
-from .option_types import OUTPUT, lengths_ms
+from .option_types import OUTPUT, lengths_ms, quantity
 from .options import (
     band_option,
     examples,
@@ -19,6 +20,22 @@ from .options import (
     whole,
 )
 from .output import picture_options, show
+
+
+def _duration_ms(text: str) -> float:
+    if (length_ms := quantity(text, TIMES_MS, bare=None)) and length_ms > 0:
+        return length_ms
+    raise click.BadParameter(f"{text!r} must be a time with a unit, such as 8s or 500ms")
+
+
+def _latency_ms(text: str) -> float | tuple[float, float]:
+    return 0.0 if text in ("0", "0ms") else lengths_ms(text)
+
+
+def _loss(text: str) -> float:
+    if (share := quantity(text, SHARES)) is None:
+        raise click.BadParameter(f"{text!r} must be a share, such as 0.01 or 1%")
+    return share
 
 
 @click.command(
@@ -45,9 +62,26 @@ from .output import picture_options, show
     help="Number of clusters of each variant that run side by side.",
 )  # fmt: skip
 @click.option(
-    "--fault", type=click.Choice(("kill", "freeze", "pause", "start")),
-    help="Kill the leader; stop it until it is replaced, and then restart it (freeze) or resume it "
-    "(pause); or measure cold starts.  [default: kill]",
+    "--fault", metavar="FAULT",
+    type=click.Choice(("kill", "freeze", "pause", "start", "isolate", "cut", "rejoin", "outage")),
+    help="One of the faults above.  [default: kill]",
+)  # fmt: skip
+@click.option(
+    "--who", type=click.Choice(("leader", "follower")),
+    help="The server to kill, freeze or pause.  [default: leader]",
+)  # fmt: skip
+@click.option(
+    "--for", "for_ms", type=_duration_ms, metavar="TIME",
+    help="Length of the fault. A leader stays away at least until it is replaced.  [default: 10s "
+    "for the other faults]",
+)  # fmt: skip
+@click.option(
+    "--latency-ms", type=_latency_ms, default="0", metavar="MS",
+    help="One-way delay between the servers, or a range LOW..HIGH.",
+)  # fmt: skip
+@click.option(
+    "--loss", type=_loss, default="0", metavar="SHARE",
+    help="Share of the packets between the servers to drop, such as 1%.",
 )  # fmt: skip
 @click.option(
     "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
@@ -55,7 +89,8 @@ from .output import picture_options, show
 )  # fmt: skip
 @click.option(
     "-p", "variables", metavar="NAME=VALUE", multiple=True,
-    help="Set a variable of the system file, or settle_s, limit_s or probe_ms. Repeatable.",
+    help="Set a variable of the system file, or settle_s, limit_s, hold_ms or probe_ms. "
+    "Repeatable.",
 )  # fmt: skip
 @click.option(
     "-L", "vary", metavar="NAME=A,B,...", multiple=True,
@@ -74,7 +109,8 @@ from .output import picture_options, show
     help="Write each failover to this file, for `compare`, `check` and `history`.",
 )  # fmt: skip
 @click.option(
-    "--logs", type=click.Path(file_okay=False), metavar="FOLDER", help="Keep the servers' logs.",
+    "--logs", type=click.Path(file_okay=False), metavar="FOLDER",
+    help="Keep the servers' logs, and the history of each cluster.",
 )  # fmt: skip
 @picture_options
 @format_option(*FORMATS)
@@ -95,6 +131,19 @@ def command(
 
     Several systems, or the values of -L, are measured at the same time in clusters of their own,
     and are compared with the first. No server is left running, even if raftfast is killed.
+
+    \b
+    kill     kill the leader, and restart it later
+    freeze   stop the leader, and restart it later
+    pause    stop the leader, and resume it later
+    start    start all servers with empty folders
+    isolate  cut off the leader
+    outage   cut all links, and time the election after the repair
+    cut      cut the link between the leader and a follower
+    rejoin   cut off a follower, and let it return
+
+    For cut, rejoin and --who follower, the result is whether the leader changed. Latency, loss and
+    cut links need Linux with user namespaces, but no root.
     """
     from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
@@ -107,7 +156,7 @@ def command(
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}
     is_partial = False
-    with reporting(0, "stalls" if options["stall_ms"] else "failovers") as progress:
+    with reporting(0, "stalls" if options["stall_ms"] else "faults") as progress:
         try:
             measured = measure(*systems, trials=failovers, progress=progress, **options)
         except MeasurementInterrupted as interrupt:

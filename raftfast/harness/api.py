@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import itertools
 import math
 import os
@@ -11,23 +12,28 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal, overload
 
+import msgspec
+
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.outputs import declared_output
+from .._util.units import MS_MAX
 from ..comparisons.api import looks
 from ..comparisons.elections import compare_benchmarks, is_clear
-from ..comparisons.failovers import Failover, Failovers
+from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
-from ..errors import InputError, Interrupted
-from ..readers.method import FAULTS, Method
-from .cluster import RealCluster
+from ..errors import InputError, Interrupted, RunError
+from ..readers.method import CUTS, FAULTS, Method
+from .network import SERVERS_MAX
 from .session import Session
 from .system import System
 from .times_file import writing
 
 TRIALS, FIRST_LOOK, MAX_TRIALS = 50, 20, 1000
 _PROCESSES_MAX = 300
+_FOR_MS = 10_000.0
+"""The default length of a fault that no election ends. It exceeds most election timeouts."""
 
 
 class MeasurementInterrupted(Interrupted):
@@ -47,7 +53,11 @@ def measure(  # type: ignore[misc]
     trials: int | None = None,
     servers: int = 3,
     clusters: int = 1,
-    fault: Literal["kill", "freeze", "pause", "start"] | None = None,
+    fault: str | None = None,
+    who: Literal["leader", "follower"] | None = None,
+    for_ms: float | None = None,
+    latency_ms: float | tuple[float, float] = 0.0,
+    loss: float = 0.0,
     stall_ms: tuple[float, float] | None = None,
     variables: Mapping[str, object] | None = None,
     vary: Mapping[str, Sequence[object]] | None = None,
@@ -72,10 +82,20 @@ def measure(  # type: ignore[misc]
         clusters: The number of clusters of each variant that run side by side.
         fault: "kill" (the default) kills the leader. "freeze" stops it, and restarts it once there
             is a new leader. "pause" stops it, and resumes it then. "start" measures cold starts.
+            "isolate" cuts off the leader. "outage" cuts all links, and times the election after the
+            repair. "cut" drops the link between the leader and a follower, and "rejoin" cuts off a
+            follower; their result is whether the leader changed.
+        who: If "follower", then "kill", "freeze" and "pause" hit a follower, and the result is
+            whether the leader changed.
+        for_ms: How long the fault lasts. A leader stays away at least until it is replaced. For the
+            other faults, the default is 10 s.
+        latency_ms: The one-way delay between the servers, or its range. Latency, loss and cut links
+            need Linux with user namespaces.
+        loss: The fraction of the packets between the servers that is dropped.
         stall_ms: The shortest and the longest time for which to pause the leader. The result then
             shows which pauses cost it the leadership.
-        variables: Values for the variables of the system files, or for settle_s, limit_s and
-            probe_ms.
+        variables: Values for the variables of the system files, or for settle_s, limit_s,
+            hold_ms and probe_ms.
         vary: Several values for some variables. Each combination is a variant.
         until: If "decided", the number of failovers is doubled until the difference between the
             first variant and each other variant is clear. `compare` and `check` allow for the
@@ -85,7 +105,7 @@ def measure(  # type: ignore[misc]
         band: The largest difference that counts as no difference for `until`, as a fraction.
         output: The path of a CSV file, to which each row is written as it arrives. An existing
             file is replaced only when the first row arrives.
-        logs: A folder in which to keep the servers' logs.
+        logs: A folder in which to keep the servers' logs and the history of each cluster.
         progress: A function that is called periodically with the number of finished failovers and
             their total number.
 
@@ -95,8 +115,8 @@ def measure(  # type: ignore[misc]
 
     Raises:
         InputError: An argument or a system file is invalid, or a program is not installed.
-        RunError: A server ended, or did not print what its system file says. The notes of the
-            exception show the end of the server's log.
+        RunError: A server ended or did not print what its system file says, two servers led in one
+            term, or namespaces are refused. The notes of the exception show the servers' lines.
         Interrupted: Ctrl-C was pressed. The attribute `measured` holds the finished rows.
 
     Example:
@@ -110,18 +130,24 @@ def measure(  # type: ignore[misc]
     with declared_output("--output", output):
         named = _variants(systems, variables or {}, vary or {})
     sizes = _sizes(trials, until, max_trials, len(named))
-    method = _method(servers, fault, stall_ms, len(sizes))
+    hold_ms, *other_holds = {system.hold_ms for system in named.values()}
+    if other_holds:
+        raise InputError("must be the same for all variants", key="hold_ms")
+    if not isinstance(loss, int | float) or not 0 <= loss < 1:
+        raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
+    method = msgspec.structs.replace(
+        _method(servers, fault, who, for_ms, stall_ms), looks=len(sizes), hold_ms=hold_ms,
+        latency_ms=_range_ms(latency_ms, "--latency-ms") if latency_ms else None, loss=float(loss),
+    )  # fmt: skip
+    if method.needs_switch and not 1 < servers <= SERVERS_MAX:
+        problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
+        raise Origin("--servers").wrong(servers, problem)
     clusters = min(_whole(clusters, "--clusters", 1), sizes[-1])
     if (count := servers * clusters * len(named)) > _PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {_PROCESSES_MAX}"
         raise InputError(problem, key="--clusters")
     if logs is not None:
         os.makedirs(logs, exist_ok=True)
-
-    def trial(cluster: RealCluster) -> Failover:
-        if method.stall_ms is not None:
-            return cluster.stall(method.stall_ms)
-        return cluster.cold_start() if method.fault == "start" else cluster.crash(method.fault)
 
     variants: list[Failovers] = []
     session = Session([*named.values()], clusters)
@@ -137,7 +163,7 @@ def measure(  # type: ignore[misc]
                 probe_ms = system.probe_ms if system.probe else None
                 variants.append(Failovers(name, title, method, system.limit_s, probe_ms))
             record = files.enter_context(writing(output, variants))
-            session.start(servers, trial, record, None if logs is None else Path(logs).absolute())
+            session.start(method, record, None if logs is None else Path(logs).absolute())
             for size in sizes:
                 session.collect(size, progress)
                 if size < sizes[-1] and is_decided(so_far(), band):
@@ -146,6 +172,11 @@ def measure(  # type: ignore[misc]
         if not all(any(clusters) for clusters in session.rows):
             raise
         raise MeasurementInterrupted(so_far()) from None
+    except OSError as error:
+        if error.errno != errno.EMFILE:
+            raise
+        remedy = "raise the limit with `ulimit -n`, or use fewer --clusters"
+        raise RunError(f"{count:,} servers need too many open files; {remedy}") from None
     return so_far() if vary or len(systems) > 1 else so_far()[0]
 
 
@@ -192,21 +223,40 @@ def _sizes(trials: int | None, until: str | None, most: int | None, variants: in
 
 
 def _method(
-    servers: int, fault: str | None, stall_ms: tuple[float, float] | None, rounds: int
+    servers: int, fault: str | None, who: str | None, for_ms: float | None, stall_ms: Any
 ) -> Method:
     fault = fault or ("kill" if stall_ms is None else "pause")
     if fault not in FAULTS:
         raise Origin("--fault").mismatch(fault, " or ".join(FAULTS), FAULTS)
+    if who not in (None, "leader", "follower"):
+        raise Origin("--who").mismatch(who, "leader or follower")
+    if who and fault in (*CUTS, "start"):
+        raise InputError(f"needs --fault kill, freeze or pause, not {fault}", key="--who")
+    if for_ms is not None and (fault == "start" or stall_ms is not None):
+        raise InputError("cannot be combined with --fault start or --stall-ms", key="--for")
+    for_ms = 0.0 if for_ms is None else _range_ms((for_ms, for_ms), "--for")[0]
     if stall_ms is not None:
         if fault != "pause":
             raise InputError(f"needs --fault pause, not {fault}", key="--stall-ms")
-        is_pair = isinstance(stall_ms, tuple | list) and len(stall_ms) == 2
-        if not is_pair or not 0 <= stall_ms[0] <= stall_ms[1] < math.inf or not stall_ms[1]:
-            raise Origin("stall_ms").wrong(stall_ms, "must be the shortest and the longest pause")
-        stall_ms = float(stall_ms[0]), float(stall_ms[1])
+        stall_ms = _range_ms(stall_ms, "stall_ms")
+    elif who == "follower" or fault in ("cut", "rejoin"):
+        for_ms = for_ms or _FOR_MS
+        stall_ms = for_ms, for_ms
+    elif fault == "outage":
+        for_ms = for_ms or _FOR_MS
     # Two servers have no majority after a crash.
     servers = _whole(servers, "--servers", 1 if fault == "start" else 3)
-    return Method(servers=servers, fault=fault, stall_ms=stall_ms, looks=rounds)
+    return Method(
+        servers=servers, fault=fault, who=who or "leader", for_ms=for_ms, stall_ms=stall_ms
+    )
+
+
+def _range_ms(value: Any, key: str) -> tuple[float, float]:
+    ends = value if isinstance(value, tuple | list) else (value, value)
+    is_pair = len(ends) == 2 and all(hasattr(end, "__float__") for end in ends)
+    if not is_pair or not 0 <= ends[0] <= ends[1] <= MS_MAX or not ends[1]:
+        raise Origin(key).wrong(value, "must be above 0 ms, with the shortest time first")
+    return float(ends[0]), float(ends[1])
 
 
 def _whole(value: Any, key: str, least: int) -> int:

@@ -1,12 +1,10 @@
-"""Starts programs in process groups that cannot outlive raftfast, and reserves ports for them."""
+"""Starts programs in process groups that cannot outlive raftfast."""
 
 from __future__ import annotations
 
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import sysconfig
@@ -16,16 +14,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ..errors import RunError
+from .guard import signal_session
 
 Process = subprocess.Popen[bytes]
 
 _LAUNCH = 'echo $$ >&0 && exec "$@" < /dev/null'
 """A process tells the guard its own id before it becomes the server. If raftfast reported the id,
 raftfast could be killed between starting the process and reporting it."""
-
-_PORTS = range(20_000, 26_000)
-"""These are below the ports of outgoing connections, which could take a stopped server's port."""
 
 
 class StoppedError(Exception):
@@ -56,14 +51,12 @@ class ProcessGroups:
         self, words: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
     ) -> Process:
         """Start a program. The caller must pass the result to `end`."""
-        own = {"TZ": "UTC", "NO_COLOR": "1", "PATH": search_path()}
         with self._lock:
             if self.is_closed:
                 raise StoppedError
             return subprocess.Popen(
                 ["/bin/sh", "-c", _LAUNCH, "sh", *words], cwd=folder, stdin=self._guard.stdin,
-                stdout=output, stderr=output, env={**os.environ, **own, **environment},
-                start_new_session=True,
+                stdout=output, stderr=output, env=environment, start_new_session=True,
             )  # fmt: skip
 
     def run(
@@ -106,34 +99,4 @@ class ProcessGroups:
 
 
 def send(process: Process, number: int) -> None:
-    with suppress(ProcessLookupError, PermissionError):  # macOS refuses to signal a zombie.
-        os.killpg(process.pid, number)
-
-
-class Ports(dict[tuple[int, str], int]):
-    """The ports of a cluster, by server and name. A port is chosen when it is first looked up."""
-
-    def __init__(self) -> None:
-        self._locks: list[socket.socket] = []
-
-    def __missing__(self, key: tuple[int, str]) -> int:
-        # Use the system's generator, because a test suite may seed `random` in all its workers.
-        for port in random.SystemRandom().sample(_PORTS, 500):
-            lock = socket.socket()
-            try:
-                # Holding a twin of the port keeps other measurements away while its server is down.
-                lock.bind(("127.0.0.1", port + len(_PORTS)))
-                with socket.socket() as test:
-                    test.bind(("127.0.0.1", port))
-            except OSError:
-                lock.close()
-                continue
-            self._locks.append(lock)
-            self[key] = port
-            return port
-        raise RunError(f"no port from {_PORTS[0]} to {_PORTS[-1]} is free; use fewer --clusters")
-
-    def clear(self) -> None:
-        super().clear()
-        while self._locks:
-            self._locks.pop().close()
+    signal_session(process.pid, number)

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from .._util.interrupts import POLL_S, Background
 from ..comparisons.failovers import Failover
+from ..readers.method import Method
 from .cluster import RealCluster
+from .faults import Injector
 from .processes import ProcessGroups, StoppedError
 from .server import environment_of, last_lines
 from .system import System
-
-Trial = Callable[[RealCluster], Failover]
 
 
 class Session:
@@ -63,7 +63,7 @@ class Session:
         return match[0] if match else output.strip().partition("\n")[0][:40]
 
     def start(
-        self, servers: int, trial: Trial, record: Callable[[int, Failover], None], logs: Path | None
+        self, method: Method, record: Callable[[int, Failover], None], logs: Path | None
     ) -> None:
         """Start the clusters. `record` gets the index of the system and each row as it arrives."""
 
@@ -71,12 +71,13 @@ class Session:
             name = f"cluster{index + 1}"
             if len(self._systems) > 1:
                 name = f"variant{variant + 1}-{name}"
-            cluster = RealCluster(self._systems[variant], servers, self._processes, name, logs)
+            cluster = RealCluster(self._systems[variant], method, self._processes, name, logs)
+            injector = Injector(cluster)
             try:
                 with suppress(StoppedError):
                     while True:
                         self._await_turn(variant, index)
-                        row = trial(cluster)._replace(cluster=index + 1)
+                        row = injector.trial()._replace(cluster=index + 1)
                         with self._changed:
                             record(variant, row)
                             self.rows[variant][index].append(row)

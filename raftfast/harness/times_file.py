@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -11,7 +12,7 @@ from .._util.aliases import FilePath
 from .._util.csv_text import csv_text
 from .._util.printable import in_line
 from ..comparisons.failovers import Failover, Failovers
-from ..errors import InputError
+from ..errors import InputError, RunError
 from ..readers.method import VARIANT, comments_of
 
 
@@ -43,8 +44,16 @@ def writing(
         nonlocal start
         if start and os.path.isfile(path):
             file.truncate(0)
-        cells = [*row.cells(method).values(), *map(in_line, names[variant])]
-        file.write((start + csv_text([cells])).encode())
+        cells = ["timeout" if x == math.inf else x for x in row.cells(method).values()]
+        cells += map(in_line, names[variant])
+        rest, size = (start + csv_text([cells])).encode(), os.fstat(file.fileno()).st_size
+        try:
+            while rest:
+                rest = rest[file.write(rest) :]
+        except OSError as error:
+            if os.path.isfile(path):
+                file.truncate(size)  # A partial row could be read as a shorter time.
+            raise RunError(f"{path}: --output: cannot be written: {error.strerror}") from None
         start = ""
 
     try:

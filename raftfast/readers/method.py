@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterable, Sequence
 
@@ -10,9 +11,13 @@ import msgspec
 from .._util.printable import in_line
 from ..version import VERSION
 
-FAULTS = ("kill", "freeze", "pause", "start")
+CUTS = ("isolate", "cut", "rejoin", "outage")
+FAULTS = ("kill", "freeze", "pause", "start", *CUTS)
 VARIANT, STALL_MS, LEADER_CHANGED = "variant", "stall_ms", "leader_changed"
 """Headings in the file of `raftfast measure`."""
+LATER_TIMES = ("failover_ms", "followed_ms")
+INCIDENTS = ("rivals", "forced_timeouts", "restarts", "unplanned")
+"""The further columns that are compared. The incidents are counts, and the worst comes first."""
 STALLS = "stalls"
 """The name of the benchmark in a file of stalls."""
 
@@ -20,7 +25,10 @@ UNSTATED = (0.0, 0.0)
 """The range of the stalls in a file that does not state it."""
 
 _SIGNATURE = "raftfast measure"
-_FACT = re.compile(r"[#\s]*(servers|fault|stall_ms|looks): *([\w.+-]+)[\s,;]*")
+_EXPERIMENT = ("who", "for_ms", "latency_ms", "loss")
+"""The facts that a file of `raftfast measure` states only if they differ from their defaults."""
+_FACT = re.compile(r"[#\s]*(\w+): *([\w.+-]+)[\s,;]*")
+_NUMBER = re.compile(r"\d{1,12}(?:\.\d+)?(?:e-\d+)?")
 _RANGE = re.compile(r"(\d+(?:\.\d+)?)\.\.(\d+(?:\.\d+)?)")
 
 
@@ -37,8 +45,15 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         tool: The benchmark tool that wrote the file.
         servers: The number of servers.
         fault: One of FAULTS.
-        stall_ms: The shortest and the longest stall, if the rows are stalls and not failovers.
+        stall_ms: The shortest and the longest stall, if the rows are stalls and not failovers. Any
+            fault that the leader may survive counts as a stall.
         looks: The number of times that a growing sample could be tested, for `--until decided`.
+        who: Whether "kill", "freeze" or "pause" hit the "leader" or a "follower".
+        for_ms: The length of the fault, or 0.
+        latency_ms: The range of the added one-way delay, if there was any.
+        loss: The fraction of packets that were dropped.
+        hold_ms: The time within which a claim can become void. It is part of the definition of
+            LATER_TIMES and INCIDENTS, and is 0 in files of raftfast 0.4.
     """
 
     column: str = ""
@@ -50,6 +65,19 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     fault: str = ""
     stall_ms: tuple[float, float] | None = None
     looks: int = 1
+    who: str = "leader"
+    for_ms: float = 0.0
+    latency_ms: tuple[float, float] | None = None
+    loss: float = 0.0
+    hold_ms: float = 0.0
+
+    @property
+    def needs_switch(self) -> bool:
+        return bool(self.latency_ms or self.loss or self.fault in CUTS)
+
+    @property
+    def stalls_leader(self) -> bool:
+        return self.stall_ms is not None and self.who == "leader" and self.fault not in CUTS
 
     def conflict(self, other: Method) -> tuple[str, object, object] | None:
         """Return the first fact of the experiment that is known to differ, with both values."""
@@ -61,21 +89,29 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             and other.column not in ("", self.column)
         ):
             return "the metric", self.column, other.column
-        for name in ("servers", "fault", "stall_ms"):
+        for name in ("servers", "fault", *_EXPERIMENT, "stall_ms"):
             values = getattr(self, name), getattr(other, name)
-            if all(values) and UNSTATED not in values and values[0] != values[1]:
+            is_stated = self.fault and other.fault if name in _EXPERIMENT else all(values)
+            if is_stated and UNSTATED not in values and _text(values[0]) != _text(values[1]):
                 return name, *map(_text, values)  # type: ignore[return-value]
         return None
+
+
+def cut_links(
+    fault: str, servers: Iterable[int], leader: int, victim: int
+) -> list[tuple[int, int]]:
+    """Return the pairs of servers that one of CUTS separates."""
+    ends = {"outage": set(), "cut": {leader, victim}}.get(fault, {victim})
+    return [link for link in itertools.combinations(servers, 2) if ends <= {*link}]
 
 
 def comments_of(system: str, method: Method, variants: Sequence[str] = ()) -> list[str]:
     """Return the comment lines that begin a file of `raftfast measure`."""
     lines = [f"{_SIGNATURE} {VERSION}", f"system: {system}"]
     lines += [f"servers: {method.servers}", f"fault: {method.fault}"]
-    if method.stall_ms is not None:
-        lines.append(f"stall_ms: {_text(method.stall_ms)}")
-    if method.looks > 1:
-        lines.append(f"looks: {method.looks}")
+    for name in (*_EXPERIMENT, "stall_ms", "hold_ms", "looks"):
+        if getattr(method, name) != getattr(Method(), name):
+            lines.append(f"{name}: {_text(getattr(method, name))}")
     if len(variants) > 1:
         lines.append(f"reference: {variants[0]}")
     return [*map(_plain, lines)]
@@ -106,14 +142,28 @@ def methods_in(comments: Iterable[str]) -> list[Method]:
 
 def _method(facts: dict[str, str]) -> Method:
     servers, looks = (facts.get(name, "")[:3] for name in ("servers", "looks"))
-    ends = _RANGE.fullmatch(facts.get("stall_ms", ""))
+
+    def number(name: str) -> float:
+        return float(facts[name]) if _NUMBER.fullmatch(facts.get(name, "")) else 0.0
+
+    def ends(name: str) -> tuple[float, float] | None:
+        match = _RANGE.fullmatch(facts.get(name, ""))
+        return (float(match[1]), float(match[2])) if match else None
+
     return Method(
         servers=int(servers) if servers.isdecimal() else None,
         fault=facts.get("fault", ""),
-        stall_ms=(float(ends[1]), float(ends[2])) if ends else None,
+        stall_ms=ends("stall_ms"),
+        who=facts.get("who", "leader"),
+        for_ms=number("for_ms"),
+        latency_ms=ends("latency_ms"),
+        loss=number("loss"),
+        hold_ms=number("hold_ms"),
         looks=max(1, int(looks)) if looks.isdecimal() else 1,
     )
 
 
 def _text(value: object) -> str:
-    return "..".join(f"{end:.10g}" for end in value) if isinstance(value, tuple) else str(value)
+    if isinstance(value, tuple):
+        return "..".join(map(_text, value))
+    return f"{value:.10g}" if isinstance(value, float) else str(value or 0)

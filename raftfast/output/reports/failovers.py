@@ -17,21 +17,36 @@ from .run import quantile_table, statistic_rows
 
 _BARS = 10
 _FAULTS = {
-    "kill": "leader killed",
-    "freeze": "leader frozen and restarted",
-    "pause": "leader paused until it is replaced",
+    "kill": "{} killed",
+    "freeze": "{} frozen and restarted",
+    "pause": "{} paused",
     "start": "cold start",
+    "isolate": "leader cut off",
+    "cut": "link between the leader and a follower cut",
+    "rejoin": "follower cut off",
+    "outage": "all links cut",
 }
 
 
 def experiment(measured: Failovers) -> str:
-    """Describe the cluster and the fault, as in "3 servers, leader killed"."""
+    """Describe the cluster, the fault and the network, as in "3 servers, leader killed"."""
     method = measured.method
-    fault = _FAULTS[method.fault]
-    if method.stall_ms is not None:
-        lengths = " to ".join(dict.fromkeys(f"{end:g}" for end in method.stall_ms))
-        fault = f"leader paused for {lengths} ms"
-    return f"{counted(method.servers or 0, 'server')}, {fault}"
+    fault = _FAULTS[method.fault].format(method.who)
+    if method.for_ms:
+        least = "" if method.stall_ms or method.fault == "outage" else "at least "
+        way = ", away" if method.fault in ("kill", "freeze") else ""
+        fault += f"{way} for {least}{method.for_ms / 1000:g} s"
+    elif method.stall_ms is not None:
+        fault += f" for {_span(method.stall_ms)} ms"
+    elif method.fault == "pause":
+        fault += " until it is replaced"
+    latency = f", latency {_span(method.latency_ms)} ms" if method.latency_ms else ""
+    loss = f", {100 * method.loss:g} % loss" if method.loss else ""
+    return f"{counted(method.servers or 0, 'server')}, {fault}{latency}{loss}"
+
+
+def _span(ends: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(f"{end:g}" for end in ends))
 
 
 def caveats(measured: Failovers) -> Iterator[str]:
@@ -130,7 +145,7 @@ class FailoversReport(Report):
     def _stalls(self) -> list[list[Item]]:
         rows = [
             [
-                " to ".join(dict.fromkeys(f"{part[end]:g}" for end in ("from_ms", "to_ms"))),
+                _span((part["from_ms"], part["to_ms"])),
                 f"{part[LEADER_CHANGED]:,} of {part['stalls']:,}",
                 *percent(part, least=0),
             ]

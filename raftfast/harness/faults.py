@@ -1,0 +1,209 @@
+"""Injects the faults into a real cluster, and waits until the history shows their outcome."""
+
+from __future__ import annotations
+
+import math
+import random
+import signal
+import time
+from statistics import median
+
+from ..comparisons.failovers import Failover
+from ..readers.method import CUTS, cut_links
+from .cluster import RealCluster
+from .history import AT_ONCE_S, judge
+
+_SETTLINGS_MAX = 20
+_PATIENCE_FAILOVERS, _PATIENCE_HOLDS = 3, 12
+"""The wait for a line that may never come is the longer of this many failovers and holds."""
+
+
+class Injector:
+    """Produces the rows of one cluster. It raises the same errors as `RealCluster`."""
+
+    def __init__(self, cluster: RealCluster) -> None:
+        self.cluster, self.history = cluster, cluster.history
+        self.method, self.system = cluster.method, cluster.system
+        self._random = random.Random()
+        self._failovers_s: list[float] = []
+        self._boot_s = 0.0
+        self._rows = self._rows_followed = 0
+
+    def trial(self) -> Failover:
+        """Wait until the cluster is calm, inject the fault, repair it, and return the row."""
+        method, cluster = self.method, self.cluster
+        cluster.record("row")
+        if method.stalls_leader and not self._rows:
+            self._settle()
+            self._replace_leader("force")  # This shows how long an election takes.
+        settled_s = 0.0 if method.fault == "start" else self._settle()
+        at_s = time.time()
+        if method.fault == "start":
+            self._cold_start()
+        elif method.fault == "outage":
+            self._outage()
+        elif method.stall_ms is not None:
+            self._disturb(self._random.uniform(*method.stall_ms) / 1000)
+        else:
+            self._replace_leader("fault")
+        row = judge(self.history, method)
+        # After a cut, TCP's backoff would reach into the next row.
+        if method.fault in CUTS or row.election_ms == math.inf or row.rivals:
+            cluster.close()
+        self._rows += 1
+        self._rows_followed += row.followed_ms is not None
+        return row._replace(settled_s=settled_s, at_s=at_s)
+
+    def _cold_start(self) -> None:
+        began_s = self.cluster.boot(stagger_s=0.0)
+        if not self._rows:
+            self.cluster.await_all()  # This shows whether followers match `leads`, too.
+        if self._await_election(began_s):
+            self.cluster.record("calm")
+
+    def _outage(self) -> None:
+        self._inject("fault", 0)
+        self.cluster.sleep(self.method.for_ms / 1000)
+        earlier = len(self.history.episodes[-1].claims)
+        self._await_election(self._repair(0), earlier)
+
+    def _replace_leader(self, kind: str) -> None:
+        cluster, old = self.cluster, self.cluster.leader
+        began_s = self._inject(kind, old)
+        if not self._await_election(began_s):
+            cluster.close()
+            return
+        cluster.sleep(began_s + self.method.for_ms / 1000 - time.monotonic())
+        self.history.joined.discard(old)
+        self._watch_return(self._repair(old) - began_s)
+        self._await_agreement()
+
+    def _disturb(self, length_s: float) -> None:
+        """Inject a fault that the leader may survive."""
+        cluster, history, old = self.cluster, self.history, self.history.leader
+        assert old is not None
+        followers = [number for number in cluster.numbers if number != old.server]
+        victim = old.server if self.method.stalls_leader else self._random.choice(followers)
+        self._inject("fault", victim)
+        cluster.sleep(length_s)
+        self._repair(victim)
+        if history.leader is old or self.method.fault not in CUTS:
+            self._watch_return(length_s)
+        # An election that began in the last moment of a stall may need a second round.
+        watch_s = 2 * self._usual_s() if self.method.stalls_leader else self._patience_s()
+        cluster.wait(lambda: history.leader is not old, watch_s)
+        if history.leader is not old or history.given_up_s(old) < math.inf:
+            cluster.wait(lambda: history.leader is not old, self.system.limit_s)
+            self._await_lasting()
+            if victim == old.server != cluster.leader and not old.follows_s:
+                history.joined.discard(victim)
+        elif self.method.stalls_leader:
+            # Many systems draw new timeouts only in a new term. Without one, followers with long
+            # timeouts would outlast one stall after another, and the rows would not be independent.
+            self._replace_leader("force")
+
+    def _inject(self, kind: str, victim: int) -> float:
+        cluster, fault = self.cluster, self.method.fault
+        began_s = cluster.record(kind, victim)
+        if fault in CUTS:
+            cluster.cut(cut_links(fault, cluster.numbers, cluster.leader, victim))
+        else:
+            cluster.signal(victim, signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
+        return began_s
+
+    def _repair(self, victim: int) -> float:
+        cluster = self.cluster
+        if self.method.fault in CUTS:
+            cluster.cut([])
+        elif self.method.fault == "pause":
+            cluster.signal(victim, signal.SIGCONT)
+        else:
+            cluster.kill(victim)
+            if self.method.stall_ms is None:  # Vary the phase of the restarted server's ticks.
+                cluster.sleep(self._random.uniform(0, min(1.0, self._spread_s())))
+            cluster.start(victim)
+        return cluster.record("repair", victim)
+
+    def _watch_return(self, away_s: float) -> None:
+        if self.method.fault in CUTS:  # TCP's backoff can keep a link silent for as long again.
+            self._has_change(away_s + 2 * self._usual_s())
+            self._await_lasting()
+        else:
+            self.cluster.await_all()
+
+    def _await_election(self, began_s: float, earlier: int = 0) -> bool:
+        """Wait for a claim that lasts, and for its followers. Return whether there was a claim."""
+        history, episode, size = self.history, self.history.episodes[-1], len(self.cluster.numbers)
+        if not self.cluster.wait(lambda: episode.claims[earlier:], self.system.limit_s):
+            return False
+        self._failovers_s.append(episode.claims[earlier].at_s - began_s)
+        self._await_lasting()
+        # Some systems never report a new leader, so wait only if most rows had such reports.
+        is_reported = 2 * self._rows_followed >= self._rows and not history.is_probed
+        if is_reported and self.method.stall_ms is None:
+            new = history.lasting(episode.claims[earlier:])
+            self.cluster.wait(lambda: history.followed_s(episode, new, size), self._patience_s())
+        return True
+
+    def _await_lasting(self) -> None:
+        """Wait until the latest claim can no longer turn out to be void."""
+        for _ in range(_SETTLINGS_MAX):
+            left_s = self.cluster.elected_s + self.history.hold_s - time.monotonic()
+            if not self._has_change(left_s):
+                return
+
+    def _await_agreement(self) -> bool:
+        return self.cluster.wait(lambda: not self.history.episodes[-1].rivals, self._patience_s())
+
+    def _has_change(self, wait_s: float) -> bool:
+        """Wait for another claim, and for longer if the leader may have stepped down."""
+        history, old = self.history, self.history.leader
+        assert old is not None
+        self.cluster.wait(lambda: history.leader is not old, wait_s)
+        if (given_up_s := history.given_up_s(old)) < math.inf:
+            left_s = given_up_s + self._patience_s() - time.monotonic()
+            self.cluster.wait(lambda: history.leader is not old, left_s)
+        return history.leader is not old
+
+    def _settle(self) -> float:
+        """Wait for a random time in which one server leads all others, and return that time."""
+        cluster = self.cluster
+        for _ in range(_SETTLINGS_MAX):
+            if not cluster.servers:
+                # Servers that start together would also tick together.
+                began_s = cluster.boot(stagger_s=self._spread_s() / 2)
+                cluster.await_all()
+                self._boot_s = cluster.elected_s - began_s
+            cluster.await_all()
+            if not self._await_agreement():
+                first, second = self.history.episodes[-1].rivals
+                if not self._rows and second.at_s - first.at_s < AT_ONCE_S:
+                    raise cluster.followers_lead()
+                cluster.close()
+                continue
+            settled_s = self.system.settle_s[0] + self._random.uniform(0, self._spread_s())
+            if not self._has_change(settled_s):
+                cluster.record("calm")
+                return settled_s
+        if self.history.episodes[-1].rivals:
+            raise cluster.followers_lead()
+        problem = "the leader keeps changing without a fault; check that only new leaders match it"
+        raise cluster.error("leads", problem, cluster.leader)
+
+    def _usual_s(self) -> float:
+        return median(self._failovers_s or [self._boot_s])
+
+    def _patience_s(self) -> float:
+        waits_s = _PATIENCE_FAILOVERS * self._usual_s(), _PATIENCE_HOLDS * self.history.hold_s
+        return min(max(waits_s), self.system.limit_s)
+
+    def _spread_s(self) -> float:
+        """Return the width of the random wait before a fault.
+
+        A server joins when a heartbeat arrives, so a wait that varies by less than the heartbeat
+        interval would put every fault at the same phase. The interval is unknown, but it is shorter
+        than a failover.
+        """
+        low_s, high_s = self.system.settle_s
+        usual_s = median(self._failovers_s or [0.0])
+        return high_s - low_s if high_s - low_s >= usual_s / 5 else usual_s

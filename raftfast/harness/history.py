@@ -1,0 +1,233 @@
+"""What happened in a real cluster, and the rows that follow from it. Nothing here does I/O."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import NamedTuple
+
+from ..comparisons.failovers import Failover
+from ..readers.method import Method
+
+AT_ONCE_S = 0.02
+"""Two real elections do not end this close together."""
+_OVERTAKEN_S = 0.1
+"""A follower's line can arrive this long before the line of its leader."""
+
+
+class HistoryEntry(NamedTuple):
+    """Something that the harness did or saw, at a time on the monotonic clock.
+
+    A server "leads", "follows", "wavers" (its probe shows neither role) or "exits". The harness
+    records the "boot" of an empty cluster, each "start" of a server, the "restart" of a server that
+    did not join, a "calm" cluster, the "fault" and its "repair", a pause to "force" an election,
+    and the beginning of each "row".
+    """
+
+    at_s: float
+    kind: str
+    server: int = 0
+    term: int | None = None
+    line: str = ""
+
+
+@dataclass(eq=False)
+class Claim:
+    """A server's report that it has won an election.
+
+    Attributes:
+        follows_s: The times at which the same server has since reported another role.
+        is_hit: Whether a fault or a restart has since given the server a reason to be silent.
+    """
+
+    server: int
+    at_s: float
+    term: int | None
+    line: str
+    follows_s: list[float] = field(default_factory=list)
+    is_hit: bool = False
+
+    def __str__(self) -> str:
+        return f"server {self.server}: {self.line.strip()[:200] or 'its probe matched `leads`'}"
+
+
+@dataclass
+class Episode:
+    """The claims from one act of the harness until the next. `old` led at the time of the act."""
+
+    act: HistoryEntry
+    old: Claim | None = None
+    claims: list[Claim] = field(default_factory=list)
+    followings: list[HistoryEntry] = field(default_factory=list)
+    repaired_s: float = math.inf
+    restarts: int = 0
+    rivals: tuple[Claim, ...] = ()
+
+
+class ClusterHistory:
+    """Infers the elections from the entries. A claim is void if it ends within `hold_s`.
+
+    Attributes:
+        episodes: The episodes of the current row.
+        claims: The latest claim of each server.
+        leader: The latest claim of all.
+        twins: Two claims of one term, which violate Raft's safety.
+    """
+
+    def __init__(self, hold_s: float, is_probed: bool = False) -> None:
+        self.hold_s, self.is_probed = hold_s, is_probed
+        self.episodes = [Episode(HistoryEntry(0.0, "row"))]
+        self.claims: dict[int, Claim] = {}
+        self.leader: Claim | None = None
+        self.joined: set[int] = set()
+        self.twins: tuple[Claim, ...] = ()
+        self._by_term: dict[int, Claim] = {}
+        self._repeats_leads = is_probed
+        self._reports_changes = False
+        self._echoes: list[int] = []
+        """How often each leader of a calm cluster had matched `follows`, as etcd's leader does."""
+
+    def add(self, entry: HistoryEntry) -> None:
+        episode, own = self.episodes[-1], self.claims.get(entry.server)
+        match entry.kind:
+            case "leads":
+                self._note_leads(entry, own)
+            case "follows":
+                is_survivor = entry.server in self.joined and own is not self.leader
+                self._reports_changes |= is_survivor and episode.act.kind == "fault"
+                episode.followings.append(entry)
+                self.joined.add(entry.server)
+                if own:
+                    own.follows_s.append(entry.at_s)
+            case "wavers" if own and own.is_hit:
+                own.follows_s.append(entry.at_s)
+            case "start":
+                self.joined.discard(entry.server)
+                self.claims.pop(entry.server, None)
+            case "restart":
+                episode.restarts += 1
+            case "repair":
+                episode.repaired_s = entry.at_s
+            case "calm" if self.leader:
+                self._echoes.append(len(self.leader.follows_s))
+            case "fault" | "force":
+                self.episodes.append(Episode(entry, self.leader))
+                for claim in self.claims.values():
+                    claim.is_hit = True
+            case "boot":
+                self.episodes.append(Episode(entry))
+                self.leader, self.claims, self._by_term = None, {}, {}
+            case "row":
+                self.episodes = [Episode(entry, self.leader)]
+                for claim in self.claims.values():
+                    claim.is_hit = claim is not self.leader
+        self.episodes[-1].rivals = self._rivals()
+
+    def given_up_s(self, claim: Claim) -> float:
+        """Return when a leader matched `follows` more often than healthy leaders do, or inf."""
+        # The first leader may also have reported that it had joined, so prefer the later leaders.
+        echoes = max(self._echoes[1:] or self._echoes or [0])
+        return min(claim.follows_s[echoes:], default=math.inf)
+
+    def lasting(self, claims: list[Claim]) -> Claim:
+        """Return the first of some consecutive claims that is not void."""
+        for claim, successor in pairwise(claims):
+            if min(self.given_up_s(claim), successor.at_s) - claim.at_s > self.hold_s:
+                return claim
+        return claims[-1]
+
+    def followed_s(self, episode: Episode, claim: Claim, servers: int) -> float | None:
+        """Return when the last survivor reported following a claim, if all survivors did."""
+        place = episode.claims.index(claim)
+        from_s = max([claim.at_s - _OVERTAKEN_S, *(x.at_s for x in episode.claims[:place])])
+        missing = {*range(1, servers + 1)} - {episode.act.server, claim.server}
+        for entry in () if self.is_probed else episode.followings:
+            if entry.at_s >= from_s:
+                missing.discard(entry.server)
+                if not missing:
+                    return max(entry.at_s, claim.at_s)
+        return None
+
+    def _note_leads(self, entry: HistoryEntry, own: Claim | None) -> None:
+        if own and not self._is_election(entry, own):
+            self._repeats_leads = True
+            return
+        claim = Claim(entry.server, entry.at_s, entry.term, entry.line)
+        if claim.term is not None:
+            if (first := self._by_term.setdefault(claim.term, claim)).server != claim.server:
+                self.twins = first, claim
+            if self.leader and claim.term < (self.leader.term or 0):
+                return
+        self.leader = self.claims[entry.server] = claim
+        self.joined.add(entry.server)
+        self.episodes[-1].claims.append(claim)
+
+    def _is_election(self, entry: HistoryEntry, own: Claim) -> bool:
+        """Return whether a server that matches `leads` again has won another election."""
+        if entry.term is not None and own.term is not None:
+            return entry.term != own.term
+        if entry.at_s - own.at_s < AT_ONCE_S:
+            return False
+        if self._repeats_leads:  # A former leader that was paused still believes that it leads.
+            return bool(own.follows_s) and (self.is_probed or own is not self.leader)
+        return bool(own.follows_s) or own.is_hit or own is not self.leader
+
+    def _rivals(self) -> tuple[Claim, ...]:
+        """Return an earlier claim that should have been given up by now, and the latest claim."""
+        for claim in self.claims.values():
+            if self.leader and claim is not self.leader and not (claim.is_hit or claim.follows_s):
+                # Servers need not report a change of leader, so silence alone shows nothing.
+                is_close = self.leader.at_s - claim.at_s <= self.hold_s
+                if is_close or self._reports_changes:
+                    return claim, self.leader
+        return ()
+
+
+def judge(history: ClusterHistory, method: Method) -> Failover:
+    """Return the current row of a history."""
+    row, unplanned = Failover(math.inf), 0
+    for episode in history.episodes:
+        claims, began_s = episode.claims, episode.act.at_s
+        is_timed = episode.act.kind == ("boot" if method.fault == "start" else "fault")
+        if is_timed and method.fault == "outage":
+            began_s = episode.repaired_s
+            claims = [claim for claim in claims if claim.at_s >= began_s]
+        if is_timed:
+            row = _outcome(history, method, episode, claims, began_s)
+        unplanned += len(episode.claims)
+        if claims and episode.act.kind != "row":
+            unplanned -= claims.index(history.lasting(claims)) + 1
+    return row._replace(
+        unplanned=unplanned,
+        restarts=sum(x.restarts for x in history.episodes),
+        forced_timeouts=sum(x.act.kind == "force" and not x.claims for x in history.episodes),
+        rivals=next((tuple(map(str, x.rivals)) for x in history.episodes if x.rivals), ()),
+    )
+
+
+def _outcome(
+    history: ClusterHistory, method: Method, episode: Episode, claims: list[Claim], began_s: float
+) -> Failover:
+    def since_ms(at_s: float) -> float:
+        return round(1000 * max(0.0, at_s - began_s), 2)
+
+    old = episode.old
+    row = Failover(math.inf, old.server if old else None, failover_ms=math.inf)
+    if method.stall_ms is not None and old:
+        row = row._replace(stall_ms=since_ms(episode.repaired_s))
+        # The leader's lines after a forced election say nothing about the stall.
+        end_s = history.episodes[-1].act.at_s if episode is not history.episodes[-1] else math.inf
+        if not claims and history.given_up_s(old) >= end_s:
+            return row._replace(election_ms=None, failover_ms=None, new_leader=old.server)
+        row = row._replace(leader_changed=True)
+    if not claims:
+        return row
+    new = history.lasting(claims)
+    followed_s = history.followed_s(episode, new, method.servers or 0)
+    if old and old.term is not None and new.term is not None:
+        row = row._replace(terms=new.term - old.term)
+    return row._replace(
+        election_ms=since_ms(claims[0].at_s), failover_ms=since_ms(new.at_s), new_leader=new.server,
+        followed_ms=None if followed_s is None else since_ms(followed_s),
+    )  # fmt: skip
